@@ -27,6 +27,30 @@ groups:
           summary: "shard {{ $labels.shard }} has no leader: its keys are refused"
           action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
 
+      - alert: HapaxShardShortOfReplicas
+        expr: max by (job, shard) (max_over_time(hapax_shard_replicas_missing[1m])) > 0
+        for: 20m
+        labels: {severity: page}
+        annotations:
+          summary: "shard {{ $labels.shard }} has had too few replicas for 20 minutes"
+          action: "See `hapax shard list`. Start the missing node or add one; `hapax cluster show` says whether repairs are paused."
+
+      - alert: HapaxMoveStuck
+        expr: max by (job, shard) (hapax_shard_moving) == 1
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a move of shard {{ $labels.shard }} has not finished in 30 minutes"
+          action: "`hapax shard list` shows what the new replica lacks: see docs/cluster.md."
+
+      - alert: HapaxPlannerPaused
+        expr: max by (job) (hapax_planner_paused) == 1
+        for: 120m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the cluster is paused: lost and damaged replicas are not replaced"
+          action: "Run `hapax cluster set --paused false` when the maintenance is over."
+
       - alert: HapaxReplicaStopped
         expr: hapax_shards_stopped > 0
         for: 2m

@@ -356,3 +356,42 @@ tests:
             exp_annotations:
               summary: "anyone who can reach a port of a may read and change everything"
               action: "security.open is set. Switch certificates on: docs/security.md."
+
+  - name: missing replicas, moves and a pause are alerted only if they last, whichever node leads
+    interval: 30s
+    input_series:
+      - series: 'hapax_shard_replicas_missing{job="hapax", instance="a", shard="3"}'
+        values: "1x20 stale"
+      - series: 'hapax_shard_replicas_missing{job="hapax", instance="b", shard="3"}'
+        values: "_x22 1x40"
+      - series: 'hapax_shard_moving{job="hapax", instance="a", shard="3"}'
+        values: "1x70"
+      - series: 'hapax_shard_moving{job="hapax", instance="a", shard="4"}'
+        values: "1x40 0x30"
+      - series: 'hapax_planner_paused{job="hapax", instance="a"}'
+        values: "1x250"
+    alert_rule_test:
+      - {alertname: HapaxShardShortOfReplicas, eval_time: 19m, exp_alerts: []}
+      - alertname: HapaxShardShortOfReplicas
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, shard: "3"}
+            exp_annotations:
+              summary: "shard 3 has had too few replicas for 20 minutes"
+              action: "See `hapax shard list`. Start the missing node or add one; `hapax cluster show` says whether repairs are paused."
+      - {alertname: HapaxMoveStuck, eval_time: 29m, exp_alerts: []}
+      - alertname: HapaxMoveStuck
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, shard: "3"}
+            exp_annotations:
+              summary: "a move of shard 3 has not finished in 30 minutes"
+              action: "`hapax shard list` shows what the new replica lacks: see docs/cluster.md."
+      - {alertname: HapaxPlannerPaused, eval_time: 119m, exp_alerts: []}
+      - alertname: HapaxPlannerPaused
+        eval_time: 121m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax}
+            exp_annotations:
+              summary: "the cluster is paused: lost and damaged replicas are not replaced"
+              action: "Run `hapax cluster set --paused false` when the maintenance is over."

@@ -86,9 +86,9 @@ pub struct Timing {
     pub rest_ms: u64,
     /// Minimum interval between log entries that only advance log time.
     pub tick_ms: u64,
-    /// A node without a connection for this long is lost: its replicas get other places.
-    pub lost_ms: u64,
-    /// The same for a node whose name another one has taken over, with a new disk.
+    /// A replica that is out of service for this long does not recover by itself, and is replaced.
+    pub damaged_ms: u64,
+    /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
     pub replaced_ms: u64,
     /// How long a node listens before it founds a cluster: if there is one, its nodes call in that time.
     pub founding_ms: u64,
@@ -106,7 +106,7 @@ impl Default for Timing {
             maintain_ms: 1_000,
             rest_ms: 10_000,
             tick_ms: 60_000,
-            lost_ms: 600_000,
+            damaged_ms: 60_000,
             replaced_ms: 10_000,
             founding_ms: 0,
         }

@@ -10,7 +10,7 @@ use crate::lives::exchange;
 use crate::log_time::{clock_file, clock_file::ClockFile, poll};
 use crate::map::current::CurrentMap;
 use crate::map::edit::{EditError, edit, read_newest};
-use crate::map::{Change, Map, follow, moves, planner};
+use crate::map::{Change, Map, follow, moves, planner, repair};
 use crate::observe::Observer;
 use crate::peer::acceptor::PeerAcceptor;
 use crate::peer::links::Links;
@@ -146,6 +146,7 @@ impl Node {
         crate::task::spawn(follow::ask_peers(Arc::clone(context), stop()));
         crate::task::spawn(moves::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(planner::run(Arc::clone(&self.router), stop()));
+        crate::task::spawn(repair::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(poll::run(Arc::clone(replicas), stop()));
         crate::task::spawn(followers::confirm_idle(Arc::clone(replicas), stop()));
         crate::task::spawn(health_watch::run(Arc::clone(replicas), stop()));

@@ -3,7 +3,9 @@
 use crate::context::Context;
 use crate::health::watch::of_group;
 use crate::ids::ReplicaId;
+use crate::map::{Map, Standing};
 use crate::replica::Replica;
+use crate::replica::hand_over::is_caught_up;
 use crate::replicas::Replicas;
 use crate::router::Router;
 use crate::types::RaftLogId;
@@ -18,6 +20,8 @@ use openraft::async_runtime::WatchReceiver;
 pub const CAN_LEAD: &str = "can_lead";
 /// Suffix of the figures that count the nodes with other settings: `policies_differ`.
 pub const DIFFER: &str = "_differ";
+/// Prefix of the figures with the bytes so far of a snapshot that is being received; the shard's number follows.
+pub const SNAPSHOT_RECEIVED: &str = "snapshot_received_bytes_";
 
 /// The figures of one running replica, for metrics.
 #[derive(Clone, Debug)]
@@ -76,6 +80,7 @@ pub fn node(replicas: &Replicas) -> NodeStatus {
     shards.dedup_by_key(|shard| shard.shard);
     let differing = context.health.differing().into_iter();
     let log = context.log.stats();
+    let received = context.links.transfers().received().into_iter();
     let figure = |name: &str, value: u64| Figure { name: name.to_owned(), value };
     NodeStatus {
         node: context.config.node.as_u64(),
@@ -95,6 +100,8 @@ pub fn node(replicas: &Replicas) -> NodeStatus {
         ]
         .into_iter()
         .chain(differing.map(|(name, peers)| figure(&format!("{name}{DIFFER}"), peers.len() as u64)))
+        .chain(received.map(|(shard, bytes)| figure(&format!("{SNAPSHOT_RECEIVED}{shard}"), bytes)))
+        .take(hapax_wire::limits::FIGURES)
         .collect(),
     }
 }
@@ -146,7 +153,20 @@ pub fn group_stats(context: &Context, replica: &Replica) -> GroupStats {
     }
 }
 
-fn stopped(shard: u32, replica: ReplicaId) -> ShardStatus {
+/// How many more voters that answer and have caught up a shard should have. Only its leader knows.
+#[must_use]
+pub fn missing_replicas(map: &Map, replica: &Replica) -> Option<usize> {
+    replica.state().lead()?;
+    let placement = replica.placement();
+    let nodes = map.nodes.iter().filter(|node| node.standing == Standing::Serves).count();
+    let wanted = map.row(placement.shard)?.staying().len().max(map.settings.replicas_with(nodes));
+    let is_sound = |voter: &ReplicaId| *voter == placement.replica || is_caught_up(replica, *voter);
+    Some(wanted.saturating_sub(replica.voters().iter().filter(is_sound).count()))
+}
+
+/// The status of a replica that does not run.
+#[must_use]
+pub fn stopped(shard: u32, replica: ReplicaId) -> ShardStatus {
     ShardStatus {
         shard,
         replica: replica.as_u64(),

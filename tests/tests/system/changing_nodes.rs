@@ -22,7 +22,7 @@ async fn settled(cluster: &TestCluster, name: &str) -> Result<()> {
         let named = nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["name"] == name);
         let replicas: Vec<Option<u64>> = named.map(|node| node["replicas"].as_u64()).collect();
         let mut rows = shards["shards"].as_array().into_iter().flatten();
-        let is_done = replicas == [Some(REPLICAS)] && rows.all(|row| row["leaving"] == serde_json::json!([]));
+        let is_done = replicas == [Some(REPLICAS)] && rows.all(|row| row["moving"] == false);
         if is_done { Ok(()) } else { Err(format!("{nodes} {shards}")) }
     })
     .await

@@ -94,6 +94,23 @@ pub async fn edit(router: &Arc<Router>, changes: &[Change], within: Duration) ->
     }
 }
 
+/// Makes changes to exactly this version of the map; returns whether they are now in the next one.
+///
+/// # Errors
+/// [`EditError`].
+pub async fn edit_version(router: &Arc<Router>, map: &Map, changes: &[Change]) -> Result<bool, EditError> {
+    let context = router.context();
+    let Some(next) = map.with(changes)? else { return Ok(false) };
+    if context.links.has_old_node() {
+        return Err(EditError::OldNode);
+    }
+    let published = publish(router, &next).await.map_err(|why| EditError::Unavailable(why.to_string()))?;
+    let is_made = published == next;
+    context.map.take(published).await?;
+    context.map.spread();
+    Ok(is_made)
+}
+
 /// Publishes a map, unless its version has a content already; returns the one that it has.
 async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
     let bytes = next.to_bytes().map_err(refused)?;

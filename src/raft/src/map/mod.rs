@@ -7,6 +7,7 @@
 //! | [`follow`] | asks peers for newer ones; runs the replicas that the map gives this node, and removes others |
 //! | [`moves`] | moves the groups that this node leads to their rows |
 //! | [`plan`], [`planner`] | what should change: lost and drained nodes, replication, even loads |
+//! | [`repair`] | replaces this node's damaged replicas |
 //! | [`join`] | takes a node into the cluster |
 
 pub mod current;
@@ -16,8 +17,11 @@ pub mod join;
 pub mod moves;
 pub mod plan;
 pub mod planner;
+pub mod repair;
 
-pub use hapax_wire::map::{Change, Map, MapError, MapNode, Member, Row, Settings, Site, Standing};
+pub use hapax_wire::map::{
+    Change, Map, MapError, MapNode, Member, Row, Settings, SettingsUpdate, Site, Standing,
+};
 
 #[cfg(test)]
 mod tests;

@@ -8,12 +8,12 @@ use hapax_core::META_SHARD;
 use hapax_wire::ClusterId;
 use std::collections::{BTreeMap, BTreeSet};
 
-fn id(number: u64) -> NodeId {
+pub(super) fn id(number: u64) -> NodeId {
     NodeId::from_u64(number << 16)
 }
 
 /// A cluster that was founded by so many nodes.
-fn founded(nodes: u64, shards: u32, replication: u8) -> Map {
+pub(super) fn founded(nodes: u64, shards: u32, replication: u8) -> Map {
     let row =
         |shard: u64| (0..u64::from(replication)).map(|at| id((shard + at) % nodes + 1).replica(0)).collect();
     let layout = Layout {
@@ -25,7 +25,7 @@ fn founded(nodes: u64, shards: u32, replication: u8) -> Map {
     layout.to_map(ClusterId([1; 16]))
 }
 
-fn join(number: u64, zone: &str) -> Change {
+pub(super) fn join(number: u64, zone: &str) -> Change {
     let site = Site { zone: zone.to_owned(), peer_addr: "p:1".to_owned(), client_addr: "c:1".to_owned() };
     Change::Join { id: id(number), name: format!("node-{number}"), site }
 }

@@ -6,6 +6,7 @@ use crate::lives::Lives;
 use crate::map::Map;
 use crate::peer::connection::Introduction;
 use crate::peer::link::PeerLink;
+use crate::peer::transfers::Transfers;
 use hapax_core::command::{FORMAT, FORMAT_OLDEST};
 use hapax_wire::version::VERSION_OF_MAPS;
 use parking_lot::RwLock;
@@ -23,6 +24,7 @@ pub struct Links {
     /// The map that the links follow.
     map: Arc<RwLock<Option<Arc<Map>>>>,
     queue_bytes: usize,
+    transfers: Arc<Transfers>,
     connect: Duration,
     /// The newest command format that all nodes are known to support.
     format: AtomicU8,
@@ -45,6 +47,7 @@ impl Links {
             me: Introduction::of(config),
             lives: Arc::clone(lives),
             map: Arc::default(),
+            transfers: Arc::default(),
             queue_bytes: config.limits.peer_queue_bytes,
             connect: Duration::from_millis(config.timing.connect_ms),
             format: AtomicU8::new(FORMAT_OLDEST),
@@ -56,6 +59,7 @@ impl Links {
     pub fn follow(&self, map: &Map) {
         self.lives.set_nodes(map.nodes.iter().map(|node| node.id));
         *self.map.write() = Some(Arc::new(map.clone()));
+        self.transfers.set_limit(map.settings.snapshot_bytes_per_s);
         let mut known = self.nodes.write();
         known.retain(|node, _| map.node(*node).is_some());
         for node in &map.nodes {
@@ -144,6 +148,12 @@ impl Links {
     pub fn client_addr(&self, node: NodeId) -> Option<String> {
         let moved = self.lives.moved(node).map(|moved| moved.client);
         moved.or_else(|| self.config_of(node).map(|config| config.client_addr))
+    }
+
+    /// The snapshots that this node sends and receives.
+    #[must_use]
+    pub fn transfers(&self) -> &Arc<Transfers> {
+        &self.transfers
     }
 
     /// How this node introduces itself.

@@ -21,3 +21,4 @@ pub mod replies;
 pub mod service;
 pub mod snapshot_in;
 pub mod snapshot_out;
+pub mod transfers;

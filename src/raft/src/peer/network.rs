@@ -294,6 +294,7 @@ impl RaftNetworkV2<Types> for Network {
             connect: Duration::from_millis(self.timing.connect_ms),
             installing: Duration::from_millis(self.timing.snapshot_ms),
             breaks,
+            transfers: Arc::clone(self.links.transfers()),
         };
         let last = snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index);
         let sending = self.held.sending(self.target.as_u64(), last);

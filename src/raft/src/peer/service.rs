@@ -120,7 +120,8 @@ async fn give_snapshot(
     write: &mut tokio::io::WriteHalf<crate::env::net::Stream>,
 ) -> Result<(), SnapshotError> {
     let refused = |why: &str| SnapshotError::Refused(why.to_owned());
-    let replica = host.router().and_then(|router| router.replicas().by_id(ask.shard, ask.to));
+    let router = host.router().ok_or_else(|| refused("the node has no such replica"))?;
+    let replica = router.replicas().by_id(ask.shard, ask.to);
     let replica = replica.ok_or_else(|| refused("the node has no such replica"))?;
     replica.state().records.flush().await?;
     let source = replica.state().records.view()?;
@@ -129,7 +130,7 @@ async fn give_snapshot(
         return Err(refused("the snapshot does not reach far enough"));
     }
     let ends = Ends { shard: ask.shard, from: ask.to, to: 0, ballot: Ballot::default() };
-    write_snapshot(write, rpc, &ends, &meta, &source).await
+    write_snapshot(write, rpc, &ends, &meta, &source, router.context().links.transfers()).await
 }
 
 async fn take_request(

@@ -33,14 +33,16 @@ pub async fn receive(
     read: &mut ReadHalf<Stream>,
     decoder: &mut Decoder,
 ) -> io::Result<SnapshotReply> {
-    let replica = host.router().and_then(|router| router.replicas().by_id(open.shard, open.to));
-    let Some(replica) = replica else {
+    let router = host.router();
+    let replica = router.as_ref().and_then(|router| router.replicas().by_id(open.shard, open.to));
+    let (Some(router), Some(replica)) = (router, replica) else {
         return Ok(refused(Ballot::default(), "the node has no such replica"));
     };
     let mut sink = match env::blocking(|| replica.state().records.install()) {
         Ok(sink) => sink,
         Err(error) => return Ok(refused(Ballot::default(), &error.to_string())),
     };
+    let receiving = router.context().links.transfers().receiving(open.shard);
     loop {
         let frame =
             timeout(CHUNK, next_frame(read, decoder)).await.map_err(|_| io::ErrorKind::TimedOut)??;
@@ -48,6 +50,7 @@ pub async fn receive(
         let part = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
         match part.body {
             PeerBody::SnapshotChunk(chunk) if part.rpc == rpc => {
+                receiving.chunk(chunk.bytes.len()).await;
                 if crc32c::crc32c(chunk.bytes.as_slice()) != chunk.crc {
                     return Ok(refused(Ballot::default(), "a chunk does not match its checksum"));
                 }

@@ -8,6 +8,7 @@ use crate::env;
 use crate::ids::ReplicaId;
 use crate::peer::connection::{HandshakeError, Introduction, dial, next_frame, write_out};
 use crate::peer::convert::{ballot, to_position, vote};
+use crate::peer::transfers::Transfers;
 use crate::replica::snapshot::SnapshotData;
 use crate::types::{SnapshotMeta, Types, Vote};
 use bytes::BytesMut;
@@ -16,6 +17,7 @@ use hapax_wire::peer::{
     Ballot, Channel, PeerBody, PeerFrame, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply,
 };
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWrite;
 use tokio::sync::watch;
@@ -46,6 +48,8 @@ pub struct Route {
     pub installing: Duration,
     /// Notifies when the link to the follower's node breaks. The link was up when this was created.
     pub breaks: watch::Receiver<()>,
+    /// This node's rate limit.
+    pub transfers: Arc<Transfers>,
 }
 
 /// The reason why a snapshot was not installed.
@@ -97,7 +101,7 @@ pub async fn send(
         Ends { shard: route.shard, from: route.from.as_u64(), to: route.to.as_u64(), ballot: ballot(leader) };
     let mut breaks = route.breaks.clone();
     let sending = async {
-        write_snapshot(&mut write, RPC, &ends, &snapshot.meta, &source).await?;
+        write_snapshot(&mut write, RPC, &ends, &snapshot.meta, &source, &route.transfers).await?;
         // A node that vanished never answers here, but its link is used every second. Nothing else is sent to the
         // follower until this ends.
         match timeout(route.installing, breaks.changed()).await {
@@ -151,6 +155,7 @@ pub async fn write_snapshot<W: AsyncWrite + Unpin>(
     ends: &Ends,
     meta: &SnapshotMeta,
     source: &SnapshotSource,
+    transfers: &Transfers,
 ) -> Result<(), SnapshotError> {
     let last = meta.last_log_id.as_ref().map(to_position);
     let open = SnapshotOpen {
@@ -168,6 +173,7 @@ pub async fn write_snapshot<W: AsyncWrite + Unpin>(
     let mut sent = 0u32;
     while let Some(chunk) = env::blocking(|| chunks.next()) {
         let bytes = chunk?;
+        transfers.send(bytes.len()).await;
         let crc = crc32c::crc32c(&bytes);
         write_frame(write, rpc, SnapshotChunk { seq: sent, crc, bytes: bytes.into() }).await?;
         sent += 1;

@@ -140,6 +140,7 @@ async fn fetch_from(
     frame.put(&mut out).map_err(|fault| FetchError::Connection(fault.to_string()))?;
     write_out(&mut stream, &out).await?;
     let mut sink = records.install()?;
+    let receiving = context.links.transfers().receiving(records.id().shard);
     loop {
         let frame = timeout(CHUNK, next_frame(&mut stream, &mut decoder)).await;
         let frame = frame.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
@@ -147,7 +148,10 @@ async fn fetch_from(
         let part = PeerFrame::take(&frame).map_err(|fault| FetchError::Connection(fault.to_string()))?;
         match part.body {
             PeerBody::SnapshotOpen(_) => {}
-            PeerBody::SnapshotChunk(chunk) => env::blocking(|| sink.write(chunk.bytes.as_slice()))?,
+            PeerBody::SnapshotChunk(chunk) => {
+                receiving.chunk(chunk.bytes.len()).await;
+                env::blocking(|| sink.write(chunk.bytes.as_slice()))?;
+            }
             PeerBody::SnapshotEnd(_) => {
                 // The received data decides how far the snapshot reaches, whatever was announced.
                 if sink.position() < Some(needed) {

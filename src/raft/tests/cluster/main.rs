@@ -24,6 +24,7 @@ mod lives;
 mod membership;
 mod node;
 mod overtaken;
+mod planning;
 mod quorum;
 mod quota;
 mod replaced;

@@ -4,7 +4,7 @@ use crate::asks::{claim, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{META_SHARD, Reply, StateKind};
 use hapax_raft::ids::{NodeId, ReplicaId};
-use hapax_raft::map::Change;
+use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
 use hapax_store::log::GroupId;
 use std::collections::BTreeSet;
@@ -43,6 +43,8 @@ async fn the_leaders_replica_moves_to_another_node() {
     let token = token_of(&cluster.ask(old, claim("before", 1, 0)).await);
     cluster.insist(old, complete("before", token, "x")).await;
 
+    // The planner would even out what is moved by hand.
+    crate::planning::set(&cluster, old, SettingsUpdate { paused: Some(true), ..Default::default() }).await;
     let (from, to) = (cluster.homes[old].id, cluster.homes[new].id);
     for shard in [SHARD, META_SHARD] {
         let change = Change::Move { shard, from: Some(from.replica(0)), to: Some(to) };

@@ -2,6 +2,7 @@
 
 use super::args::Globals;
 use super::exit::Exit;
+use super::groups::Groups;
 use super::render::Screen;
 use super::session::Session;
 use anyhow::Context as _;
@@ -60,7 +61,9 @@ enum NodeCommand {
 #[command(after_help = "\
 Examples:
   hapax shard list
-  hapax shard move 3 --from node-1 --to node-4")]
+  hapax shard move 3 --from node-1 --to node-4
+
+The cluster evens out the replicas again after a move, unless it is paused: see `hapax cluster set`.")]
 pub(super) struct ShardArgs {
     #[command(subcommand)]
     command: ShardCommand,
@@ -68,7 +71,7 @@ pub(super) struct ShardArgs {
 
 #[derive(Subcommand, Clone, Debug)]
 enum ShardCommand {
-    /// Show where the replicas of each shard should be, and which are on their way
+    /// Show where the replicas of each shard should be, their roles, and what new ones still lack
     List,
     /// Move a replica to another node
     Move {
@@ -111,7 +114,11 @@ impl NodeArgs {
             Standing::Leaves => map.node(id).is_none(),
             _ => map.replicas_on(id).next().is_none(),
         };
-        let left = |map: &Map| format!("{name}: {} replicas left", map.replicas_on(id).count());
+        let left = async |map: &Map| {
+            let paused =
+                if map.settings.paused { "; waiting for `hapax cluster set --paused false`" } else { "" };
+            format!("{name}: {} replicas left{paused}", map.replicas_on(id).count())
+        };
         let map = wait(&session, screen, changed, is_done, left).await?;
         show(screen, nodes_as_json(&map), nodes_as_text(&map))
     }
@@ -123,7 +130,7 @@ impl ShardArgs {
         let session = Session::open(globals, screen).await?;
         let map = session.client().map(Vec::new()).await?;
         let ShardCommand::Move { shard, from, to, no_wait } = &self.command else {
-            return show(screen, rows_as_json(&map), rows_as_text(&map));
+            return show_rows(&session, screen, &map).await;
         };
         let row = map.row(*shard).with_context(|| format!("there is no shard {}", shard_name(*shard)))?;
         let (from, to) = (find(&map, from)?, find(&map, to)?);
@@ -133,9 +140,12 @@ impl ShardArgs {
         let change = Change::Move { shard: *shard, from: Some(replica), to: Some(to.id) };
         let changed = session.client().map(vec![change]).await?;
         let is_done = |map: &Map| map.row(*shard).is_none_or(|row| !row.is_moving());
-        let left = |_: &Map| format!("shard {} is being moved", shard_name(*shard));
+        let left = async |map: &Map| {
+            let group = Groups::ask(session.client()).await.line(map, map.row(*shard).unwrap_or(row));
+            format!("shard {}: {group}", shard_name(*shard))
+        };
         let map = if *no_wait { changed } else { wait(&session, screen, changed, is_done, left).await? };
-        show(screen, rows_as_json(&map), rows_as_text(&map))
+        show_rows(&session, screen, &map).await
     }
 }
 
@@ -145,11 +155,11 @@ async fn wait(
     screen: Screen,
     mut map: Map,
     is_done: impl Fn(&Map) -> bool,
-    left: impl Fn(&Map) -> String,
+    left: impl AsyncFn(&Map) -> String,
 ) -> anyhow::Result<Map> {
     let mut said = String::new();
     while !is_done(&map) {
-        let now = left(&map);
+        let now = left(&map).await;
         if now != said {
             screen.err(&format!("{now}\n"))?;
             said = now;
@@ -176,7 +186,7 @@ fn find<'a>(map: &'a Map, name: &str) -> anyhow::Result<&'a MapNode> {
     Ok(node)
 }
 
-fn show(screen: Screen, json: Value, text: String) -> anyhow::Result<Exit> {
+pub(super) fn show(screen: Screen, json: Value, text: String) -> anyhow::Result<Exit> {
     if screen.json {
         screen.json(&json)?
     } else {
@@ -231,24 +241,32 @@ fn names(map: &Map, row: &Row, stay: bool) -> Vec<String> {
     members.map(|member| name(member.replica.node())).collect()
 }
 
-fn rows_as_text(map: &Map) -> String {
-    let mut out = table(&["SHARD", "REPLICAS", "LEAVING"]);
+async fn show_rows(session: &Session, screen: Screen, map: &Map) -> anyhow::Result<Exit> {
+    let groups = Groups::ask(session.client()).await;
+    show(screen, rows_as_json(map, &groups), rows_as_text(map, &groups))
+}
+
+fn rows_as_text(map: &Map, groups: &Groups) -> String {
+    let mut out = table(&["SHARD", "REPLICAS", "LEAVING", "GROUP"]);
     for row in &map.rows {
         out.add_row([
             shard_name(row.shard),
             names(map, row, true).join(" "),
             names(map, row, false).join(" "),
+            groups.line(map, row),
         ]);
     }
     format!("{out}\n")
 }
 
-fn rows_as_json(map: &Map) -> Value {
+fn rows_as_json(map: &Map, groups: &Groups) -> Value {
     let row = |row: &Row| {
         json!({
             "shard": shard_name(row.shard),
             "replicas": names(map, row, true),
             "leaving": names(map, row, false),
+            "moving": row.is_moving(),
+            "group": groups.of(map, row),
         })
     };
     json!({ "version": map.version, "shards": map.rows.iter().map(row).collect::<Vec<_>>() })

@@ -15,6 +15,7 @@ mod forget;
 mod gateway;
 mod get;
 mod given;
+mod groups;
 mod input;
 mod list;
 mod paste;
@@ -25,6 +26,7 @@ mod resolve;
 mod run;
 mod server;
 mod session;
+mod settings;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -84,6 +86,7 @@ enum Command {
     Forget(forget::ForgetArgs),
     Run(run::RunArgs),
     Status(status::StatusArgs),
+    Cluster(settings::ClusterArgs),
     Node(cluster::NodeArgs),
     Shard(cluster::ShardArgs),
     Cert(cert::CertArgs),
@@ -156,6 +159,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Dev(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Status(args) => args.run(globals, screen).await,
+            Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
             Command::Shard(args) => args.run(globals, screen).await,
             command => {
@@ -210,6 +214,7 @@ async fn verb(
         | Command::Gateway(_)
         | Command::Run(_)
         | Command::Status(_)
+        | Command::Cluster(_)
         | Command::Node(_)
         | Command::Shard(_)
         | Command::Cert(_)

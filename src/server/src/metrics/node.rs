@@ -4,7 +4,7 @@ use super::{Families, Kind};
 use hapax_core::shard_name;
 use hapax_raft::health::Health;
 use hapax_raft::node::{self, Node};
-use hapax_raft::status::{GroupStats, group_stats};
+use hapax_raft::status::{GroupStats, group_stats, missing_replicas};
 use hapax_store::log::LogStats;
 use hapax_wire::status::ShardRole;
 use std::time::Duration;
@@ -20,6 +20,7 @@ pub fn of_node(node: &Node) -> Families {
     of_leaders(&mut families, &groups, &stopped);
     of_shards(&mut families, &groups);
     of_health(&mut families, &context.health);
+    of_map(&mut families, node);
     of_protocol(&mut families, &groups);
     of_log(&mut families, &node.context().log.stats());
     let troubles = float(stopped.len() as u64);
@@ -77,6 +78,28 @@ fn of_leaders(families: &mut Families, groups: &[GroupStats], stopped: &[u32]) {
         let stopped = stopped.iter().map(|shard| (vec![("shard", shard_name(*shard))], 0.0));
         families.labelled(Kind::Gauge, name, help, running.chain(stopped));
     }
+}
+
+fn of_map(families: &mut Families, node: &Node) {
+    let map = node.map();
+    let help = "The version of the cluster's map on this node";
+    families.single(Kind::Gauge, "hapax_map_version", help, float(map.version));
+    let help = "1 while the cluster starts no moves or repairs by itself";
+    families.single(Kind::Gauge, "hapax_planner_paused", help, bool_of(map.settings.paused));
+    let label = |shard| vec![("shard", shard_name(shard))];
+    let own = map.rows.iter().filter(|row| row.members_on(node.context().config.node) > 0);
+    let moving = own.map(|row| (label(row.shard), bool_of(row.is_moving())));
+    families.labelled(
+        Kind::Gauge,
+        "hapax_shard_moving",
+        "1 while a replica joins or leaves the shard",
+        moving,
+    );
+    let missing = node.replicas().running().into_iter().filter_map(|replica| {
+        Some((label(replica.placement().shard), float(missing_replicas(&map, &replica)? as u64)))
+    });
+    let help = "On the leader: voters that the shard should have, less those that answer and have caught up";
+    families.labelled(Kind::Gauge, "hapax_shard_replicas_missing", help, missing);
 }
 
 fn of_health(families: &mut Families, health: &Health) {

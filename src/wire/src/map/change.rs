@@ -3,7 +3,7 @@
 //! Contract: a change is judged against the map that it is made from, and made as a whole or not at all. Made twice it
 //! changes nothing the second time, so an editor that does not know whether it succeeded may try again.
 
-use super::{Map, MapError, MapNode, Member, Row, Site, Standing, rule};
+use super::{Map, MapError, MapNode, Member, Row, SettingsUpdate, Site, Standing, rule};
 use crate::ids::{NodeId, ReplicaId};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
@@ -49,6 +49,26 @@ pub enum Change {
         /// The version that last changed the row.
         changed: u64,
     },
+    /// Settings get new values.
+    Set(SettingsUpdate),
+    /// A damaged replica is replaced by a new one on its node.
+    Repair {
+        /// The shard.
+        shard: u32,
+        /// The damaged replica.
+        replica: ReplicaId,
+        /// The time, ms since 1970.
+        at_ms: u64,
+    },
+    /// A replica that was leaving stays after all. Its log is whole as long as the row names it.
+    Keep {
+        /// The shard.
+        shard: u32,
+        /// The replica that stays.
+        replica: ReplicaId,
+        /// The replica that leaves instead.
+        instead_of: ReplicaId,
+    },
     /// Another replica is the preferred leader.
     Prefer {
         /// The shard.
@@ -65,6 +85,8 @@ impl Change {
     pub fn is_order(&self) -> bool {
         match self {
             Self::Stand { .. } | Self::Prefer { .. } => true,
+            Self::Set(_) => true,
+            Self::Repair { .. } | Self::Keep { .. } => false,
             // On one node the old replica is stopped first, which only the cluster knows to be safe.
             Self::Move { from: Some(from), to: Some(to), .. } => from.node() != *to,
             Self::Move { .. } | Self::Join { .. } | Self::Leave { .. } | Self::Moved { .. } => false,
@@ -82,6 +104,9 @@ impl Encode for Change {
             Self::Move { shard, from, to } => (4u8, shard, from, to).encode(encoder),
             Self::Moved { shard, changed } => (5u8, shard, changed).encode(encoder),
             Self::Prefer { shard, leader } => (6u8, shard, leader).encode(encoder),
+            Self::Set(update) => (7u8, update).encode(encoder),
+            Self::Repair { shard, replica, at_ms } => (8u8, shard, replica, at_ms).encode(encoder),
+            Self::Keep { shard, replica, instead_of } => (9u8, shard, replica, instead_of).encode(encoder),
         }
     }
 }
@@ -110,6 +135,15 @@ impl<Context> Decode<Context> for Change {
                 let (shard, leader) = Decode::decode(decoder)?;
                 Self::Prefer { shard, leader }
             }
+            7 => Self::Set(Decode::decode(decoder)?),
+            8 => {
+                let (shard, replica, at_ms) = Decode::decode(decoder)?;
+                Self::Repair { shard, replica, at_ms }
+            }
+            9 => {
+                let (shard, replica, instead_of) = Decode::decode(decoder)?;
+                Self::Keep { shard, replica, instead_of }
+            }
             _ => return Err(DecodeError::Other("unknown change of the map")),
         })
     }
@@ -133,6 +167,13 @@ impl std::fmt::Display for Change {
                 write!(f, "shard {shard} loses replica {from}")
             }
             Self::Move { shard, from: None, to: None } => write!(f, "shard {shard} stays"),
+            Self::Set(update) => write!(f, "settings: {update}"),
+            Self::Repair { shard, replica, .. } => {
+                write!(f, "shard {shard} replaces replica {replica} in place")
+            }
+            Self::Keep { shard, replica, instead_of } => {
+                write!(f, "shard {shard} keeps replica {replica} instead of {instead_of}")
+            }
             Self::Moved { shard, .. } => write!(f, "shard {shard} has moved"),
             Self::Prefer { shard, leader } => write!(f, "shard {shard} prefers node {leader} as its leader"),
         }
@@ -168,11 +209,20 @@ impl Map {
             Change::Stand { id, standing } => self.stand(*id, *standing)?,
             Change::Leave { id } => self.leave(*id)?,
             Change::Move { shard, from, to } => self.exchange(*shard, *from, *to)?,
+            Change::Set(update) => self.settings.update(update)?,
+            Change::Repair { shard, replica, at_ms } => {
+                self.exchange(*shard, Some(*replica), Some(replica.node()))?;
+                self.row_mut(*shard)?.repaired_ms = Some(*at_ms);
+            }
+            Change::Keep { shard, replica, instead_of } => {
+                self.row_mut(*shard)?.keep(*replica, *instead_of)?
+            }
             Change::Moved { shard, changed } => {
                 let row = self.row_mut(*shard)?;
                 // A report of an earlier row says nothing about this one.
                 if row.changed == *changed {
                     row.members.retain(|member| member.stays);
+                    row.arrived = row.next;
                 }
             }
             Change::Prefer { shard, leader } => {
@@ -235,7 +285,7 @@ impl Map {
         }
         // A replica that is on its way can be replaced: its node may be gone. Those that leave stay in the row until the group
         // is as it says, whatever comes in between.
-        if row.is_moving() && (from.is_none() || to.is_none()) {
+        if row.has_leaving() && (from.is_none() || to.is_none()) {
             return Err(rule(format!("shard {shard} is being moved: try again when that is done")));
         }
         let mut at = row.members.len();
@@ -286,6 +336,14 @@ impl Map {
 }
 
 impl Row {
+    fn keep(&mut self, replica: ReplicaId, instead_of: ReplicaId) -> Result<(), MapError> {
+        for (id, stays) in [(replica, true), (instead_of, false)] {
+            let member = self.members.iter_mut().find(|member| member.replica == id);
+            member.ok_or_else(|| rule(format!("shard {} has no replica {id}", self.shard)))?.stays = stays;
+        }
+        Ok(())
+    }
+
     /// Whether this exchange was made already.
     fn is_done(&self, from: Option<ReplicaId>, to: Option<NodeId>) -> bool {
         let staying = self.staying();

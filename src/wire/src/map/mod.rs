@@ -5,8 +5,10 @@
 //! old map costs work, never a record.
 
 mod change;
+mod settings;
 
 pub use change::Change;
+pub use settings::{Settings, SettingsUpdate};
 
 use crate::ids::{NodeId, ReplicaId};
 use crate::peer::{Roster, RosterNode, RosterShard};
@@ -20,8 +22,6 @@ use std::collections::BTreeSet;
 pub const MAP_BYTES_MAX: usize = hapax_core::limits::RESULT_BYTES;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<{ 16 * MAP_BYTES_MAX }>> =
     bincode::config::standard().with_limit::<{ 16 * MAP_BYTES_MAX }>();
-/// How many replicas a shard should have at least, where nothing else was said.
-const REPLICATION: u8 = 3;
 /// The first byte of the encoding.
 const FORMAT: u8 = 1;
 
@@ -38,13 +38,6 @@ pub struct Map {
     pub nodes: Vec<MapNode>,
     /// One row for each data shard, by number, then that of the meta shard.
     pub rows: Vec<Row>,
-}
-
-/// What holds for all shards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct Settings {
-    /// How many replicas a shard should have.
-    pub replication: u8,
 }
 
 /// A node of the cluster.
@@ -106,6 +99,10 @@ pub struct Row {
     pub members: Vec<Member>,
     /// The incarnation of the next replica. It only rises, so no replica id is ever used twice.
     pub next: u16,
+    /// The value of `next` when the group last reached its row: replicas from this incarnation on are still arriving.
+    pub arrived: u16,
+    /// When a damaged replica was last replaced, ms since 1970.
+    pub repaired_ms: Option<u64>,
     /// The version that last changed this row.
     pub changed: u64,
 }
@@ -149,7 +146,8 @@ impl Map {
     ) -> Self {
         // A shard with a replica on every node would have more if there were more nodes.
         let is_on_all = usize::from(replication) == nodes.len();
-        let replication = if is_on_all { replication.max(REPLICATION) } else { replication };
+        let replication =
+            if is_on_all { replication.max(Settings::default().replication) } else { replication };
         let node = |(id, name): &(NodeId, String)| MapNode {
             id: *id,
             name: name.clone(),
@@ -161,9 +159,9 @@ impl Map {
         let meta = table.first().map(|row| (META_SHARD, row));
         let rows = (0..).zip(table).chain(meta).map(|(shard, replicas)| {
             let members = replicas.iter().map(|replica| Member { replica: *replica, stays: true }).collect();
-            Row { shard, members, next: 1, changed: 1 }
+            Row { shard, members, next: 1, arrived: 1, repaired_ms: None, changed: 1 }
         });
-        let settings = Settings { replication };
+        let settings = Settings { replication, ..Settings::default() };
         Self { cluster, version: 1, settings, nodes, rows: rows.collect() }
     }
 
@@ -290,9 +288,25 @@ impl Row {
         stay.iter().chain(&leave).map(|member| member.replica).collect()
     }
 
-    /// Whether a replica leaves the group.
+    /// The new replicas that the group has not reported as voters yet.
+    pub fn arriving(&self) -> impl Iterator<Item = ReplicaId> {
+        let staying = self.members.iter().filter(|member| member.stays).map(|member| member.replica);
+        staying.filter(|replica| replica.incarnation() >= self.arrived)
+    }
+
+    /// How many of its members are on a node: two while one replaces the other in place.
+    #[must_use]
+    pub fn members_on(&self, node: NodeId) -> usize {
+        self.members.iter().filter(|member| member.replica.node() == node).count()
+    }
+
+    /// Whether a replica joins or leaves the group.
     #[must_use]
     pub fn is_moving(&self) -> bool {
+        self.has_leaving() || self.arriving().next().is_some()
+    }
+
+    fn has_leaving(&self) -> bool {
         self.members.iter().any(|member| !member.stays)
     }
 
