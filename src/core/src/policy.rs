@@ -54,6 +54,7 @@ pub enum FingerprintRule {
     /// A missing one counts as [`crate::Fingerprint::EMPTY`].
     Optional,
 }
+tagged!(FingerprintRule { 1 => Required, 2 => Optional });
 
 /// The policy of a tenant's operation. Durations in ms.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -52,7 +52,7 @@ pub struct NodeConfig {
     pub join: Vec<String>,
     /// The name of the engine that keeps the records, for status and metrics.
     pub engine: &'static str,
-    /// All policies.
+    /// The policies that apply until the map has any.
     pub policies: PolicyTable,
     /// Settings that must be the same on every node; peers compare them.
     pub settings: Vec<Setting>,

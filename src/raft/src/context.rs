@@ -12,7 +12,6 @@ use crate::peer::links::Links;
 use crate::replica::halts::Halts;
 use crate::serve::payloads::Payloads;
 use hapax_core::LeaderHint;
-use hapax_core::policy::Policies;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use parking_lot::Mutex;
@@ -27,10 +26,6 @@ pub type LeaderHints = Arc<dyn Fn(u32) -> Option<LeaderHint> + Send + Sync>;
 pub struct Context {
     /// The configuration.
     pub config: NodeConfig,
-    /// The policies, checked and indexed.
-    pub policies: Policies,
-    /// Whether any policy has a quota.
-    pub has_quotas: bool,
     /// Clocks and randomness.
     pub env: Env,
     /// The log of all groups.

@@ -24,7 +24,6 @@ use crate::serve::disk_loads;
 use crate::serve::payloads::Payloads;
 use crate::status;
 use crate::stop::StopFlag;
-use hapax_core::policy::Policies;
 use hapax_core::{Access, META_SHARD};
 use hapax_store::disk::Disk;
 use hapax_store::log::Log;
@@ -43,7 +42,7 @@ use tokio::time::{Instant, timeout};
 pub enum StartError {
     /// The policies break their rules.
     #[error(transparent)]
-    Policy(#[from] hapax_core::policy::PolicyError),
+    Policy(crate::map::MapError),
     /// The disk cannot read at the moment which replicas must not serve.
     #[error("cannot read which replicas were stopped: {0}")]
     Halts(std::io::Error),
@@ -97,11 +96,10 @@ impl Node {
         let lives = Arc::clone(acceptor.host().lives());
         let links = Links::new(&config, &lives);
         let Stored { log, records, disk, dir } = stored;
-        let map = CurrentMap::new(Arc::clone(&disk), dir, map);
+        let map = CurrentMap::new(Arc::clone(&disk), dir, map, config.policies.clone())
+            .map_err(StartError::Policy)?;
         links.follow(&map.now());
         let mut context = Context {
-            policies: Policies::new(&config.policies)?,
-            has_quotas: has_quotas(&config.policies),
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
             clocks: Arc::new(ClockFile::open(disk, dir, &env)),
             engine: config.engine,
@@ -152,9 +150,7 @@ impl Node {
         crate::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
         crate::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
         crate::task::spawn(exchange::run(Arc::clone(context), stop()));
-        if context.has_quotas {
-            crate::task::spawn(quotas::run(Arc::clone(replicas), stop()));
-        }
+        crate::task::spawn(quotas::run(Arc::clone(replicas), stop()));
         let every = Duration::from_millis(context.config.timing.maintain_ms);
         crate::task::spawn(compare::run(Arc::clone(replicas), every, stop()));
     }
@@ -302,11 +298,6 @@ impl Node {
         exchange::last_round(self.context()).await;
         self.acceptor.stop();
     }
-}
-
-fn has_quotas(table: &hapax_core::PolicyTable) -> bool {
-    let has = |policy: &hapax_core::Policy| policy.max_inflight.is_some() || policy.max_records.is_some();
-    has(&table.default) || table.rules.iter().any(|rule| has(&rule.policy))
 }
 
 /// Calls of a node that wait for another caller's claim to end.

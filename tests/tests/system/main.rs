@@ -5,6 +5,7 @@ mod audited;
 mod bad_input;
 mod changing_certificates;
 mod changing_nodes;
+mod changing_settings;
 mod charges;
 mod command_line;
 mod dev;

@@ -39,6 +39,8 @@ struct Count {
     noted: BTreeMap<Address, Option<Span>>,
     /// Whether more records changed than could be noted.
     is_overrun: bool,
+    /// Whether claims are granted while the count is incomplete.
+    is_lenient: bool,
 }
 
 /// The next page of records that a count needs.
@@ -62,6 +64,19 @@ impl Quotas {
         let mut ledger = QuotaLedger::new();
         ledger.advance(now);
         Self { ledger, count: Some(Count::default()), reading: 0 }
+    }
+
+    /// The state of a running replica whose policies have just got their first quota. All replicas count at the same time then,
+    /// so refusing claims until they are done would be an outage: only the records counted so far apply.
+    #[must_use]
+    pub fn switched_on(now: LogTime) -> Self {
+        Self { count: Some(Count { is_lenient: true, ..Count::default() }), ..Self::uncounted(now) }
+    }
+
+    /// Whether claims under a quota can be decided, instead of being refused until the count is complete.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.count.as_ref().is_none_or(|count| count.is_lenient)
     }
 
     /// Restarts the count because the records were replaced; their log time is `now`.
@@ -132,7 +147,7 @@ impl Quotas {
     }
 
     /// The reply to a claim that a quota refuses, at the leader's stamp `now`; `None` if it may be proposed. `found` is
-    /// the record stored at its address. Until all records are counted, a claim that would count against a quota is
+    /// the record stored at its address. Until [`Quotas::is_ready`], a claim that would count against a quota is
     /// refused as `unavailable`, definite.
     pub fn refuse(
         &mut self,
@@ -151,7 +166,7 @@ impl Quotas {
         }
         let counts = !limits.on(self.ledger.kind(found)).is_none();
         // If quotas are only observed, exceeding one is better than leaving a claim unprotected.
-        (counts && !self.is_counted() && claim.terms.mode == Mode::Enforce).then(|| {
+        (counts && !self.is_ready() && claim.terms.mode == Mode::Enforce).then(|| {
             let text = "the records are still being counted for the operation's quota; try again";
             Reply::Error(Refusal::definite(ErrorCode::Unavailable, text))
         })

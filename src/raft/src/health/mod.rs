@@ -16,6 +16,7 @@ pub mod readiness;
 pub(crate) mod watch;
 
 use crate::ids::{NodeId, ReplicaId};
+use crate::map::{Map, policies};
 use crate::peer::links::Links;
 use crate::replica::voters::Voters;
 use disk::{Disk, DiskWatch};
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 
 /// The health of this node, and of its peers as far as it is known.
 pub struct Health {
-    settings: Vec<Setting>,
+    settings: Mutex<Vec<Setting>>,
     disk: Mutex<DiskWatch>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
@@ -44,7 +45,11 @@ impl Health {
     /// For a node with these settings, which must be the same on all nodes.
     #[must_use]
     pub fn new(settings: Vec<Setting>) -> Self {
-        Self { settings, disk: Mutex::new(DiskWatch::new(Instant::now())), peers: Mutex::default() }
+        Self {
+            settings: Mutex::new(settings),
+            disk: Mutex::new(DiskWatch::new(Instant::now())),
+            peers: Mutex::default(),
+        }
     }
 
     /// The state of this node's disk.
@@ -79,7 +84,7 @@ impl Health {
     /// connected to a majority, and all its replicas have counted quota usage.
     #[must_use]
     pub fn report(&self, could_lead: bool) -> Report {
-        Report { can_lead: self.can_lead() && could_lead, settings: self.settings.clone() }
+        Report { can_lead: self.can_lead() && could_lead, settings: self.settings.lock().clone() }
     }
 
     /// Each setting, with the peers where it differs.
@@ -90,7 +95,15 @@ impl Health {
             let differ = peers.iter().filter(|(_, peer)| peer.differing.contains(name));
             differ.map(|(node, _)| *node).collect()
         };
-        self.settings.iter().map(|setting| (setting.name.clone(), differ(&setting.name))).collect()
+        self.settings.lock().iter().map(|setting| (setting.name.clone(), differ(&setting.name))).collect()
+    }
+
+    /// Stops comparing what the map has made irrelevant: removed nodes, and configured policies that no longer apply.
+    fn follow(&self, map: &Map) {
+        self.peers.lock().retain(|peer, _| map.node(*peer).is_some());
+        if map.policies.is_some() {
+            self.settings.lock().retain(|setting| setting.name != policies::SETTING);
+        }
     }
 
     /// Forgets a peer's last report.
@@ -100,7 +113,7 @@ impl Health {
 
     /// Handles a peer's report, and logs when its settings begin or cease to differ.
     fn update(&self, peer: NodeId, name: &str, report: &Report) {
-        let differing = differing(&self.settings, &report.settings);
+        let differing = differing(&self.settings.lock(), &report.settings);
         let reported = Peer { can_lead: report.can_lead, differing: differing.clone() };
         let before = self.peers.lock().insert(peer, reported);
         if !report.can_lead && before.as_ref().is_none_or(|before| before.can_lead) {

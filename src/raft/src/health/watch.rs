@@ -115,6 +115,7 @@ pub(crate) async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
     loop {
         {
             let now = Instant::now();
+            context.health.follow(&context.map.now());
             left_alone.retain(|_, until| *until > now);
             let mut asked = context.links.all();
             asked.retain(|link| !left_alone.contains_key(&link.peer()));

@@ -3,11 +3,14 @@
 //! Contract: a map counts here once it is on disk, so a node that was killed never goes back to an older one. An older map
 //! never takes the place of a newer one.
 
+use super::policies::ActivePolicies;
 use super::{Map, MapError, Row};
 use crate::atomic_file::{AtomicFileError, Kind};
 use crate::env::aside;
+use hapax_core::PolicyTable;
 use hapax_store::disk::Disk;
 use hapax_wire::ClusterId;
+use parking_lot::RwLock;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,6 +24,9 @@ pub struct CurrentMap {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     map: watch::Sender<Arc<Map>>,
+    configured: PolicyTable,
+    /// Replaced before the map is, so they are never older than it.
+    policies: RwLock<Arc<ActivePolicies>>,
     /// One write at a time.
     saving: tokio::sync::Mutex<()>,
     /// Woken when a peer has shown that there is a newer one.
@@ -64,11 +70,20 @@ pub fn save(disk: &dyn Disk, dir: &Path, map: &Map) -> io::Result<()> {
 }
 
 impl CurrentMap {
-    /// This map, of which newer ones will be kept in `dir`.
-    #[must_use]
-    pub fn new(disk: Arc<dyn Disk>, dir: &Path, map: Map) -> Self {
+    /// This map, of which newer ones will be kept in `dir`. The `configured` policies apply while the map has none.
+    ///
+    /// # Errors
+    /// If the policies are invalid.
+    pub fn new(disk: Arc<dyn Disk>, dir: &Path, map: Map, configured: PolicyTable) -> Result<Self, MapError> {
+        let policies = RwLock::new(Arc::new(ActivePolicies::of(&map, &configured)?));
         let (map, saving) = (watch::Sender::new(Arc::new(map)), tokio::sync::Mutex::default());
-        Self { disk, dir: dir.to_owned(), map, saving, outdated: Notify::new() }
+        Ok(Self { disk, dir: dir.to_owned(), map, configured, policies, saving, outdated: Notify::new() })
+    }
+
+    /// The policies in force.
+    #[must_use]
+    pub fn policies(&self) -> Arc<ActivePolicies> {
+        Arc::clone(&self.policies.read())
     }
 
     /// The map.
@@ -98,11 +113,17 @@ impl CurrentMap {
         if map.version <= self.now().version {
             return Ok(());
         }
+        let policies =
+            (map.policies != self.now().policies).then(|| ActivePolicies::of(&map, &self.configured));
+        let policies = policies.transpose().map_err(io::Error::other)?;
         let map = Arc::new(map);
         let (disk, dir, saved) = (Arc::clone(&self.disk), self.dir.clone(), Arc::clone(&map));
         let saved = aside(move || save(disk.as_ref(), &dir, &saved)).await;
         saved.unwrap_or_else(|| Err(io::Error::other("writing the file `map` failed")))?;
         tracing::info!(version = map.version, "the map of the cluster has changed");
+        if let Some(policies) = policies {
+            *self.policies.write() = Arc::new(policies);
+        }
         self.map.send_replace(map);
         Ok(())
     }

@@ -7,6 +7,7 @@
 //! | [`follow`] | asks peers for newer ones; runs the replicas that the map gives this node, and removes others |
 //! | [`moves`] | moves the groups that this node leads to their rows |
 //! | [`plan`], [`planner`] | what should change: lost and drained nodes, replication, even loads |
+//! | [`policies`] | the policies in force |
 //! | [`repair`] | replaces this node's damaged replicas |
 //! | [`join`] | takes a node into the cluster |
 
@@ -17,6 +18,7 @@ pub mod join;
 pub mod moves;
 pub mod plan;
 pub mod planner;
+pub mod policies;
 pub mod repair;
 
 pub use hapax_wire::map::{

@@ -113,9 +113,11 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         format: meta.format,
         is_retired: false,
         digests: Default::default(),
-        quotas: (context.has_quotas && placement.shard != META_SHARD).then(|| match meta.position {
-            Some(_) => Quotas::uncounted(meta.time),
-            None => Quotas::empty(),
+        quotas: (context.map.policies().has_quotas && placement.shard != META_SHARD).then(|| {
+            match meta.position {
+                Some(_) => Quotas::uncounted(meta.time),
+                None => Quotas::empty(),
+            }
         }),
     };
     context.links.note_format(meta.format);

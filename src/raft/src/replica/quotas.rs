@@ -4,13 +4,15 @@
 //! start, and after a snapshot has replaced the records, usage is first counted from the records, in the background.
 //! One task does that for all replicas of a node, a page at a time, so that it never takes more than one thread.
 //! Leaders go first: until their count is complete, they refuse new keys under a quota.
+//!
+//! Replicas keep a ledger only while a policy has a quota. The same task adds and drops it when the policies change.
 
 use crate::env;
 use crate::replica::Replica;
 use crate::replica::state::ReplicaState;
 use crate::replicas::Replicas;
 use crate::stop::Stopping;
-use hapax_core::Quotas;
+use hapax_core::{META_SHARD, Quotas};
 use hapax_store::records::StoreError;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,12 +27,18 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Counts until `stop`, whenever there is something to count.
 pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
+    let mut maps = replicas.context().map.subscribe();
     loop {
+        let has_quotas = replicas.context().map.policies().has_quotas;
         let (replicas, uncounted) = (replicas.running(), &replicas.context().uncounted);
+        replicas.iter().for_each(|replica| switch(replica.state(), has_quotas));
         let next = async {
             match count(replicas).await {
                 Ok(true) => {}
-                Ok(false) => uncounted.notified().await,
+                Ok(false) => tokio::select! {
+                    () = uncounted.notified() => {}
+                    Ok(()) = maps.changed() => {}
+                },
                 Err(_) => sleep(PAUSE).await,
             }
         };
@@ -38,6 +46,16 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
             () = next => {}
             () = stop.wait() => return,
         }
+    }
+}
+
+/// Adds or drops a replica's ledger.
+fn switch(replica: &ReplicaState, has_quotas: bool) {
+    let mut applied = replica.applied.lock();
+    if !has_quotas || replica.shard == META_SHARD {
+        applied.quotas = None;
+    } else if applied.quotas.is_none() {
+        applied.quotas = Some(Quotas::switched_on(applied.state.time));
     }
 }
 

@@ -132,10 +132,10 @@ impl ReplicaState {
         *self.lead.borrow()
     }
 
-    /// Whether quota usage is known. A leader that is still counting refuses new keys under a quota.
+    /// Whether enough of the quota usage is known. Until then a leader refuses new keys under a quota.
     #[must_use]
     pub fn has_counted(&self) -> bool {
-        self.applied.lock().quotas.as_ref().is_none_or(Quotas::is_counted)
+        self.applied.lock().quotas.as_ref().is_none_or(Quotas::is_ready)
     }
 
     /// Counts what a reply prevented or revealed.

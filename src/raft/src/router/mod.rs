@@ -16,7 +16,8 @@ use crate::serve::outbox::Outbox;
 use crate::serve::scheduler::refusals;
 use crate::serve::stale::{self, Stale};
 use hapax_core::{
-    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Prepared, ReadRights, Refusal, Reply, prepare_request,
+    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply,
+    prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use openraft::async_runtime::WatchReceiver;
@@ -83,6 +84,8 @@ impl Router {
         let mut local: BTreeMap<u32, Vec<QueuedCall>> = BTreeMap::new();
         let mut remote: HashMap<NodeId, Vec<Call>> = HashMap::new();
         let (commanded, grants) = (commanded(&calls), rules.access.grants(caller.principal()));
+        // Once for all calls, so that none of them takes a lock for it.
+        let policies = self.context().map.policies();
         for call in calls {
             let shard = call.request.ask.shard(self.context().shards);
             // Before any lookup, so that a refusal reveals nothing about what is stored.
@@ -104,7 +107,7 @@ impl Router {
                 continue;
             };
             if self.leads(shard) || !rules.may_forward {
-                if let Some(queued) = self.prepare((shard, reads), call, caller) {
+                if let Some(queued) = self.prepare((shard, reads), call, caller, &policies.index) {
                     local.entry(shard).or_default().push(queued);
                 }
             } else {
@@ -130,6 +133,7 @@ impl Router {
         (shard, reads): (u32, ReadRights),
         call: Call,
         caller: &Arc<Caller>,
+        policies: &Policies,
     ) -> Option<QueuedCall> {
         let arrived = Instant::now();
         let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
@@ -141,7 +145,7 @@ impl Router {
                 return None;
             }
         };
-        let (principal, policies) = (caller.principal(), &self.context().policies);
+        let principal = caller.principal();
         let format = self.context().links.format();
         let (work, wait_ms) = match prepare_request(&call.request, principal, reads, policies, format) {
             Ok(Prepared::Command { command, wait_ms, quota }) => {

@@ -10,6 +10,7 @@ use hapax_core::request::{ClaimAsk, RenewAsk};
 use hapax_core::{Address, Ask, ErrorCode, Key, Operation, Policy, PolicyTable, Reply, Tenant, Token};
 use hapax_raft::config::NodeLimits;
 use hapax_store::records::MemoryEngine;
+use hapax_wire::map::{Change, PackedPolicies};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -196,4 +197,42 @@ async fn a_node_leads_again_once_it_has_counted_what_a_snapshot_brought() {
     gate.set(false);
     cluster.wait("the preferred one leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
     assert_eq!(refused(&cluster, 0, claim("one too many", 1, 0)).await, ErrorCode::Quota);
+}
+
+/// Sets the policies, and waits until every replica has a ledger if they have a quota, and none otherwise.
+async fn set_quota(cluster: &Cluster, replaces: u64, max_records: Option<u64>) {
+    let table = PolicyTable { default: Policy { max_records, ..Policy::default() }, rules: vec![] };
+    let change = Change::Policies { replaces, table: PackedPolicies::pack(&table).unwrap() };
+    cluster.node(0).node.edit(&[change], Duration::from_secs(20)).await.unwrap();
+    cluster
+        .wait("all follow", |it| (0..3).all(|i| is_counted(it, i).is_some() == max_records.is_some()))
+        .await;
+}
+
+fn is_counted(cluster: &Cluster, i: usize) -> Option<bool> {
+    Some(cluster.node(i).node.replicas().of(0)?.state().applied.lock().quotas.as_ref()?.is_counted())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_quota_set_at_run_time_counts_earlier_records_and_refuses_nothing_meanwhile() {
+    let setup = Setup { policy_digests: vec![1, 2, 3], ..one_shard(3, Policy::default()) };
+    let cluster = Cluster::form_with(setup).await;
+    let differ =
+        |it: &Cluster| it.node(0).node.context().health.differing().iter().any(|it| !it.1.is_empty());
+    cluster.wait("the configured policies differ", differ).await;
+    let leader = cluster.leader_of(0).unwrap();
+    token_of(&cluster.ask(leader, claim("before", 1, 0)).await);
+
+    let gate = hold_scans(&cluster, leader, 0);
+    set_quota(&cluster, 0, Some(2)).await;
+    let meanwhile = ask_node(cluster.node(leader), claim("meanwhile", 2, 0), 5_000).await;
+    let was_counted = is_counted(&cluster, leader);
+    gate.set(false);
+    assert!(was_counted == Some(false) && matches!(meanwhile.reply, Reply::Granted(_)), "{meanwhile:?}");
+    cluster.wait("it has counted", |it| is_counted(it, leader) == Some(true)).await;
+    assert_eq!(refused(&cluster, leader, claim("third", 3, 0)).await, ErrorCode::Quota);
+    cluster.wait("the configured policies are no longer compared", |it| !differ(it)).await;
+
+    set_quota(&cluster, 1, None).await;
+    token_of(&cluster.ask(leader, claim("third", 3, 0)).await);
 }

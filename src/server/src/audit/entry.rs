@@ -127,9 +127,14 @@ impl Entry {
         entry.about(ask)
     }
 
-    /// Changes of the cluster's map that are about to be made.
-    pub(super) fn changes(principal: &Principal, origin: &Origin, changes: &[Change]) -> Self {
-        let text: Vec<String> = changes.iter().map(Change::to_string).collect();
+    /// Changes of the cluster's map that are about to be made, with details of them.
+    pub(super) fn changes(
+        principal: &Principal,
+        origin: &Origin,
+        changes: &[Change],
+        details: Vec<String>,
+    ) -> Self {
+        let text: Vec<String> = changes.iter().map(Change::to_string).chain(details).collect();
         Self {
             client: principal.as_str().to_owned(),
             certificate: origin.certificate.as_ref().map(|digest| hex(digest)),

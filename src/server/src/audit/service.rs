@@ -5,6 +5,7 @@
 
 use super::Audit;
 use super::entry::Entry;
+use crate::config::policies::differences;
 use crate::listen::{MapChange, Service};
 use hapax_core::{Answer, Ask, ErrorCode, Grants, Refusal, Reply, Role};
 use hapax_raft::call::{Call, Caller, ReplySink};
@@ -22,6 +23,8 @@ use tokio::time::Instant;
 
 /// How long a change of the map may take.
 const CHANGE: Duration = Duration::from_secs(8);
+/// The most differences between policies that one line lists.
+const DIFFERENCES: usize = 200;
 
 /// The node as seen by its ports.
 #[derive(Clone)]
@@ -144,8 +147,9 @@ impl Service for Audited {
 
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
         let (node, audit) = (Arc::clone(&self.node), self.audit.clone().filter(|_| !changes.is_empty()));
-        let entry = Entry::changes(caller.principal(), caller.origin(), &changes);
+        let (principal, origin) = (caller.principal().clone(), *caller.origin());
         Box::pin(async move {
+            let entry = Entry::changes(&principal, &origin, &changes, policy_details(&node, &changes).await);
             if let Some(audit) = &audit {
                 audit.first(vec![entry.clone()]).await?;
             }
@@ -162,6 +166,20 @@ impl Service for Audited {
             changed
         })
     }
+}
+
+/// What new policies would change. The map keeps only the newest ones, so the audit log is their history.
+async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
+    let new = changes.iter().rev().find_map(|change| match change {
+        Change::Policies { table, .. } => table.unpack().ok(),
+        _ => None,
+    });
+    let Some(new) = new else { return Vec::new() };
+    let map = node.newest_map().await;
+    let old = map.policy_table().ok().flatten();
+    let all = differences(old.as_ref().unwrap_or(&node.context().config.policies), &new);
+    let head = format!("differences from version {}: {}", map.policies_version(), all.len());
+    std::iter::once(head).chain(all.into_iter().take(DIFFERENCES)).collect()
 }
 
 fn refusal_of(error: &EditError) -> Refusal {

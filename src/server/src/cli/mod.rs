@@ -19,6 +19,7 @@ mod groups;
 mod input;
 mod list;
 mod paste;
+mod policy;
 mod release;
 mod render;
 mod renew;
@@ -86,6 +87,7 @@ enum Command {
     Forget(forget::ForgetArgs),
     Run(run::RunArgs),
     Status(status::StatusArgs),
+    Policy(policy::PolicyArgs),
     Cluster(settings::ClusterArgs),
     Node(cluster::NodeArgs),
     Shard(cluster::ShardArgs),
@@ -159,6 +161,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Dev(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Status(args) => args.run(globals, screen).await,
+            Command::Policy(args) => args.run(globals, screen).await,
             Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
             Command::Shard(args) => args.run(globals, screen).await,
@@ -214,6 +217,7 @@ async fn verb(
         | Command::Gateway(_)
         | Command::Run(_)
         | Command::Status(_)
+        | Command::Policy(_)
         | Command::Cluster(_)
         | Command::Node(_)
         | Command::Shard(_)

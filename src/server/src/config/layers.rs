@@ -156,7 +156,7 @@ fn variable_of(path: &str) -> String {
 }
 
 /// A configuration with a value in every field that can be overridden.
-fn template() -> Table {
+pub(super) fn template() -> Table {
     let config = Config {
         node: NodeSection {
             name: String::new(),

@@ -9,6 +9,7 @@ mod check;
 mod error;
 mod inherit;
 mod layers;
+pub(crate) mod policies;
 mod schema;
 mod shared;
 #[cfg(test)]

@@ -260,17 +260,19 @@ impl<S: Service> Reader<'_, S> {
             }
             ToServer::MapAsk(ask) => {
                 let access = self.shared.settings.security.access();
-                let permitted = if ask.changes.is_empty() {
+                let as_admin = access.check_cluster(self.caller.principal());
+                let is_admin = as_admin.is_ok();
+                let permitted = if ask.changes.is_empty() && !is_admin {
                     access.check_monitor(self.caller.principal())
                 } else {
-                    access.check_cluster(self.caller.principal())
+                    as_admin
                 };
                 match permitted {
                     Ok(()) if !ask.changes.iter().all(Change::is_order) => {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
-                    Ok(()) => self.change_map(ask),
+                    Ok(()) => self.change_map(ask, is_admin),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
             }
@@ -294,11 +296,12 @@ impl<S: Service> Reader<'_, S> {
         self.refuse(id, refusal);
     }
 
-    fn change_map(&self, ask: MapAsk) {
+    fn change_map(&self, ask: MapAsk, is_admin: bool) {
         let changed = self.shared.service.map(ask.changes, &self.caller);
         let outbox = Arc::clone(&self.outbox);
         hapax_raft::task::spawn(async move {
-            let changed = changed.await.and_then(|map| match map.to_bytes() {
+            let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
+            let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),
             });

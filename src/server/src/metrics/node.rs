@@ -84,6 +84,8 @@ fn of_map(families: &mut Families, node: &Node) {
     let map = node.map();
     let help = "The version of the cluster's map on this node";
     families.single(Kind::Gauge, "hapax_map_version", help, float(map.version));
+    let help = "The version of the policies on this node; 0 while those of its configuration apply";
+    families.single(Kind::Gauge, "hapax_policies_version", help, float(map.policies_version()));
     let help = "1 while the cluster starts no moves or repairs by itself";
     families.single(Kind::Gauge, "hapax_planner_paused", help, bool_of(map.settings.paused));
     let label = |shard| vec![("shard", shard_name(shard))];

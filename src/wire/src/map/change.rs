@@ -3,7 +3,7 @@
 //! Contract: a change is judged against the map that it is made from, and made as a whole or not at all. Made twice it
 //! changes nothing the second time, so an editor that does not know whether it succeeded may try again.
 
-use super::{Map, MapError, MapNode, Member, Row, SettingsUpdate, Site, Standing, rule};
+use super::{Map, MapError, MapNode, Member, PackedPolicies, Row, SettingsUpdate, Site, Standing, rule};
 use crate::ids::{NodeId, ReplicaId};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
@@ -49,6 +49,13 @@ pub enum Change {
         /// The version that last changed the row.
         changed: u64,
     },
+    /// New policies replace all earlier ones.
+    Policies {
+        /// The version that the policies must have now: see [`Map::policies_version`].
+        replaces: u64,
+        /// The new policies.
+        table: PackedPolicies,
+    },
     /// Settings get new values.
     Set(SettingsUpdate),
     /// A damaged replica is replaced by a new one on its node.
@@ -85,7 +92,7 @@ impl Change {
     pub fn is_order(&self) -> bool {
         match self {
             Self::Stand { .. } | Self::Prefer { .. } => true,
-            Self::Set(_) => true,
+            Self::Set(_) | Self::Policies { .. } => true,
             Self::Repair { .. } | Self::Keep { .. } => false,
             // On one node the old replica is stopped first, which only the cluster knows to be safe.
             Self::Move { from: Some(from), to: Some(to), .. } => from.node() != *to,
@@ -107,6 +114,7 @@ impl Encode for Change {
             Self::Set(update) => (7u8, update).encode(encoder),
             Self::Repair { shard, replica, at_ms } => (8u8, shard, replica, at_ms).encode(encoder),
             Self::Keep { shard, replica, instead_of } => (9u8, shard, replica, instead_of).encode(encoder),
+            Self::Policies { replaces, table } => (10u8, replaces, table).encode(encoder),
         }
     }
 }
@@ -144,6 +152,10 @@ impl<Context> Decode<Context> for Change {
                 let (shard, replica, instead_of) = Decode::decode(decoder)?;
                 Self::Keep { shard, replica, instead_of }
             }
+            10 => {
+                let (replaces, table) = Decode::decode(decoder)?;
+                Self::Policies { replaces, table }
+            }
             _ => return Err(DecodeError::Other("unknown change of the map")),
         })
     }
@@ -167,6 +179,7 @@ impl std::fmt::Display for Change {
                 write!(f, "shard {shard} loses replica {from}")
             }
             Self::Move { shard, from: None, to: None } => write!(f, "shard {shard} stays"),
+            Self::Policies { replaces, .. } => write!(f, "new policies replace version {replaces}"),
             Self::Set(update) => write!(f, "settings: {update}"),
             Self::Repair { shard, replica, .. } => {
                 write!(f, "shard {shard} replaces replica {replica} in place")
@@ -195,7 +208,7 @@ impl Map {
                 row.changed = next.version;
             }
         }
-        if (&next.nodes, &next.rows, &next.settings) == (&self.nodes, &self.rows, &self.settings) {
+        if next == (Self { version: next.version, ..self.clone() }) {
             return Ok(None);
         }
         next.check()?;
@@ -209,6 +222,7 @@ impl Map {
             Change::Stand { id, standing } => self.stand(*id, *standing)?,
             Change::Leave { id } => self.leave(*id)?,
             Change::Move { shard, from, to } => self.exchange(*shard, *from, *to)?,
+            Change::Policies { replaces, table } => self.set_policies(*replaces, table)?,
             Change::Set(update) => self.settings.update(update)?,
             Change::Repair { shard, replica, at_ms } => {
                 self.exchange(*shard, Some(*replica), Some(replica.node()))?;

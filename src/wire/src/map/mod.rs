@@ -5,9 +5,11 @@
 //! old map costs work, never a record.
 
 mod change;
+mod policies;
 mod settings;
 
 pub use change::Change;
+pub use policies::{MapPolicies, POLICY_BYTES_MAX, PackedPolicies};
 pub use settings::{Settings, SettingsUpdate};
 
 use crate::ids::{NodeId, ReplicaId};
@@ -38,6 +40,8 @@ pub struct Map {
     pub nodes: Vec<MapNode>,
     /// One row for each data shard, by number, then that of the meta shard.
     pub rows: Vec<Row>,
+    /// The policies, once they were set at run time.
+    pub policies: Option<MapPolicies>,
 }
 
 /// A node of the cluster.
@@ -162,7 +166,7 @@ impl Map {
             Row { shard, members, next: 1, arrived: 1, repaired_ms: None, changed: 1 }
         });
         let settings = Settings { replication, ..Settings::default() };
-        Self { cluster, version: 1, settings, nodes, rows: rows.collect() }
+        Self { cluster, version: 1, settings, nodes, rows: rows.collect(), policies: None }
     }
 
     /// How many data shards there are. It never changes.

@@ -21,7 +21,7 @@ use hapax_wire::client::{
     ShardEntry, ShardTable, Status, StatusAsk, Table, TableAsk, ToClient, ToServer, Welcome,
 };
 use hapax_wire::ids::NodeId;
-use hapax_wire::map::{Change, Map, SettingsUpdate, Site, Standing};
+use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, Site, Standing};
 use hapax_wire::peer::{
     Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, Channel, Clock,
     ClockReply, DigestPoint, Digests, DigestsAsk, DigestsOf, Entry, Follower, FollowsAsk, FollowsOf,
@@ -232,6 +232,7 @@ fn changes() -> Vec<Change> {
         Change::Set(SettingsUpdate { moves: Some(4), paused: Some(true), ..SettingsUpdate::default() }),
         Change::Repair { shard: 0, replica: first.replica(0), at_ms: 9 },
         Change::Keep { shard: 0, replica: first.replica(0), instead_of: second.replica(1) },
+        Change::Policies { replaces: 0, table: PackedPolicies::pack(&Default::default()).unwrap() },
     ]
 }
 
