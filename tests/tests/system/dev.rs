@@ -116,3 +116,24 @@ async fn a_port_that_is_taken_is_named() -> Result<()> {
     ensure!(status.code() == Some(1) && dev.said().contains(&port), "{status}: {}", dev.said());
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_cluster_grows_and_shrinks_and_keeps_its_records() -> Result<()> {
+    let (dir, ports) = (tempfile::tempdir()?, Ports::take()?);
+    let mut dev = Dev::start(&ports, dir.path(), &["--nodes", "1"])?;
+    dev.says("ready: 1 nodes").await?;
+    let hapax = Hapax::new(program!().as_ref(), &format!("127.0.0.1:{}", ports.base() + 1));
+    ensure!(hapax.run(&["claim", "pay", "order-1", "--lease", "10m"]).await?.status == 0);
+    let cluster = dir.path().join("cluster");
+    let path = cluster.to_str().context("a path is no text")?;
+    for nodes in [3, 1] {
+        let changed = hapax.run(&["dev", "--dir", path, "--nodes", &nodes.to_string()]).await?;
+        ensure!(changed.status == 0, "{changed:?}\n{}", dev.said());
+        let shards = hapax.run(&["shard", "list", "--json"]).await?.json()?;
+        ensure!(shards["shards"][0]["group"].as_array().map(Vec::len) == Some(nodes), "{shards}");
+        ensure!(cluster.join("node-3").exists() == (nodes == 3));
+        ensure!(hapax.run(&["claim", "pay", "order-1"]).await?.status == 11, "it is still in flight");
+    }
+    dev.says("node-3 is gone").await?;
+    dev.end().await
+}

@@ -8,13 +8,14 @@ use hapax_core::access::ClientTable;
 use hapax_raft::env::Env;
 use hapax_tls::Kind;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::path::Path;
 
 /// Identifies a directory created by this command, and records its parameters.
 const MARKER: &str = "dev.toml";
 
-/// Parameters of the cluster, from when it was founded.
+/// The parameters of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Marker {
     cluster: String,
@@ -22,12 +23,30 @@ struct Marker {
     nodes: u16,
     shards: u32,
     engine: crate::config::Engine,
+    /// The founders that were replaced. They join: on their own they might found a second cluster.
+    #[serde(default)]
+    replaced: BTreeSet<u16>,
+    /// The base port of the latest run.
+    #[serde(default)]
+    base_port: u16,
+    /// Whether the latest run uses TLS.
+    #[serde(default)]
+    secure: bool,
 }
 
-/// The number of shards of the cluster in a directory, if there is one.
+/// The plan of the latest run in a directory, if there was one, with one thread for each node.
 #[must_use]
-pub fn shards_in(dir: &Path) -> Option<u32> {
-    Some(read(&dir.join(MARKER)).ok()??.shards)
+pub fn plan_in(dir: &Path) -> Option<Plan> {
+    let Marker { nodes, shards, engine, base_port, secure, .. } = read(&dir.join(MARKER)).ok()??;
+    let plan = Plan { nodes, dir: dir.to_owned(), base_port, shards, engine, threads: 1, secure };
+    // An even number means that the last node is missing.
+    Some(Plan { nodes: plan.present().last().map_or(nodes, |last| last | 1), ..plan })
+}
+
+/// Whether another command runs the cluster in a directory.
+#[must_use]
+pub fn is_running(dir: &Path) -> bool {
+    File::open(dir.join("lock")).is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
 /// Creates or checks the directory and writes each node's configuration. The lock is held while the returned file is
@@ -41,51 +60,72 @@ pub(super) fn prepare(plan: &Plan, reset: bool) -> anyhow::Result<File> {
     }
     fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let lock = lock(&dir.join("lock"))?;
+    // Without any node, nothing is left of the cluster.
+    let reset = reset || !has_nodes(dir)?;
     if reset && known.is_some() {
         empty(dir)?;
     }
     let marker = match known.filter(|_| !reset) {
         Some(marker) => {
-            if plan.nodes < marker.nodes || (plan.shards, plan.engine) != (marker.shards, marker.engine) {
+            if (plan.shards, plan.engine) != (marker.shards, marker.engine) {
                 bail!(
-                    "{} was created with --nodes {} --shards {} --engine {}; use those or more nodes, or --reset to \
-                     start empty",
+                    "{} was created with --shards {} --engine {}; use those, or --reset to start empty",
                     dir.display(),
-                    marker.nodes,
                     marker.shards,
                     format!("{:?}", marker.engine).to_lowercase()
                 );
             }
-            marker
+            Marker { base_port: plan.base_port, secure: plan.secure, ..marker }
         }
         None => wanted(plan, draw_cluster_id()?),
     };
-    fs::write(&path, toml::to_string(&marker)?)
-        .with_context(|| format!("cannot write {}", path.display()))?;
-    if plan.secure {
-        make_certificates(plan, &marker)?;
-    }
-    for number in plan.numbers() {
-        let node_dir = plan.node_dir(number);
-        fs::create_dir_all(&node_dir)?;
-        fs::write(
-            node_dir.join("config.toml"),
-            plan.config(number, &marker.cluster, marker.nodes).to_toml(),
-        )?;
+    write(&path, &toml::to_string(&marker)?)?;
+    // Further nodes are added once these run.
+    let present = plan.present();
+    for number in if present.is_empty() { (1..=marker.nodes).collect() } else { present } {
+        write_node(plan, &marker, number)?;
     }
     Ok(lock)
 }
 
+/// Creates the directory of a node that joins the cluster.
+pub(super) fn add_node(plan: &Plan, number: u16) -> anyhow::Result<()> {
+    let path = plan.dir.join(MARKER);
+    let mut marker = read(&path)?.with_context(|| format!("{} is missing", path.display()))?;
+    if number <= marker.nodes {
+        marker.replaced.insert(number);
+        write(&path, &toml::to_string(&marker)?)?;
+    }
+    write_node(plan, &marker, number)
+}
+
+fn write_node(plan: &Plan, marker: &Marker, number: u16) -> anyhow::Result<()> {
+    if plan.secure {
+        make_certificates(plan, marker, number)?;
+    }
+    fs::create_dir_all(plan.node_dir(number))?;
+    let founders = if marker.replaced.contains(&number) { 0 } else { marker.nodes };
+    write(&plan.config_file(number), &plan.config(number, &marker.cluster, founders).to_toml())
+}
+
+/// Replaces a file atomically: another process may read it at any time.
+fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+    let new = path.with_extension("new");
+    let written = fs::write(&new, text).and_then(|()| fs::rename(&new, path));
+    written.with_context(|| format!("cannot write {}", path.display()))
+}
+
 /// Creates an authority, and a user with all roles: for development, one client combines what production keeps
 /// separate.
-fn make_certificates(plan: &Plan, marker: &Marker) -> anyhow::Result<()> {
+fn make_certificates(plan: &Plan, marker: &Marker, number: u16) -> anyhow::Result<()> {
     let (pki, validity) = (plan.pki(), (3650, Env::real().clock.wall_ms() / 1000));
     if !pki.exists() {
         let config = plan.config(1, &marker.cluster, marker.nodes);
         let user = ClientTable { caller: vec!["*".to_owned()], ..pki::admin() };
         pki::init((&config.cluster, config.cluster_id()), &[(USER, user)], &pki, validity)?;
     }
-    for name in plan.numbers().map(Plan::name).filter(|name| !pki.join(name).exists()) {
+    let name = Plan::name(number);
+    if !pki.join(&name).exists() {
         let hosts = pki::hosts(&name, "127.0.0.1:0", "127.0.0.1:0");
         pki::issue(
             &pki::authority(&pki.join("ca"))?,
@@ -100,7 +140,8 @@ fn make_certificates(plan: &Plan, marker: &Marker) -> anyhow::Result<()> {
 }
 
 fn wanted(plan: &Plan, cluster: String) -> Marker {
-    Marker { cluster, nodes: plan.nodes, shards: plan.shards, engine: plan.engine }
+    let Plan { nodes, shards, engine, base_port, secure, .. } = *plan;
+    Marker { cluster, nodes, shards, engine, replaced: BTreeSet::new(), base_port, secure }
 }
 
 fn read(path: &Path) -> anyhow::Result<Option<Marker>> {
@@ -113,7 +154,7 @@ fn read(path: &Path) -> anyhow::Result<Option<Marker>> {
     }
 }
 
-fn lock(path: &Path) -> anyhow::Result<File> {
+pub(super) fn lock(path: &Path) -> anyhow::Result<File> {
     let file = File::options().create(true).truncate(false).write(true).open(path)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
@@ -122,6 +163,10 @@ fn lock(path: &Path) -> anyhow::Result<File> {
             Err(error).with_context(|| format!("cannot lock {}", path.display()))
         }
     }
+}
+
+fn has_nodes(dir: &Path) -> anyhow::Result<bool> {
+    Ok(fs::read_dir(dir)?.flatten().any(|entry| entry.file_name().to_string_lossy().starts_with("node-")))
 }
 
 /// Removes only what this command has created.
@@ -178,20 +223,27 @@ mod tests {
     fn another_plan_is_refused_until_reset() {
         let dir = tempfile::tempdir().unwrap();
         drop(prepare(&plan(dir.path()), false).unwrap());
-        for other in [Plan { nodes: 1, ..plan(dir.path()) }, Plan { shards: 4, ..plan(dir.path()) }] {
+        for other in
+            [Plan { engine: Engine::Sled, ..plan(dir.path()) }, Plan { shards: 4, ..plan(dir.path()) }]
+        {
             let error = prepare(&other, false).unwrap_err().to_string();
-            assert!(error.contains("--nodes 3") && error.contains("--reset"), "{error}");
+            assert!(error.contains("--shards 16") && error.contains("--reset"), "{error}");
         }
         drop(prepare(&Plan { nodes: 1, ..plan(dir.path()) }, true).unwrap());
         assert!(!dir.path().join("node-2").exists());
     }
 
     #[test]
-    fn more_nodes_join_the_founders() {
+    fn new_and_replaced_nodes_join_the_others() {
         let dir = tempfile::tempdir().unwrap();
         drop(prepare(&plan(dir.path()), false).unwrap());
         let first = cluster(dir.path());
-        drop(prepare(&Plan { nodes: 5, secure: true, ..plan(dir.path()) }, false).unwrap());
+        let five = Plan { nodes: 5, secure: true, ..plan(dir.path()) };
+        fs::remove_dir_all(five.node_dir(1)).unwrap();
+        [1, 5].into_iter().for_each(|number| add_node(&five, number).unwrap());
+        drop(prepare(&five, false).unwrap());
+        let replaced = fs::read_to_string(five.config_file(1)).unwrap();
+        assert!(replaced.contains("join = [\"127.0.0.1:7412\""), "{replaced}");
         assert_eq!(cluster(dir.path()), first);
         let config = fs::read_to_string(dir.path().join("node-5/config.toml")).unwrap();
         assert!(config.contains("join = [\"127.0.0.1:7411\""), "{config}");

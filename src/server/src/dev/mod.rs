@@ -1,15 +1,18 @@
 //! A whole cluster on one machine.
 //!
-//! Contract: every node is a process of this program with its own directory below the plan's. A node that exits is
-//! restarted after an increasing delay. All nodes stop when this process ends, however it ends: each holds one end of a
+//! Contract: every node is a process of this program with its own directory below the plan's. While its configuration is
+//! there, a node that exits is restarted after an increasing delay.
+//!
+//! All nodes stop when this process ends, however it ends: each holds one end of a
 //! pipe to it, and stops when the pipe closes. Only directories created by this command are used and emptied.
 
 mod files;
 mod plan;
 mod ready;
+mod resize;
 mod supervise;
 
-pub use files::shards_in;
+pub use files::{is_running, plan_in};
 pub use plan::Plan;
 
 use anyhow::Context as _;
@@ -29,33 +32,20 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 /// become ready.
 pub async fn run(plan: &Plan, reset: bool, ask_within: Duration, say: &dyn Fn(&str)) -> anyhow::Result<()> {
     let _only_one = files::prepare(plan, reset)?;
-    plan.check_ports()?;
+    let present = plan.present();
+    plan.check_ports(&present)?;
     let mut interrupts = signal(SignalKind::interrupt())?;
     let mut terms = signal(SignalKind::terminate())?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;
-    say(&format!("starting {} nodes in {}", plan.nodes, plan.dir.display()));
-    let tls = if plan.secure {
-        Some(Tls::new(&Directory::new(plan.user()).read()?, crate::security::wall_clock(&Env::real()))?)
-    } else {
-        None
-    };
+    say(&format!("starting {} nodes in {}", present.len(), plan.dir.display()));
     let mut cluster = Cluster::start(plan, program, say)?;
     let ready = async {
-        // Only shown on a terminal.
-        let spinner = indicatif::ProgressBar::new_spinner();
-        spinner.enable_steady_tick(Duration::from_millis(100));
-        let waits = |why| spinner.set_message(why);
-        let waited =
-            tokio::time::timeout(READY_WITHIN, ready::all(plan, tls.as_ref(), ask_within, &waits)).await;
-        spinner.finish_and_clear();
-        match waited {
-            Ok(()) => say(&plan.welcome()),
-            Err(_) => say(&format!(
-                "the nodes are not ready after {} s; their logs are in {}",
-                READY_WITHIN.as_secs(),
-                plan.dir.display()
-            )),
-        }
+        let ready = if plan.numbers().eq(present) {
+            wait_ready(plan, ask_within).await
+        } else {
+            resize::resize(plan, ask_within, say).await
+        };
+        say(&ready.map_or_else(|error| format!("{error:#}"), |()| plan.welcome()));
         std::future::pending::<()>().await;
     };
     let ended = tokio::select! {
@@ -72,4 +62,30 @@ pub async fn run(plan: &Plan, reset: bool, ask_within: Duration, say: &dyn Fn(&s
         _ = terms.recv() => {}
     }
     ended
+}
+
+/// Brings the cluster that another command runs to the plan's nodes.
+///
+/// # Errors
+/// If a port is in use, a new node does not become ready, or the replicas do not move.
+pub async fn change(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)) -> anyhow::Result<()> {
+    resize::resize(plan, ask_within, say).await?;
+    say(&format!("ready: {} nodes, {} shards", plan.nodes, plan.shards));
+    Ok(())
+}
+
+async fn wait_ready(plan: &Plan, ask_within: Duration) -> anyhow::Result<()> {
+    let tls = if plan.secure {
+        Some(Tls::new(&Directory::new(plan.user()).read()?, crate::security::wall_clock(&Env::real()))?)
+    } else {
+        None
+    };
+    // Only shown on a terminal.
+    let spinner = indicatif::ProgressBar::new_spinner();
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let waits = |why| spinner.set_message(why);
+    let waited = tokio::time::timeout(READY_WITHIN, ready::all(plan, tls.as_ref(), ask_within, &waits)).await;
+    spinner.finish_and_clear();
+    let (seconds, dir) = (READY_WITHIN.as_secs(), plan.dir.display());
+    waited.ok().with_context(|| format!("the nodes are not ready after {seconds} s; their logs are in {dir}"))
 }

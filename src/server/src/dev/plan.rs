@@ -12,6 +12,9 @@ use std::path::PathBuf;
 /// The client with all roles in a secure cluster.
 pub(super) const USER: &str = "dev";
 
+/// The highest number of a node.
+const NODES_MAX: u16 = 7;
+
 /// The parameters of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -61,6 +64,16 @@ impl Plan {
         self.dir.join(Self::name(number))
     }
 
+    /// The node's configuration. The node runs as long as this file exists.
+    pub(super) fn config_file(&self, number: u16) -> PathBuf {
+        self.node_dir(number).join("config.toml")
+    }
+
+    /// The numbers of the nodes that the directory has now.
+    pub(super) fn present(&self) -> Vec<u16> {
+        (1..=NODES_MAX).filter(|number| self.config_file(*number).exists()).collect()
+    }
+
     /// The directory with the certificates.
     pub(super) fn pki(&self) -> PathBuf {
         self.dir.join("pki")
@@ -98,7 +111,10 @@ impl Plan {
                 shards: self.shards,
                 replication: None,
                 nodes: if joins { vec![peer(number)] } else { (1..=founders).map(peer).collect() },
-                join: (1..=founders).filter(|_| joins).map(|founder| peer(founder).peer).collect(),
+                join: (1..=self.nodes.max(3))
+                    .filter(|it| joins && *it != number)
+                    .map(|it| peer(it).peer)
+                    .collect(),
             },
             storage: StorageSection { engine: self.engine, ..StorageSection::default() },
             // All nodes stop at the same time, so the last ones have no peer to transfer leadership to.
@@ -117,13 +133,13 @@ impl Plan {
         }
     }
 
-    /// Checks that every port is free, by binding it.
+    /// Checks that every port of these nodes is free, by binding it.
     ///
     /// # Errors
     /// Names the ports in use.
-    pub(super) fn check_ports(&self) -> anyhow::Result<()> {
+    pub(super) fn check_ports(&self, numbers: &[u16]) -> anyhow::Result<()> {
         let mut busy = Vec::new();
-        for number in self.numbers() {
+        for &number in numbers {
             let Ports { client, peer, http, api } = self.ports(number);
             let ports = [("clients", client), ("peers", peer), ("metrics", http), ("HTTP API", api)];
             for (what, address) in ports {
@@ -220,7 +236,7 @@ mod tests {
         // Any free port, as the client port of the first node.
         let held = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = held.local_addr().unwrap().port();
-        let error = plan((port - 1).min(65_500)).check_ports();
+        let error = plan((port - 1).min(65_500)).check_ports(&[1, 2, 3]);
         if port <= 65_500 {
             let text = error.unwrap_err().to_string();
             assert!(text.contains(&format!("port {port} (clients of node-1)")), "{text}");

@@ -4,13 +4,13 @@ use super::Plan;
 use anyhow::{Context as _, bail};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::process::Stdio;
-use std::task::Poll;
 use std::time::Duration;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::Instant;
 
+/// How often the processes and directories are checked.
+const LOOK: Duration = Duration::from_millis(100);
 /// The delay before a node is restarted: doubles from the first value up to the second.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 /// After running this long, a node counts as stable, and the delay is reset.
@@ -22,22 +22,40 @@ const STOP_WITHIN: Duration = Duration::from_secs(20);
 
 /// The running nodes of a plan.
 pub(super) struct Cluster<'a> {
+    plan: &'a Plan,
+    program: PathBuf,
     nodes: Vec<Node>,
     say: &'a dyn Fn(&str),
 }
 
 impl<'a> Cluster<'a> {
-    /// Starts every node.
-    pub(super) fn start(plan: &Plan, program: PathBuf, say: &'a dyn Fn(&str)) -> anyhow::Result<Self> {
-        let start = |number| Node::start(Plan::name(number), plan.node_dir(number), program.clone());
-        Ok(Self { nodes: plan.numbers().map(start).collect::<Result<_, _>>()?, say })
+    /// Starts every node that has a configuration.
+    pub(super) fn start(plan: &'a Plan, program: PathBuf, say: &'a dyn Fn(&str)) -> anyhow::Result<Self> {
+        let nodes = plan.present().into_iter().map(|number| Node::start(plan, number, &program));
+        Ok(Self { plan, nodes: nodes.collect::<Result<_, _>>()?, program, say })
     }
 
-    /// Restarts nodes that exit; returns only if one keeps failing.
+    /// Keeps a process running for each configuration, and no other; returns only if one keeps failing.
     pub(super) async fn supervise(&mut self) -> anyhow::Result<()> {
-        let say = self.say;
-        let kept = self.nodes.iter_mut().map(|node| Box::pin(node.keep_up(say)));
-        first_of(kept.collect()).await
+        loop {
+            tokio::time::sleep(LOOK).await;
+            let present = self.plan.present();
+            while let Some(at) = self.nodes.iter().position(|node| !present.contains(&node.number)) {
+                let mut node = self.nodes.remove(at);
+                if node.child.try_wait()?.is_none() {
+                    node.child.kill().await?;
+                }
+                (self.say)(&format!("{} is gone", node.name));
+            }
+            for number in present {
+                if let Some(node) = self.nodes.iter_mut().find(|node| node.number == number) {
+                    node.keep_up(&self.program, self.say)?;
+                } else {
+                    (self.say)(&format!("starting {}", Plan::name(number)));
+                    self.nodes.push(Node::start(self.plan, number, &self.program)?);
+                }
+            }
+        }
     }
 
     /// Asks all nodes to stop at the same time, waits for them, and kills those that do not.
@@ -60,39 +78,48 @@ impl<'a> Cluster<'a> {
 
 /// One node's process.
 struct Node {
+    number: u16,
     name: String,
     dir: PathBuf,
-    program: PathBuf,
     child: Child,
     pipe: Option<ChildStdin>,
     since: Instant,
+    /// Its exits since it last ran steadily.
+    failed: u32,
+    /// When it is restarted, once it has exited.
+    restart_at: Option<Instant>,
 }
 
 impl Node {
-    fn start(name: String, dir: PathBuf, program: PathBuf) -> anyhow::Result<Self> {
-        let (child, pipe) = spawn(&program, &dir).with_context(|| format!("cannot start {name}"))?;
-        Ok(Self { name, dir, program, child, pipe, since: Instant::now() })
+    fn start(plan: &Plan, number: u16, program: &Path) -> anyhow::Result<Self> {
+        let (name, dir) = (Plan::name(number), plan.node_dir(number));
+        let (child, pipe) = spawn(program, &dir).with_context(|| format!("cannot start {name}"))?;
+        Ok(Self { number, name, dir, child, pipe, since: Instant::now(), failed: 0, restart_at: None })
     }
 
-    async fn keep_up(&mut self, say: &dyn Fn(&str)) -> anyhow::Result<()> {
-        let mut pause = PAUSE.0;
-        let mut failed = 0;
-        loop {
-            let ended = self.child.wait().await?;
-            if self.since.elapsed() >= STEADY_AFTER {
-                (pause, failed) = (PAUSE.0, 0);
+    /// Notices that the process has exited, and restarts it once its delay is over.
+    fn keep_up(&mut self, program: &Path, say: &dyn Fn(&str)) -> anyhow::Result<()> {
+        let Some(ended) = self.child.try_wait()? else { return Ok(()) };
+        let now = Instant::now();
+        match self.restart_at {
+            Some(at) if now < at => {}
+            Some(_) => {
+                (self.child, self.pipe) = spawn(program, &self.dir)?;
+                (self.since, self.restart_at) = (now, None);
             }
-            failed += 1;
-            if failed >= FAILED_STARTS {
-                let log = tail(&self.dir.join("log"));
-                bail!("{} exited {failed} times in a row ({ended}); the end of its log:\n{log}", self.name);
+            None => {
+                self.failed = if now - self.since >= STEADY_AFTER { 1 } else { self.failed + 1 };
+                if self.failed >= FAILED_STARTS {
+                    let (name, log) = (&self.name, tail(&self.dir.join("log")));
+                    bail!(
+                        "{name} exited {FAILED_STARTS} times in a row ({ended}); the end of its log:\n{log}"
+                    );
+                }
+                say(&format!("{} exited ({ended}); restarting it", self.name));
+                self.restart_at = Some(now + (PAUSE.0 * 2_u32.pow(self.failed - 1)).min(PAUSE.1));
             }
-            say(&format!("{} exited ({ended}); restarting it", self.name));
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE.1);
-            (self.child, self.pipe) = spawn(&self.program, &self.dir)?;
-            self.since = Instant::now();
         }
+        Ok(())
     }
 }
 
@@ -121,13 +148,4 @@ fn tail(path: &Path) -> String {
         std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(LINES)..].join("\n")
-}
-
-/// The result of the first future to complete.
-async fn first_of<F: Future + Unpin>(mut futures: Vec<F>) -> F::Output {
-    std::future::poll_fn(|context| {
-        let mut ready = futures.iter_mut().map(|future| Pin::new(future).poll(context));
-        ready.find(Poll::is_ready).unwrap_or(Poll::Pending)
-    })
-    .await
 }
