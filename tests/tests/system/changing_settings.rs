@@ -34,7 +34,7 @@ async fn policies_and_settings_apply_at_once_are_audited_and_survive_a_kill() ->
     expect(&admin, &["cluster", "set", "--lost-after", "3h", "--paused", "true"], 0, "3 h").await?;
 
     cluster.kill(0)?;
-    cluster.certificates()?.grant("[client.watcher]\nmonitor = true\n")?;
+    cluster.certificates()?.grant("[clients.watcher]\nmonitor = true\n")?;
     cluster.launch(0)?;
     cluster.ready(0).await?;
     ensure!(lease("c").await? == "13000");
