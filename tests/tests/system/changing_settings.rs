@@ -19,12 +19,13 @@ async fn policies_and_settings_apply_at_once_are_audited_and_survive_a_kill() ->
     let cluster = TestCluster::start(program!(), spec).await?;
     let (admin, path) = (cluster.command(), cluster.path("policies.toml"));
     let file = path.to_str().context("a path is no text")?;
-    let lease = async |key| admin.run(&["claim", "pay", key, "--json"]).await?.field("lease_ms");
+    let lease =
+        async |key| anyhow::Ok(admin.run(&["claim", "pay", key, "--json"]).await?.json()?["lease_ms"].take());
     std::fs::write(file, "[policies.default]\nlease_ms = 12000\n")?;
     expect(&admin, &["policy", "set", file], 1, "--replaces 0").await?;
-    ensure!(lease("a").await? == "11000");
+    ensure!(lease("a").await? == 11_000);
     expect(&admin, &["policy", "set", file, "--replaces", "0"], 0, "version 1").await?;
-    ensure!(lease("b").await? == "12000");
+    ensure!(lease("b").await? == 12_000);
 
     std::fs::write(file, admin.run(&["policy", "show"]).await?.text().replace("12000", "13000"))?;
     expect(&admin, &["policy", "diff", file], 0, "default: lease_ms 12000 -> 13000").await?;
@@ -37,7 +38,7 @@ async fn policies_and_settings_apply_at_once_are_audited_and_survive_a_kill() ->
     cluster.certificates()?.grant("[clients.watcher]\nmonitor = true\n")?;
     cluster.launch(0)?;
     cluster.ready(0).await?;
-    ensure!(lease("c").await? == "13000");
+    ensure!(lease("c").await? == 13_000);
     let metrics = cluster.metrics(0).await?;
     ensure!(http::metric(&metrics, "hapax_policies_version", &[]) == 2.0);
     ensure!(http::metric(&metrics, "hapax_planner_paused", &[]) == 1.0);
