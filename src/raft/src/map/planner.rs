@@ -35,14 +35,18 @@ async fn keep_planning(router: &Arc<Router>) {
     let mut settled: Option<(u64, Seen)> = None;
     loop {
         sleep(EVERY).await;
-        if !router.leads(META_SHARD) {
-            // A new planner has not listened yet, and takes no node for lost.
+        let (context, leads) = (router.context(), router.leads(META_SHARD));
+        // Every node listens, so that a new planner goes on with the repairs of the last one. While a node is cut off
+        // itself, the silence of others means nothing.
+        if !leads && !context.links.reach_a_majority() {
             silent_since.clear();
+        }
+        let map = context.map.now();
+        let mut seen = look(context, &map);
+        find_lost(context, &map, &mut seen, &mut silent_since);
+        if !leads {
             continue;
         }
-        let map = router.context().map.now();
-        let mut seen = look(router.context(), &map);
-        find_lost(router.context(), &map, &mut seen, &mut silent_since);
         if settled.as_ref().is_some_and(|(version, before)| *version == map.version && *before == seen) {
             continue;
         }

@@ -15,6 +15,7 @@ pub use draft::Seen;
 use super::{Change, Map, MapNode, Row, Standing};
 use crate::ids::{NodeId, ReplicaId};
 use draft::{Draft, stays};
+use hapax_core::META_SHARD;
 use std::collections::BTreeMap;
 
 /// The minimum interval between two repairs of a shard, ms. Damage that returns sooner needs an operator.
@@ -102,7 +103,19 @@ fn replace_lost(draft: &mut Draft<'_>) {
             take_back(draft, row, from);
         } else if let Some(to) = places.into_iter().find(|node| draft.can_receive(*node)) {
             draft.exchange(row, Some(from), Some(to));
+            keep_planner(draft, row, from);
         }
+    }
+}
+
+/// Keeps the new replica from inheriting leadership of the meta shard. Its node may have just started, and as the planner it
+/// would wait for `lost_after_ms` again, in the middle of the repair.
+fn keep_planner(draft: &mut Draft<'_>, row: &Row, lost: ReplicaId) {
+    if row.shard == META_SHARD
+        && stays(row).next() == Some(lost)
+        && let Some(survivor) = stays(row).find(|it| !draft.seen.is_away(it.node()))
+    {
+        draft.changes.push(Change::Prefer { shard: META_SHARD, leader: survivor.node() });
     }
 }
 

@@ -243,3 +243,13 @@ fn a_paused_cluster_starts_nothing() {
         assert_eq!(repairs(&model.map, &model.seen, &damaged, 0).is_empty(), paused);
     }
 }
+
+#[test]
+fn the_meta_shard_is_repaired_first_and_led_by_a_survivor() {
+    let mut model = Model::of(founded(3, 8, 3));
+    model.make(&[join(4, "")]);
+    model.lose(id(1));
+    model.round(1);
+    let nodes: Vec<NodeId> = stays(model.map.row(META_SHARD).unwrap()).map(ReplicaId::node).collect();
+    assert_eq!(nodes, [2, 4, 3].map(id));
+}
