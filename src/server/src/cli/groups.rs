@@ -20,7 +20,7 @@ pub(super) struct Progress {
     node: String,
     /// Its role; `silent` if its node did not answer, `absent` if the node does not run it.
     role: &'static str,
-    /// The committed entries that it lacks, if the leader replicates to it.
+    /// The committed entries that it lacks, if it answered and the leader replicates to it.
     lacks_entries: Option<u64>,
     /// The bytes so far of a snapshot that it is receiving.
     snapshot_bytes: Option<u64>,
@@ -56,7 +56,7 @@ impl Groups {
         Progress {
             node: map.node(replica.node()).map_or_else(|| replica.node().to_string(), |it| it.name.clone()),
             role: own.map_or(if node.is_some() { "absent" } else { "silent" }, |it| it.role.name()),
-            lacks_entries: leader.and_then(lacks),
+            lacks_entries: own.and(leader).and_then(lacks),
             snapshot_bytes: own
                 .and(node)
                 .and_then(|it| it.log.iter().find(|it| it.name == figure))
