@@ -21,7 +21,7 @@ pub struct SimClock {
     drift_permille: i64,
     /// When it was switched on, ms of the simulation.
     booted_at_ms: AtomicU64,
-    /// How often that was.
+    /// Identifies this boot, among all machines.
     boots: AtomicU64,
     wall_offset_ms: AtomicI64,
     /// Where the wall clock stands still, or [`RUNNING`].
@@ -31,13 +31,13 @@ pub struct SimClock {
 }
 
 impl SimClock {
-    /// Clocks that run by so much faster than they should.
+    /// Clocks that run by so much faster than they should. Boots are numbered from `first_boot`.
     #[must_use]
-    pub fn new(drift_permille: i64) -> Self {
+    pub fn new(drift_permille: i64, first_boot: u64) -> Self {
         Self {
             drift_permille,
             booted_at_ms: AtomicU64::new(0),
-            boots: AtomicU64::new(0),
+            boots: AtomicU64::new(first_boot),
             wall_offset_ms: AtomicI64::new(0),
             wall_frozen_ms: AtomicU64::new(RUNNING),
             seen_ms: AtomicU64::new(0),

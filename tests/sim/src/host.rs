@@ -4,6 +4,9 @@ use crate::machine::{End, Machine};
 use crate::plan::Plan;
 use crate::site::RESERVE_BYTES;
 use hapax_core::PolicyTable;
+use hapax_raft::config::Timing;
+use hapax_raft::map::Change;
+use hapax_raft::node::Node;
 use hapax_server::config::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
     LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
@@ -13,14 +16,32 @@ use hapax_store::log::LogConfig;
 use hapax_store::records::RecordConfig;
 use hapax_tests::workload::policy;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
 
 /// The length of a log segment: short, so that they are rolled, given up and used again.
 const SEGMENT_BYTES: u64 = 2 << 20;
 
+/// How long a node tries to carry out an order.
+const ORDER: Duration = Duration::from_secs(1);
+
+/// How a machine is configured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// With all founders, and no cluster to join.
+    Founder,
+    /// With itself alone; it joins through any other machine.
+    Joiner,
+    /// Under the name of another machine's node, at its own address.
+    CloneOf(usize),
+}
+
 /// What all nodes of a cluster are told alike.
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    /// How many nodes.
+    /// How many nodes found it.
+    pub founders: usize,
+    /// How many machines there are.
     pub nodes: usize,
     /// How many shards.
     pub shards: u32,
@@ -51,6 +72,7 @@ impl Cluster {
     #[must_use]
     pub fn of(plan: &Plan) -> Self {
         Self {
+            founders: plan.founders,
             nodes: plan.nodes,
             shards: plan.shards,
             timing: TimingSection { shutdown_ms: 3_000, founding_ms: 0, ..TimingSection::default() },
@@ -80,34 +102,52 @@ impl Cluster {
                 cache_bytes_max: 64 << 10,
                 ..RecordConfig::default()
             },
+            // Short enough for faults to make a node count as lost.
+            timing: Timing { lost_ms: 5_000, replaced_ms: 2_000, ..Timing::default() },
             ..Tuning::default()
         }
     }
 
-    /// The configuration of one node.
-    #[must_use]
-    pub fn config(&self, i: usize) -> Config {
+    /// The nodes that machine `i` knows of.
+    fn section(&self, i: usize, role: Role) -> ClusterSection {
         let peer = |i: usize| PeerSection {
             name: node_name(i),
             peer: format!("{}:7411", node_name(i)),
             client: client_addr(i),
             zone: String::new(),
         };
+        let founders = 0..self.founders;
+        let nodes = match role {
+            Role::Founder => founders.map(peer).collect(),
+            Role::Joiner => vec![peer(i)],
+            Role::CloneOf(of) => {
+                let own = PeerSection { name: node_name(of), ..peer(i) };
+                founders.filter(|j| *j != of).map(peer).chain([own]).collect()
+            }
+        };
+        let others = (0..self.nodes).filter(|j| *j != i && role != Role::Founder);
+        ClusterSection {
+            id: "00112233445566778899aabbccddeeff".to_owned(),
+            shards: self.shards,
+            replication: (role == Role::Founder).then_some(3),
+            nodes,
+            join: others.map(|j| peer(j).peer).collect(),
+        }
+    }
+
+    /// The configuration of machine `i`.
+    #[must_use]
+    pub fn config(&self, i: usize, role: Role) -> Config {
+        let named = if let Role::CloneOf(of) = role { of } else { i };
         Config {
             node: NodeSection {
-                name: node_name(i),
+                name: node_name(named),
                 data_dir: "/node".into(),
                 client_listen: "0.0.0.0:7401".to_owned(),
                 peer_listen: "0.0.0.0:7411".to_owned(),
                 threads: None,
             },
-            cluster: ClusterSection {
-                id: "00112233445566778899aabbccddeeff".to_owned(),
-                shards: self.shards,
-                replication: Some(3),
-                nodes: (0..self.nodes).map(peer).collect(),
-                join: Vec::new(),
-            },
+            cluster: self.section(i, role),
             storage: StorageSection {
                 engine: Engine::Fjall,
                 segment_bytes: self.segment_bytes,
@@ -118,12 +158,20 @@ impl Cluster {
             limits: LimitsSection { log_entries_per_shard: self.log_kept, ..LimitsSection::default() },
             http: HttpSection { listen: "0.0.0.0:7421".to_owned(), ..HttpSection::default() },
             api: ApiSection { listen: "0.0.0.0:7431".to_owned() },
-            security: SecuritySection { dir: crate::secure::directory(i), open: false },
+            security: SecuritySection { dir: crate::secure::directory(named), open: false },
             audit: AuditSection { dir: Some("/node/audit".into()), tenants: Vec::new() },
             log: LogSection::default(),
             anomaly: AnomalySection::default(),
             policies: self.policies.clone(),
         }
+    }
+}
+
+/// Carries out the operator's orders, who sees in the map what became of them.
+async fn obey(node: &Arc<Node>, mut orders: mpsc::UnboundedReceiver<Change>) {
+    while let Some(change) = orders.recv().await {
+        let node = Arc::clone(node);
+        tokio::spawn(async move { node.edit(&[change], ORDER).await });
     }
 }
 
@@ -140,8 +188,11 @@ pub async fn run(machine: Arc<Machine>, config: Config) -> turmoil::Result {
     let started = Box::pin(Running::start(config, world, ports, stop.clone())).await;
     let end = match started {
         Ok(Some(running)) => {
-            machine.serves(running.node());
-            stop.requested().await;
+            let orders = machine.serves(running.node());
+            tokio::select! {
+                () = stop.requested() => {}
+                () = obey(running.node(), orders) => {}
+            }
             match Box::pin(running.stop()).await {
                 Ok(()) => End::Stopped,
                 Err(error) => End::StoppedBadly(format!("{error:#}")),

@@ -55,6 +55,8 @@ pub struct Load {
     pub oracle: RefCell<Oracle>,
     /// Shards that acknowledged a write since this was last cleared.
     pub served: RefCell<BTreeSet<u32>>,
+    /// The machines through which the scan reads.
+    pub members: RefCell<Vec<usize>>,
     /// Keys of the scan that were found as they must be.
     pub scanned: Cell<u64>,
     /// The scan of the callers' keys is over.
@@ -74,6 +76,7 @@ impl Load {
             phase: Cell::new(Phase::Work),
             oracle: RefCell::default(),
             served: RefCell::default(),
+            members: RefCell::default(),
             scanned: Cell::new(0),
             scan_done: Cell::new(false),
             final_scan: RefCell::new(None),
@@ -145,6 +148,7 @@ async fn work(plan: &Plan, load: &Load) {
     workload.stop().await;
     load.busy.set(load.busy.get() - 1);
     load.until(&[Phase::Scan]).await;
+    let targets = Targets { nodes: load.members.take().into_iter().map(client_addr).collect(), ..targets };
     let scanned = final_scan(&world, &targets, &load.recorder, SCAN_WITHIN).await;
     *load.final_scan.borrow_mut() = Some(scanned.map_err(|error| format!("{error:#}")));
 }

@@ -7,8 +7,10 @@
 use crate::clock::SimClock;
 use crate::entropy::Seeded;
 use crate::gate::{Latency, Pace};
+use crate::host::Role;
 use crate::random::Random;
 use hapax_raft::env::Env;
+use hapax_raft::map::Change;
 use hapax_raft::node::Node;
 use hapax_server::server::{Ended, Stop, Tuning, World, Writers};
 use hapax_store::disk::SimDisk;
@@ -17,6 +19,7 @@ use hapax_store::records::{EngineKind, MemoryEngine, RecordWriter};
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::sync::mpsc;
 
 /// How a process came to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,13 +34,18 @@ pub enum End {
     Refused(String),
 }
 
+/// Everything that a machine stores; empty by default.
+#[derive(Debug, Default)]
+pub struct Storage {
+    disk: SimDisk,
+    engine: MemoryEngine,
+}
+
 /// One machine.
 #[derive(Debug)]
 pub struct Machine {
     /// The name of the host and of the node.
     pub name: String,
-    /// Its disk, beside the record store's.
-    pub disk: SimDisk,
     /// Its clocks.
     pub clock: Arc<SimClock>,
     /// How fast its disk is.
@@ -50,6 +58,9 @@ pub struct Machine {
 
 #[derive(Debug)]
 struct State {
+    role: Role,
+    disk: SimDisk,
+    orders: Option<mpsc::UnboundedSender<Change>>,
     engine: MemoryEngine,
     life: u64,
     stop: Stop,
@@ -81,13 +92,15 @@ impl Machine {
         let mut seeds = Random::new(making.seed);
         Arc::new(Self {
             name: making.name,
-            disk: SimDisk::new(),
-            clock: Arc::new(SimClock::new(making.drift_permille)),
+            clock: Arc::new(SimClock::new(making.drift_permille, making.seed)),
             pace: Pace::new(seeds.next_u64(), making.latency),
             entropy: Arc::new(Seeded::new(seeds.next_u64())),
             others: making.others,
             tuning: making.tuning,
             state: Mutex::new(State {
+                role: Role::Founder,
+                disk: SimDisk::new(),
+                orders: None,
                 engine: MemoryEngine::new(),
                 life: 0,
                 stop: Stop::new(),
@@ -114,7 +127,7 @@ impl Machine {
         };
         let world = World {
             env: Env { clock: Arc::clone(&self.clock) as _, entropy: Arc::clone(&self.entropy) as _ },
-            disk: Arc::new(self.disk.clone()),
+            disk: Arc::new(state.disk.clone()),
             monotonic: Arc::new(|| turmoil::sim_elapsed().unwrap_or_default()),
             writers: Arc::new(Tasks { pace: self.pace.clone(), fatal: Arc::clone(&fatal) as _ }),
             engine: Some(EngineKind::Memory(state.engine.clone())),
@@ -124,9 +137,43 @@ impl Machine {
         (world, state.stop.clone())
     }
 
-    /// The process serves.
-    pub fn serves(&self, node: &Arc<Node>) {
-        self.state.lock().node = Some(Arc::downgrade(node));
+    /// The process serves; returns the orders for it.
+    pub fn serves(&self, node: &Arc<Node>) -> mpsc::UnboundedReceiver<Change> {
+        let (mut state, (sender, orders)) = (self.state.lock(), mpsc::unbounded_channel());
+        (state.node, state.orders) = (Some(Arc::downgrade(node)), Some(sender));
+        orders
+    }
+
+    /// Orders a change of the map. The order is lost if no process serves.
+    pub fn order(&self, change: Change) {
+        if let Some(orders) = &self.state.lock().orders {
+            let _lost = orders.send(change);
+        }
+    }
+
+    /// How it is configured.
+    #[must_use]
+    pub fn role(&self) -> Role {
+        self.state.lock().role
+    }
+
+    /// Its disk, beside the record store's.
+    #[must_use]
+    pub fn disk(&self) -> SimDisk {
+        self.state.lock().disk.clone()
+    }
+
+    /// A copy of all that it stores, taken at one moment.
+    #[must_use]
+    pub fn copy_storage(&self) -> Storage {
+        let state = self.state.lock();
+        Storage { disk: state.disk.fork(), engine: state.engine.crash(usize::MAX) }
+    }
+
+    /// Gives it another configuration and storage; only while no process runs.
+    pub fn refit(&self, role: Role, Storage { disk, engine }: Storage) {
+        let mut state = self.state.lock();
+        (state.role, state.disk, state.engine, state.end) = (role, disk, engine, None);
     }
 
     /// The process has ended.
@@ -143,7 +190,7 @@ impl Machine {
         }
         state.node = None;
         state.end = Some(End::Fatal(why.to_owned()));
-        self.disk.power_off_at(0);
+        state.disk.power_off_at(0);
         state.engine.set_failing(true);
         if turmoil::in_simulation() {
             for other in &self.others {
@@ -185,7 +232,7 @@ impl Machine {
         let mut random = Random::new(seed);
         let mut state = self.state.lock();
         state.node = None;
-        self.disk.crash(random.next_u64());
+        state.disk.crash(random.next_u64());
         let keep = random.index(state.engine.unsynced() + 1);
         state.engine = state.engine.crash(keep);
         self.clock.reboot(now);

@@ -9,9 +9,11 @@
 
 mod clock;
 mod entropy;
+mod event;
 mod fault;
 mod gate;
 mod host;
+mod invariants;
 mod judge;
 mod load;
 mod machine;

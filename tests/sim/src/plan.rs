@@ -2,8 +2,10 @@
 //!
 //! Contract: everything follows from the seed. A seed first draws which kinds of faults it has at
 //! all (a swarm: most have few, so that rare mixes come up), then when each of them strikes. Disks
-//! are damaged on one node alone, which is a minority of every shard.
+//! are damaged on one node alone, which is a minority of every shard. Seeds that 3 does not divide
+//! also have spare machines, and events that change the membership.
 
+use crate::event::{self, PlannedEvent};
 use crate::fault::{Cut, Fault, Planned, Whom};
 use crate::gate::Latency;
 use crate::random::Random;
@@ -14,7 +16,9 @@ use serde::Serialize;
 pub struct Plan {
     /// The seed.
     pub seed: u64,
-    /// Nodes of the cluster: 3 or 5, as a configuration may name.
+    /// Nodes that found the cluster: 3 or 5, as a configuration may name.
+    pub founders: usize,
+    /// Machines: those of the founders, then the spares.
     pub nodes: usize,
     /// Shards.
     pub shards: u32,
@@ -52,6 +56,8 @@ pub struct Plan {
     pub victim: usize,
     /// The faults, by time.
     pub faults: Vec<Planned>,
+    /// The changes of the membership, by time.
+    pub events: Vec<PlannedEvent>,
     /// From when to when none strikes, ms, also none that waited.
     pub rest_ms: (u64, u64),
 }
@@ -67,11 +73,14 @@ impl Plan {
     #[must_use]
     pub fn draw(seed: u64, seconds: u64) -> Self {
         let mut random = Random::of(seed, "plan");
-        let nodes = if random.permille(750) { 3 } else { 5 };
+        let founders = if random.permille(750) { 3 } else { 5 };
+        let has_events = !seed.is_multiple_of(3);
+        let nodes = founders + if has_events { 1 + random.index(2) } else { 0 };
         let end_ms = seconds * 1000;
         let heal_at_ms = end_ms * 2 / 3;
         let mut plan = Self {
             seed,
+            founders,
             nodes,
             shards: [1, 1, 2, 3, 4, 6][random.index(6)],
             tick_ms: [1, 2, 4, 5][random.index(4)],
@@ -91,9 +100,13 @@ impl Plan {
             end_ms,
             victim: random.index(nodes),
             faults: Vec::new(),
+            events: Vec::new(),
             rest_ms: (0, 0),
         };
         (plan.faults, plan.rest_ms) = plan.draw_faults(&mut random);
+        if has_events {
+            plan.events = event::draw(&mut random, FIRST_FAULT_MS, heal_at_ms);
+        }
         plan
     }
 

@@ -3,7 +3,8 @@
 //! Contract: warm up, faults, heal (of what showed no effect by then a little later); then every shard must
 //! serve within 10 simulated seconds, every replica agree and purge its log within another 10 once the load
 //! rests, and every acknowledged result be found. The history of the recorded load is judged by the history checker, all tiers. A fault
-//! that was not shown to have had an effect makes the seed void. A panic anywhere is a failure.
+//! that was not shown to have had an effect makes the seed void. A panic anywhere is a failure. Within 60 s of the heal every
+//! group must be as its row, and the loads even.
 
 use crate::load::{Load, Phase};
 use crate::plan::Plan;
@@ -11,6 +12,7 @@ use crate::site::Site;
 use crate::trace;
 use crate::{entropy, judge};
 use hapax_checker::history::{self, History};
+use hapax_core::META_SHARD;
 use hapax_wire::status::{ShardRole, ShardStatus};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -24,6 +26,10 @@ const SERVE_WITHIN_MS: u64 = 10_000;
 const PROVE_WITHIN_MS: u64 = 15_000;
 /// How soon after the load's end all replicas must agree, ms.
 const AGREE_WITHIN_MS: u64 = 10_000;
+/// How soon after the faults' end every group must be as its row, ms.
+const SETTLE_WITHIN_MS: u64 = 60_000;
+/// How long the cluster waits before it replaces a damaged replica, ms.
+const DAMAGED_MS: u64 = 60_000;
 /// How long clients may take to finish what they began, ms: their longest deadline and a little.
 const REST_WITHIN_MS: u64 = 16_000;
 /// How long the scans may take, ms.
@@ -97,6 +103,8 @@ pub struct Verdict {
     pub quarantined: u64,
     /// Messages delivered.
     pub delivered: u64,
+    /// The changes of the membership that took effect, by kind.
+    pub changes: BTreeMap<String, usize>,
     /// What became of the faults.
     pub faults: BTreeMap<String, Kind>,
 }
@@ -197,9 +205,22 @@ impl Run {
         while self.site.now_ms() < self.plan.end_ms + longer_ms {
             self.site.step()?;
         }
+        self.converge(self.plan.heal_at_ms + longer_ms)?;
+        self.scan()
+    }
+
+    /// Ends the load, and waits until the cluster is at rest.
+    fn converge(&mut self, healed_at_ms: u64) -> anyhow::Result<()> {
         self.load.phase.set(Phase::Rest);
         if self.wait(REST_WITHIN_MS, |run| run.load.busy.get() == 0)?.is_none() {
             self.fail("a client's call outlived its deadline");
+        }
+        let until_ms = healed_at_ms + SETTLE_WITHIN_MS + if self.site.log_damaged { DAMAGED_MS } else { 0 };
+        let settled =
+            |run: &Self| run.site.now_ms().is_multiple_of(LOOK_MS) && run.site.unsettled().is_none();
+        self.wait(until_ms.saturating_sub(self.site.now_ms()), settled)?;
+        if let Some(why) = self.site.unsettled() {
+            self.fail(&format!("the cluster did not settle: {why}"));
         }
         let agree = |run: &Self| run.site.now_ms().is_multiple_of(LOOK_MS) && run.disagrees().is_none();
         match self.wait(AGREE_WITHIN_MS, agree)? {
@@ -209,6 +230,11 @@ impl Run {
                 self.fail(&format!("the replicas did not converge: {why}"));
             }
         }
+        Ok(())
+    }
+
+    fn scan(&mut self) -> anyhow::Result<()> {
+        self.load.members.replace(self.site.members().into_iter().map(|(i, _)| i).collect());
         self.load.phase.set(Phase::Scan);
         let scanned = |run: &Self| run.load.scan_done.get() && run.load.final_scan.borrow().is_some();
         if self.wait(SCAN_WITHIN_MS, scanned)?.is_none() {
@@ -260,7 +286,7 @@ impl Run {
     /// Why the replicas do not all agree, if they do not.
     fn disagrees(&self) -> Option<String> {
         let replicas = self.site.replicas();
-        (0..self.plan.shards).find_map(|shard| self.shard_disagrees(shard, &replicas))
+        (0..self.plan.shards).chain([META_SHARD]).find_map(|shard| self.shard_disagrees(shard, &replicas))
     }
 
     fn shard_disagrees(&self, shard: u32, replicas: &[(usize, ShardStatus)]) -> Option<String> {
@@ -295,6 +321,9 @@ impl Run {
         let Self { load, site, mut verdict, began, .. } = self;
         let oracle = load.oracle.borrow();
         verdict.failures.extend(oracle.violations.iter().cloned());
+        verdict.failures.extend(site.invariants.violations.iter().cloned());
+        let changes = site.events.clone().into_iter().chain(site.invariants.counts());
+        verdict.changes = changes.map(|(kind, count)| (kind.to_owned(), count)).collect();
         verdict.answered = oracle.answered;
         verdict.refused = oracle.refused;
         verdict.unknown = oracle.unknown;

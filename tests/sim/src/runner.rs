@@ -55,6 +55,7 @@ pub struct Summary {
     served_after_ms: Vec<u64>,
     agreed_after_ms: Vec<u64>,
     faults: BTreeMap<String, Kind>,
+    changes: BTreeMap<String, usize>,
 }
 
 /// Between two lines of progress.
@@ -188,6 +189,9 @@ impl Summary {
         for (kind, count) in &verdict.replies {
             *self.replies.entry(kind.clone()).or_default() += count;
         }
+        for (kind, count) in &verdict.changes {
+            *self.changes.entry(kind.clone()).or_default() += count;
+        }
         self.answered += verdict.answered;
         self.unknown += verdict.unknown;
         self.refused += verdict.refused;
@@ -269,6 +273,7 @@ impl Summary {
             "all replicas agreed after the load, ms: p50 {} p99 {} worst {}",
             agreed.0, agreed.1, agreed.2
         ));
+        say(&format!("changes of the membership: {:?}", self.changes));
         say(&format!("{:<24}{:>9}{:>9}{:>9}", "fault", "planned", "proved", "skipped"));
         for (name, kind) in &self.faults {
             say(&format!("{name:<24}{:>9}{:>9}{:>9}", kind.planned, kind.proved, kind.skipped));

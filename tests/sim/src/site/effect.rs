@@ -34,7 +34,7 @@ impl Site<'_> {
             }
             Fault::PowerAtOp(i, _) => self.fatals[i],
             Fault::WriteError(i, _) | Fault::SyncError(i, _) | Fault::DiskFull(i) => {
-                machine(i).disk.refused()
+                machine(i).disk().refused()
             }
             Fault::SlowDisk(i, _) => machine(i).pace.held_up(),
             Fault::ClockStep(i, _) | Fault::ClockFrozen(i) => machine(i).clock.off_ms(self.sim.elapsed()),
@@ -90,13 +90,13 @@ impl Site<'_> {
     }
 
     fn free_bytes(&self, i: usize) -> u64 {
-        self.machines[i].disk.free_bytes(Path::new("/node")).unwrap_or(0)
+        self.machines[i].disk().free_bytes(Path::new("/node")).unwrap_or(0)
     }
 
     /// What a node gives back, as when it makes its records again, others take: the disk is full until the fault is over.
     fn keep_full(&self, i: usize) {
         if self.free_bytes(i) >= RESERVE_BYTES {
-            let disk = &self.machines[i].disk;
+            let disk = self.machines[i].disk();
             disk.limit_capacity(Some(disk.used() + RESERVE_BYTES / 2));
         }
     }

@@ -5,16 +5,21 @@
 //! | `strike` | how a fault strikes, and how it is fixed |
 //! | `effect` | whether it was seen to have had an effect |
 //! | `links` | who reaches whom, how fast and how surely |
+//! | `operator` | the events that change the membership |
+//! | `copies` | disks that are set back or cloned |
 //! | `outage` | when processes did not run, and when log time may jump for it |
 
+mod copies;
 mod effect;
 mod links;
+mod operator;
 mod outage;
 mod strike;
 
 use crate::fault::{Fault, Planned};
 use crate::gate::Latency;
 use crate::host::{self, Cluster, node_name};
+use crate::invariants::Invariants;
 use crate::load::{self, Load};
 use crate::machine::{End, Machine, Making};
 use crate::plan::Plan;
@@ -22,6 +27,7 @@ use crate::random::Random;
 use crate::trace;
 use hapax_wire::status::ShardStatus;
 use links::Wire;
+use operator::{Operator, Use};
 use outage::Outage;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -73,6 +79,11 @@ pub struct Site<'a> {
     pub complaints: Vec<String>,
     /// The log of the victim was damaged.
     pub log_damaged: bool,
+    /// What must hold while the membership changes.
+    pub invariants: Invariants,
+    /// The events that took effect, by kind.
+    pub events: BTreeMap<&'static str, usize>,
+    operator: Operator,
     plan: Rc<Plan>,
     random: Random,
     wires: BTreeMap<(usize, usize), Wire>,
@@ -100,22 +111,7 @@ impl<'a> Site<'a> {
             .tcp_capacity(1024)
             .enable_random_order()
             .build();
-        let cluster = Cluster::of(plan);
-        let mut machines = Vec::new();
-        for (i, drift_permille) in plan.drifts.iter().enumerate() {
-            let others = (0..plan.nodes).filter(|j| *j != i).map(node_name);
-            let machine = Machine::new(Making {
-                name: node_name(i),
-                others: others.chain([CLIENTS.to_owned()]).collect(),
-                seed: Random::of(plan.seed, &node_name(i)).next_u64(),
-                drift_permille: *drift_permille,
-                latency: Latency(0, plan.disk_ms),
-                tuning: cluster.tuning(),
-            });
-            machines.push(Arc::clone(&machine));
-            let config = cluster.config(i);
-            sim.host(node_name(i), move || host::run(Arc::clone(&machine), config.clone()));
-        }
+        let machines = add_machines(&mut sim, plan);
         let (planned, shared) = (Rc::clone(plan), Rc::clone(load));
         sim.host(CLIENTS, move || load::run(Rc::clone(&planned), Rc::clone(&shared)));
         let struck = plan.faults.iter().map(|planned| Struck {
@@ -124,8 +120,13 @@ impl<'a> Site<'a> {
             skipped: None,
             span_ms: None,
         });
+        let uses =
+            (0..plan.nodes).map(|i| if i < plan.founders { Use::Joining } else { Use::Spare }).collect();
         Self {
             sim,
+            invariants: Invariants::default(),
+            events: BTreeMap::new(),
+            operator: Operator { uses, events: plan.events.clone(), ..Operator::default() },
             struck: struck.collect(),
             fatals: vec![0; plan.nodes],
             stops: vec![0; plan.nodes],
@@ -160,6 +161,7 @@ impl<'a> Site<'a> {
         let now = self.now_ms();
         self.count_losses();
         self.bury(now);
+        self.operate(now);
         self.revive(now);
         if !self.active.is_empty() {
             self.end_due(now);
@@ -178,7 +180,7 @@ impl<'a> Site<'a> {
                 continue;
             }
             // Power goes with any call of the disk, also one whose failure ends no process.
-            let went = self.machines[i].disk.is_off().then(|| End::Fatal("the power went".to_owned()));
+            let went = self.machines[i].disk().is_off().then(|| End::Fatal("the power went".to_owned()));
             let Some(end) = went.or_else(|| self.machines[i].end()) else { continue };
             trace::note(&format!("{now} {i} {end:?};"));
             match end {
@@ -204,7 +206,8 @@ impl<'a> Site<'a> {
 
     fn revive(&mut self, now: u64) {
         for i in 0..self.machines.len() {
-            if self.down_until_ms[i].is_some_and(|until| until <= now) {
+            if self.operator.uses[i] != Use::Spare && self.down_until_ms[i].is_some_and(|until| until <= now)
+            {
                 self.down_until_ms[i] = None;
                 self.sim.bounce(node_name(i));
             }
@@ -255,6 +258,30 @@ impl<'a> Site<'a> {
         let nodes = nodes.filter_map(|(i, machine)| Some((i, machine.node()?)));
         nodes.flat_map(|(i, node)| node.status().shards.into_iter().map(move |shard| (i, shard))).collect()
     }
+}
+
+/// Adds the plan's machines to the simulation; the spares are off.
+fn add_machines(sim: &mut turmoil::Sim<'_>, plan: &Plan) -> Vec<Arc<Machine>> {
+    let cluster = Cluster::of(plan);
+    let mut machines = Vec::new();
+    for (i, drift_permille) in plan.drifts.iter().enumerate() {
+        let others = (0..plan.nodes).filter(|j| *j != i).map(node_name);
+        let machine = Machine::new(Making {
+            name: node_name(i),
+            others: others.chain([CLIENTS.to_owned()]).collect(),
+            seed: Random::of(plan.seed, &node_name(i)).next_u64(),
+            drift_permille: *drift_permille,
+            latency: Latency(0, plan.disk_ms),
+            tuning: cluster.tuning(),
+        });
+        machines.push(Arc::clone(&machine));
+        let cluster = cluster.clone();
+        sim.host(node_name(i), move || host::run(Arc::clone(&machine), cluster.config(i, machine.role())));
+        if i >= plan.founders {
+            sim.crash(node_name(i));
+        }
+    }
+    machines
 }
 
 /// Free bytes below which the nodes refuse writes.

@@ -76,7 +76,7 @@ impl Site<'_> {
             Fault::Partition { .. } | Fault::Slow(..) => {}
             Fault::Lossy { .. } => self.look_away(),
             Fault::RecordsWiped(i) | Fault::RecordsRot(i) | Fault::LogDamage(i) => {
-                if !self.is_up(i) {
+                if !self.is_up(i) || !self.try_affect(i) {
                     return false;
                 }
                 self.cut_power(i, until_ms);
@@ -110,12 +110,12 @@ impl Site<'_> {
         let machine = &self.machines[i];
         let other = || std::io::ErrorKind::Other;
         match fault {
-            Fault::PowerAtOp(_, op) => machine.disk.power_off_at(machine.disk.ops() + op),
-            Fault::WriteError(_, passes) => machine.disk.fail_after(DiskOp::Write, passes, other()),
-            Fault::SyncError(_, passes) => machine.disk.fail_after(DiskOp::Sync, passes, other()),
+            Fault::PowerAtOp(_, op) => machine.disk().power_off_at(machine.disk().ops() + op),
+            Fault::WriteError(_, passes) => machine.disk().fail_after(DiskOp::Write, passes, other()),
+            Fault::SyncError(_, passes) => machine.disk().fail_after(DiskOp::Sync, passes, other()),
             Fault::DiskFull(_) => {
                 let room = self.random.below(RESERVE_BYTES);
-                machine.disk.limit_capacity(Some(machine.disk.used() + room));
+                machine.disk().limit_capacity(Some(machine.disk().used() + room));
             }
             Fault::SlowDisk(_, latency) => machine.pace.set(Some(latency)),
             Fault::ClockStep(_, ms) => machine.clock.step_wall(ms),
@@ -181,10 +181,10 @@ impl Site<'_> {
             PowerAtOp(i, _) | WriteError(i, _) | SyncError(i, _)
                 if self.struck[active.number].proved.is_none() =>
             {
-                self.machines[i].disk.disarm();
+                self.machines[i].disk().disarm();
             }
             Fault::SlowDisk(i, _) => self.machines[i].pace.set(None),
-            Fault::DiskFull(i) => self.machines[i].disk.limit_capacity(None),
+            Fault::DiskFull(i) => self.machines[i].disk().limit_capacity(None),
             Fault::ClockFrozen(i) => self.machines[i].clock.freeze_wall(false, self.sim.elapsed()),
             _ => {}
         }
@@ -218,7 +218,7 @@ impl Site<'_> {
         }
         for machine in &self.machines {
             machine.clock.right_wall();
-            machine.disk.disarm();
+            machine.disk().disarm();
         }
         self.join_wires();
         self.set_links();
@@ -228,7 +228,7 @@ impl Site<'_> {
 /// Flips bytes in what was written long enough ago to be known as synced. Says whether there was any.
 fn damage_log(machine: &Machine, pick: u64) -> bool {
     let dir = Path::new("/node/log");
-    let names = machine.disk.list(dir).unwrap_or_default();
+    let names = machine.disk().list(dir).unwrap_or_default();
     let first = usize::try_from(pick % names.len().max(1) as u64).unwrap_or(0);
     let all = names.iter().skip(first).chain(names.iter().take(first));
     all.into_iter().any(|name| damage_file(machine, &dir.join(name), pick))
@@ -236,7 +236,7 @@ fn damage_log(machine: &Machine, pick: u64) -> bool {
 
 fn damage_file(machine: &Machine, path: &Path, pick: u64) -> bool {
     let mut done = false;
-    machine.disk.tamper(path, |bytes| {
+    machine.disk().tamper(path, |bytes| {
         let written = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
         let old = written / 10 * 7;
         if old > 2048 {
