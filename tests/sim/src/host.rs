@@ -28,6 +28,8 @@ const ORDER: Duration = Duration::from_secs(1);
 /// How a machine is configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
+    /// With no node: it refuses connections.
+    Idle,
     /// With all founders, and no cluster to join.
     Founder,
     /// With itself alone; it joins through any other machine.
@@ -119,7 +121,7 @@ impl Cluster {
         let founders = 0..self.founders;
         let nodes = match role {
             Role::Founder => founders.map(peer).collect(),
-            Role::Joiner => vec![peer(i)],
+            Role::Joiner | Role::Idle => vec![peer(i)],
             Role::CloneOf(of) => {
                 let own = PeerSection { name: node_name(of), ..peer(i) };
                 founders.filter(|j| *j != of).map(peer).chain([own]).collect()
@@ -177,6 +179,9 @@ async fn obey(node: &Arc<Node>, mut orders: mpsc::UnboundedReceiver<Change>) {
 
 /// Runs the node until it is told to stop, or ends for another reason.
 pub async fn run(machine: Arc<Machine>, config: Config) -> turmoil::Result {
+    if machine.role() == Role::Idle {
+        return std::future::pending().await;
+    }
     let (world, stop) = machine.begin();
     let ports = match Ports::bind(&config).await {
         Ok(ports) => ports,

@@ -18,10 +18,10 @@ mod strike;
 
 use crate::fault::{Fault, Planned};
 use crate::gate::Latency;
-use crate::host::{self, Cluster, node_name};
+use crate::host::{self, Cluster, Role, node_name};
 use crate::invariants::Invariants;
 use crate::load::{self, Load};
-use crate::machine::{End, Machine, Making};
+use crate::machine::{End, Machine, Making, Storage};
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace;
@@ -206,8 +206,7 @@ impl<'a> Site<'a> {
 
     fn revive(&mut self, now: u64) {
         for i in 0..self.machines.len() {
-            if self.operator.uses[i] != Use::Spare && self.down_until_ms[i].is_some_and(|until| until <= now)
-            {
+            if self.down_until_ms[i].is_some_and(|until| until <= now) {
                 self.down_until_ms[i] = None;
                 self.sim.bounce(node_name(i));
             }
@@ -260,7 +259,7 @@ impl<'a> Site<'a> {
     }
 }
 
-/// Adds the plan's machines to the simulation; the spares are off.
+/// Adds the plan's machines to the simulation.
 fn add_machines(sim: &mut turmoil::Sim<'_>, plan: &Plan) -> Vec<Arc<Machine>> {
     let cluster = Cluster::of(plan);
     let mut machines = Vec::new();
@@ -274,12 +273,12 @@ fn add_machines(sim: &mut turmoil::Sim<'_>, plan: &Plan) -> Vec<Arc<Machine>> {
             latency: Latency(0, plan.disk_ms),
             tuning: cluster.tuning(),
         });
+        if i >= plan.founders {
+            machine.refit(Role::Idle, Storage::default());
+        }
         machines.push(Arc::clone(&machine));
         let cluster = cluster.clone();
         sim.host(node_name(i), move || host::run(Arc::clone(&machine), cluster.config(i, machine.role())));
-        if i >= plan.founders {
-            sim.crash(node_name(i));
-        }
     }
     machines
 }

@@ -26,7 +26,7 @@ const REPLICAS: usize = 3;
 /// What a machine is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Use {
-    /// It is off, and its disk is empty.
+    /// It has no node, and its disk is empty.
     Spare,
     /// Its node has not served yet.
     Joining,
@@ -84,6 +84,12 @@ impl Site<'_> {
         let (i, id) = self.pick(&self.members())?;
         let (stand, now) = (|standing| Change::Stand { id, standing }, self.now_ms());
         match event {
+            // Empty nodes may always be lost: they would draw nearly all losses.
+            Event::Death | Event::Wipe
+                if map.replicas_on(id).next().is_none() && !self.random.permille(3) =>
+            {
+                None
+            }
             Event::Join => self.join_spare(),
             Event::Drain if map.node(id)?.standing == Standing::Drains => {
                 self.order("drain undone", stand(Standing::Serves), map)
@@ -205,16 +211,12 @@ impl Site<'_> {
         self.refit(i, Use::Joining, (role, Storage::default()), at_ms);
     }
 
+    /// Makes a machine a spare. It is silent until the heal, or until it is used again.
     pub(super) fn switch_off(&mut self, i: usize) {
-        self.refit(
-            i,
-            Use::Spare,
-            (Role::Joiner, Storage::default()),
-            self.now_ms().max(self.plan.heal_at_ms),
-        );
+        self.refit(i, Use::Spare, (Role::Idle, Storage::default()), self.now_ms().max(self.plan.heal_at_ms));
     }
 
-    /// Cuts a machine's power, and gives it another disk and configuration. Unless it is a spare, it starts at `at_ms`.
+    /// Cuts a machine's power, and gives it another disk and configuration. It starts at `at_ms`.
     pub(super) fn refit(&mut self, i: usize, used: Use, (role, storage): (Role, Storage), at_ms: u64) {
         self.cut_power(i, at_ms);
         self.machines[i].refit(role, storage);
