@@ -9,21 +9,21 @@
 //! destroyed.
 
 use super::edit::{edit, prove};
-use super::{Change, Row};
+use super::{Change, Map, Row};
 use crate::ids::ReplicaId;
 use crate::replica::Replica;
 use crate::replica::mover::{Group, Step, next};
 use crate::replica::voters::Voters;
 use crate::router::Router;
 use crate::stop::Stopping;
-use crate::types::{CommittedLeader, Proposal, Types};
+use crate::types::{CommittedLeader, Proposal, Responder, Types};
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::Precondition;
+use openraft::raft::{ClientWriteResult, Precondition};
 use openraft::{ChangeMembers, Instant as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -37,7 +37,7 @@ const STEP: Duration = Duration::from_secs(30);
 const AWAY: Duration = Duration::from_secs(1);
 
 /// Why a step was not taken.
-type StepError = Box<dyn std::error::Error + Send + Sync>;
+pub type StepError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Compares and moves until `stop`.
 pub async fn run(router: Arc<Router>, mut stop: Stopping) {
@@ -55,23 +55,20 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
         let map = router.context().map.now();
         for replica in router.replicas().running() {
             let shard = replica.placement().shard;
-            let row = map.row(shard).filter(|row| !is_settled(row, &replica));
-            let (Some(row), Some(lead), false) = (row, replica.state().lead(), steps.contains_key(&shard))
-            else {
-                committed.remove(&shard);
+            let is_due =
+                map.row(shard).is_some_and(|row| !is_settled(row, &replica)) && !steps.contains_key(&shard);
+            let before = committed.remove(&shard);
+            let Some(decision) = is_due.then(|| Decision::new(&replica, &map, before)).flatten() else {
                 continue;
             };
-            let voters = replica.voters();
-            let before = committed.insert(shard, committed_index(&replica)).unwrap_or(u64::MAX);
-            let step = next(&row.staying(), &look(&replica, &voters, before));
-            if matches!(step, Step::Wait(_)) {
+            committed.insert(shard, committed_index(&replica));
+            if matches!(decision.step, Step::Wait(_)) {
                 continue;
             }
             let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-            let (router, row, version) = (Arc::clone(&router), row.clone(), map.version);
-            let guards = guards(lead.term, &voters);
+            let router = Arc::clone(&router);
             let task = async move {
-                take_proved(&router, &replica, (&row, version), step, guards).await;
+                attempt(&router, &decision).await;
                 drop(place);
             };
             steps.insert(shard, crate::task::spawn(task));
@@ -86,28 +83,20 @@ fn is_settled(row: &Row, replica: &Replica) -> bool {
     !row.is_moving() && voters.sets() == [row.staying()] && voters.learners().is_empty()
 }
 
-/// Takes a step if the map is still the newest. What goes wrong is only logged: the next look begins from what is there.
-async fn take_proved(
-    router: &Arc<Router>,
-    replica: &Replica,
-    (row, version): (&Row, u64),
-    step: Step,
-    guards: [Precondition<Types>; 2],
-) {
-    let shard = row.shard;
-    let taken = async {
-        prove(router, version).await?;
-        take(router, replica, row, step.clone(), guards).await
-    };
-    match timeout(STEP, taken).await {
+/// Takes a step. What goes wrong is only logged: the next look begins from what is there.
+async fn attempt(router: &Arc<Router>, decision: &Decision) {
+    let (shard, step) = (decision.row.shard, &decision.step);
+    match timeout(STEP, decision.take(router)).await {
         Ok(Ok(())) => tracing::info!(shard, ?step, "took a step of a move"),
         Ok(Err(error)) => tracing::debug!(shard, ?step, %error, "a step of a move is tried again"),
         Err(_) => tracing::warn!(shard, ?step, "a step of a move did not end in time"),
     }
 }
 
-/// What the leader knows of its group; caught up are the replicas that have all entries up to `committed`.
-fn look(replica: &Replica, voters: &Voters, committed: u64) -> Group {
+/// What the leader knows of its group; caught up are the replicas that have all entries up to `committed`, and the
+/// membership.
+fn look(replica: &Replica, voters: &Voters, committed: Option<u64>) -> Group {
+    let needed = committed.zip(voters.set_at()).map(|(committed, set_at)| committed.max(set_at.index));
     let me = replica.placement().replica;
     let metrics = replica.raft().metrics();
     let metrics = metrics.borrow_watched();
@@ -118,7 +107,9 @@ fn look(replica: &Replica, voters: &Voters, committed: u64) -> Group {
     };
     let matched = metrics.replication.iter().flatten();
     let caught_up = matched
-        .filter(|(id, matched)| matched.as_ref().is_some_and(|it| it.index >= committed) && answers(id))
+        .filter(|(id, matched)| {
+            matched.zip(needed).is_some_and(|(it, needed)| it.index >= needed) && answers(id)
+        })
         .map(|(id, _)| ReplicaId::from_u64(*id))
         .chain([me]);
     Group {
@@ -130,49 +121,79 @@ fn look(replica: &Replica, voters: &Voters, committed: u64) -> Group {
     }
 }
 
-/// The term and the membership that were looked at.
-fn guards(term: u64, voters: &Voters) -> [Precondition<Types>; 2] {
-    [
-        Precondition::CommittedLeaderId { committed_leader_id: CommittedLeader::new(term) },
-        Precondition::LastMembershipLogId { last_membership_log_id: voters.set_at() },
-    ]
+/// A leader's next step, with the term, the membership and the map that it was decided on.
+pub struct Decision {
+    /// The step.
+    pub step: Step,
+    replica: Arc<Replica>,
+    leader: CommittedLeader,
+    voters: Voters,
+    row: Row,
+    version: u64,
 }
 
-async fn take(
-    router: &Arc<Router>,
-    replica: &Replica,
-    row: &Row,
-    step: Step,
-    guards: [Precondition<Types>; 2],
-) -> Result<(), StepError> {
-    let ids =
-        |replicas: &BTreeSet<ReplicaId>| replicas.iter().map(|it| it.as_u64()).collect::<BTreeSet<u64>>();
-    let change = match step {
-        Step::Wait(_) => return Ok(()),
-        Step::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
-        Step::Remove(learners) => ChangeMembers::RemoveNodes(ids(&learners)),
-        Step::Add(learners) => {
-            ChangeMembers::AddNodes(ids(&learners).into_iter().map(|id| (id, ())).collect())
-        }
-        Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(ids(&voters)),
-        Step::HandOver(to) => return Ok(replica.raft().trigger().transfer_leader(to.as_u64()).await?),
-        Step::Done => return report(router, replica, row).await,
-    };
-    replica.raft().change_membership_if(change, false, guards).await?;
-    Ok(())
-}
-
-/// Reports that the group is as its row, after an entry of this leader that is committed on that membership.
-async fn report(router: &Arc<Router>, replica: &Replica, row: &Row) -> Result<(), StepError> {
-    let before = replica.voters().set_at();
-    let time = replica.state().stamp().ok_or("the clock is not set")?;
-    replica.raft().write(Proposal::tick(time)).await?;
-    if replica.voters().set_at() != before {
-        return Err("the membership has changed".into());
+impl Decision {
+    /// Decides the next step towards the map; none unless the replica leads. `committed` is the commit index at the previous
+    /// look, if there was one.
+    #[must_use]
+    pub fn new(replica: &Arc<Replica>, map: &Map, committed: Option<u64>) -> Option<Self> {
+        let leader = CommittedLeader::new(replica.state().lead()?.term);
+        let (row, voters) = (map.row(replica.placement().shard)?.clone(), replica.voters());
+        let step = next(&row.staying(), &look(replica, &voters, committed));
+        Some(Self { step, replica: Arc::clone(replica), leader, voters, row, version: map.version })
     }
-    let moved = Change::Moved { shard: row.shard, changed: row.changed };
-    edit(router, &[moved], STEP).await?;
-    Ok(())
+
+    /// Takes the step.
+    ///
+    /// # Errors
+    /// When the term, the membership or the map is no longer the newest, or that cannot be found out.
+    pub async fn take(&self, router: &Arc<Router>) -> Result<(), StepError> {
+        // A joint membership is finished whatever the map says, and so also while the meta shard has no quorum.
+        if self.voters.sets().len() == 1 {
+            prove(router, self.version).await?;
+        }
+        let raft = self.replica.raft();
+        let ids =
+            |replicas: &BTreeSet<ReplicaId>| replicas.iter().map(|it| it.as_u64()).collect::<BTreeSet<u64>>();
+        let change = match &self.step {
+            Step::Wait(_) => return Ok(()),
+            Step::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
+            Step::Remove(learners) => ChangeMembers::RemoveNodes(ids(learners)),
+            Step::Add(learners) => {
+                ChangeMembers::AddNodes(ids(learners).into_iter().map(|id| (id, ())).collect())
+            }
+            Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(ids(voters)),
+            Step::HandOver(to) => return Ok(raft.trigger().transfer_leader(to.as_u64()).await?),
+            Step::Done => return self.report(router).await,
+        };
+        let guards = [
+            Precondition::CommittedLeaderId { committed_leader_id: self.leader },
+            Precondition::LastMembershipLogId { last_membership_log_id: self.voters.set_at() },
+        ];
+        raft.change_membership_if(change, false, guards).await?;
+        Ok(())
+    }
+
+    /// Reports that the group is as its row, after an entry of this term that is committed on this membership.
+    async fn report(&self, router: &Arc<Router>) -> Result<(), StepError> {
+        self.commit_tick().await?;
+        if self.replica.voters().set_at() != self.voters.set_at() {
+            return Err("the membership has changed".into());
+        }
+        edit(router, &[Change::Moved { shard: self.row.shard, changed: self.row.changed }], STEP).await?;
+        Ok(())
+    }
+
+    async fn commit_tick(&self) -> Result<(), StepError> {
+        let tick = Proposal::tick(self.replica.state().stamp().ok_or("the clock is not set")?);
+        // Without a responder, a write returns as soon as it is queued.
+        let (sender, applied) = oneshot::channel();
+        let responder =
+            Responder::new(move |result: Option<ClientWriteResult<Types>>| drop(sender.send(result)));
+        self.replica.raft().write(tick).responder(responder).with_leader(self.leader).await?;
+        applied.await?.ok_or("the tick was dropped")??;
+        Ok(())
+    }
 }
 
 fn committed_index(replica: &Replica) -> u64 {
