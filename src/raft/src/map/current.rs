@@ -26,9 +26,9 @@ pub struct CurrentMap {
     map: watch::Sender<Arc<Map>>,
     configured: PolicyTable,
     /// Replaced before the map is, so they are never older than it.
-    policies: RwLock<Arc<ActivePolicies>>,
+    policies: Arc<RwLock<Arc<ActivePolicies>>>,
     /// One write at a time.
-    saving: tokio::sync::Mutex<()>,
+    saving: Arc<tokio::sync::Mutex<()>>,
     /// Woken when a peer has shown that there is a newer one.
     outdated: Notify,
 }
@@ -75,8 +75,8 @@ impl CurrentMap {
     /// # Errors
     /// If the policies are invalid.
     pub fn new(disk: Arc<dyn Disk>, dir: &Path, map: Map, configured: PolicyTable) -> Result<Self, MapError> {
-        let policies = RwLock::new(Arc::new(ActivePolicies::of(&map, &configured)?));
-        let (map, saving) = (watch::Sender::new(Arc::new(map)), tokio::sync::Mutex::default());
+        let policies = Arc::new(RwLock::new(Arc::new(ActivePolicies::of(&map, &configured)?)));
+        let (map, saving) = (watch::Sender::new(Arc::new(map)), Arc::default());
         Ok(Self { disk, dir: dir.to_owned(), map, configured, policies, saving, outdated: Notify::new() })
     }
 
@@ -109,23 +109,27 @@ impl CurrentMap {
     /// # Errors
     /// What the disk says; the old map counts then.
     pub async fn take(&self, map: Map) -> io::Result<()> {
-        let _one = self.saving.lock().await;
+        let turn = Arc::clone(&self.saving).lock_owned().await;
         if map.version <= self.now().version {
             return Ok(());
         }
         let policies =
             (map.policies != self.now().policies).then(|| ActivePolicies::of(&map, &self.configured));
         let policies = policies.transpose().map_err(io::Error::other)?;
-        let map = Arc::new(map);
-        let (disk, dir, saved) = (Arc::clone(&self.disk), self.dir.clone(), Arc::clone(&map));
-        let saved = aside(move || save(disk.as_ref(), &dir, &saved)).await;
-        saved.unwrap_or_else(|| Err(io::Error::other("writing the file `map` failed")))?;
-        tracing::info!(version = map.version, "the map of the cluster has changed");
-        if let Some(policies) = policies {
-            *self.policies.write() = Arc::new(policies);
-        }
-        self.map.send_replace(map);
-        Ok(())
+        let (disk, dir) = (Arc::clone(&self.disk), self.dir.clone());
+        let (current, active) = (self.map.clone(), Arc::clone(&self.policies));
+        // The write goes on if the caller gives up. It keeps the lock, or it could replace the file of a newer map.
+        let saved = aside(move || {
+            let _turn = turn;
+            save(disk.as_ref(), &dir, &map)?;
+            tracing::info!(version = map.version, "the map of the cluster has changed");
+            if let Some(policies) = policies {
+                *active.write() = Arc::new(policies);
+            }
+            current.send_replace(Arc::new(map));
+            Ok(())
+        });
+        saved.await.unwrap_or_else(|| Err(io::Error::other("writing the file `map` failed")))
     }
 
     /// Notes the version that a peer has.
