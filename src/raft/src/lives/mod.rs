@@ -117,7 +117,11 @@ impl Lives {
 
     /// Sets the nodes of the cluster. Nothing is kept about other nodes.
     pub fn set_nodes(&self, nodes: impl Iterator<Item = NodeId>) {
-        self.state.lock().nodes = nodes.collect();
+        let nodes: Vec<NodeId> = nodes.collect();
+        let mut state = self.state.lock();
+        state.now.retain(|node| node == self.me || nodes.contains(&node));
+        state.displaced_at.retain(|node| nodes.contains(node));
+        state.nodes = nodes;
     }
 
     /// The reason why this node must not take part, if there is one.

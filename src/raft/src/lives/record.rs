@@ -99,6 +99,11 @@ impl Record {
         self.own.first().copied().unwrap_or_default()
     }
 
+    /// Forgets all other nodes: a report has room only for as many as a cluster can have at one time.
+    pub fn retain(&mut self, is_kept: impl Fn(NodeId) -> bool) {
+        self.peers.retain(|node, _| is_kept(NodeId::from_u64(*node)));
+    }
+
     /// Notes that the log has grown.
     pub fn grew(&mut self) {
         if let Some(now) = self.own.first_mut() {

@@ -3,14 +3,14 @@
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ids::NodeId;
 use crate::lives::Lives;
-use crate::map::Map;
+use crate::map::{Map, MapNode, Standing};
 use crate::peer::connection::Introduction;
 use crate::peer::link::PeerLink;
 use crate::peer::transfers::Transfers;
 use hapax_core::command::{FORMAT, FORMAT_OLDEST};
 use hapax_wire::version::VERSION_OF_MAPS;
 use parking_lot::RwLock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -130,11 +130,16 @@ impl Links {
     }
 
     /// Whether this node is connected to enough peers for a majority. Peers may reach it even when it is not.
+    ///
+    /// Nodes that are gone for good do not count, or they could keep the cluster from replacing them: nodes with one name count
+    /// once, and one that is being removed only while it is connected.
     #[must_use]
     pub fn reach_a_majority(&self) -> bool {
-        let links = self.all();
-        let up = links.iter().filter(|link| link.is_up()).count();
-        2 * (up + 1) > links.len() + 1
+        let Some(map) = self.map.read().clone() else { return true };
+        let is_up = |node: &&MapNode| node.id == self.me.node || self.is_up(node.id);
+        let counted = map.nodes.iter().filter(|node| node.standing != Standing::Leaves || is_up(node));
+        let up: BTreeSet<&String> = counted.clone().filter(is_up).map(|node| &node.name).collect();
+        2 * up.len() > counted.map(|node| &node.name).collect::<BTreeSet<_>>().len()
     }
 
     /// The configuration of a node.
