@@ -16,6 +16,7 @@ use hapax_core::{Address, Basis, Command, LogTime, Quotas, Record, Reply, ShardS
 use hapax_store::log::LogPosition;
 use hapax_store::records::{ShardRecords, StoreError};
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::{Notify, Semaphore, watch};
@@ -86,19 +87,17 @@ pub struct ReplicaState {
 }
 
 impl ReplicaState {
-    /// The voters' nodes, as of the last applied membership.
-    #[must_use]
-    pub fn voter_nodes(&self) -> Vec<NodeId> {
-        let applied = self.applied.lock();
-        applied.membership.voter_ids().map(|id| ReplicaId::from_u64(id).node()).collect()
-    }
-
-    /// The lower median of the voters' wall clocks, if a quorum of them is fresh.
+    /// The lower median of the voters' wall clocks, if a quorum of them is fresh. While the last applied membership is joint,
+    /// the lower of both sets' medians.
     #[must_use]
     pub fn median_wall_ms(&self) -> Option<u64> {
-        let voters = self.voter_nodes();
-        let boot_ms = self.env.clock.boot_ms();
-        self.readings.lock().lower_median(self.replica.node(), self.env.clock.wall_ms(), &voters, boot_ms)
+        let nodes = |set: &BTreeSet<u64>| set.iter().map(|id| ReplicaId::from_u64(*id).node()).collect();
+        let sets: Vec<Vec<NodeId>> =
+            self.applied.lock().membership.membership().get_joint_config().iter().map(nodes).collect();
+        let (boot_ms, wall_ms) = (self.env.clock.boot_ms(), self.env.clock.wall_ms());
+        let readings = self.readings.lock();
+        // A set without a median is the minimum.
+        sets.iter().map(|set| readings.lower_median(self.replica.node(), wall_ms, set, boot_ms)).min()?
     }
 
     /// A leader's stamp now; absent until its clock is set.

@@ -285,7 +285,10 @@ impl Router {
             && !self.is_orphaned(&replica)
         {
             let leader = replica.raft().server_metrics().borrow_watched().current_leader;
-            return leader.map(|leader| ReplicaId::from_u64(leader).node());
+            // A replica that is joining or has left may know no leader although there is one.
+            if leader.is_some() || !replica.has_no_vote() {
+                return leader.map(|leader| ReplicaId::from_u64(leader).node());
+            }
         }
         let named = self.named.lock().get(&shard).copied();
         if let Some(named) = named.filter(|named| self.context().links.is_up(*named)) {

@@ -133,7 +133,8 @@ impl Running {
         port.drain();
         api.drain();
         let left = || deadline.saturating_duration_since(Instant::now());
-        if config.replication() > 1 {
+        // The configuration says only how the cluster was founded.
+        if node.map().rows.iter().any(|row| row.members.len() > 1) {
             let still_led = node.hand_over(left() / 2).await;
             if still_led > 0 {
                 tracing::warn!(shards = still_led, "no node took over these leaderships in time");
