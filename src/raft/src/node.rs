@@ -10,7 +10,7 @@ use crate::lives::exchange;
 use crate::log_time::{clock_file, clock_file::ClockFile, poll};
 use crate::map::current::CurrentMap;
 use crate::map::edit::{EditError, edit, read_newest};
-use crate::map::{Change, Map, follow, moves, planner, repair};
+use crate::map::{Change, Map, follow, join, moves, planner, repair};
 use crate::observe::Observer;
 use crate::peer::acceptor::PeerAcceptor;
 use crate::peer::links::Links;
@@ -130,18 +130,21 @@ impl Node {
         // Before a peer asks: a node that starts on a full disk must not get leadership.
         health_watch::look_at_disk(node.context(), Instant::now());
         node.acceptor.host().attach(&node.router);
-        follow::start(node.replicas(), &node.context().map.now(), None);
-        node.start_tasks();
+        let map = node.map();
+        follow::start(node.replicas(), &map, None);
+        node.start_tasks(map);
         Ok(node)
     }
 
-    fn start_tasks(&self) {
+    /// Starts the background tasks; the replicas were started by `map`.
+    fn start_tasks(&self, map: Arc<Map>) {
         let (context, replicas, stop) = (self.context(), self.replicas(), || self.stop.subscribe());
         let (clocks, clock) = (Arc::clone(&context.clocks), Arc::clone(&context.env.clock));
         crate::task::spawn(clock_file::run(clocks, clock, stop()));
         let host = Arc::clone(self.acceptor.host());
-        crate::task::spawn(follow::run(Arc::clone(replicas), host, stop()));
-        crate::task::spawn(follow::ask_peers(Arc::clone(context), stop()));
+        crate::task::spawn(follow::run(Arc::clone(replicas), Arc::clone(&host), map, stop()));
+        crate::task::spawn(follow::ask_peers(Arc::clone(context), host, stop()));
+        crate::task::spawn(join::announce(Arc::clone(&self.router), stop()));
         crate::task::spawn(moves::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(planner::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(repair::run(Arc::clone(&self.router), stop()));
@@ -169,6 +172,12 @@ impl Node {
     #[must_use]
     pub fn context(&self) -> &Arc<Context> {
         self.router.context()
+    }
+
+    /// The router.
+    #[must_use]
+    pub fn router(&self) -> &Arc<Router> {
+        &self.router
     }
 
     /// The replicas of this node.

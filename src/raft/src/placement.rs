@@ -18,11 +18,11 @@ pub struct Placement {
 
 impl Placement {
     /// The replicas that a map gives a node: one of each shard. Where one takes the place of another on the same node, that
-    /// is the new one.
+    /// is the new one, also when both leave.
     pub fn all(map: &Map, node: NodeId) -> impl Iterator<Item = Self> {
         map.rows.iter().filter_map(move |row| {
             let own = row.members.iter().filter(|member| member.replica.node() == node);
-            let replica = own.max_by_key(|member| member.stays)?.replica;
+            let replica = own.max_by_key(|member| (member.stays, member.replica))?.replica;
             let is_founder = row.changed == 1 && replica.incarnation() == 0;
             Some(Self { shard: row.shard, replica, is_founder })
         })

@@ -42,6 +42,12 @@ impl Default for StopFlag {
 }
 
 impl Stopping {
+    /// Whether the flag is raised.
+    #[must_use]
+    pub fn is_up(&self) -> bool {
+        *self.0.borrow()
+    }
+
     /// Resolves once the flag is raised, or can no longer be raised.
     pub async fn wait(&mut self) {
         // In both cases there is nothing left to run for.

@@ -235,7 +235,7 @@ async fn agree(
             sleep(PAUSE).await;
             continue;
         }
-        if let Some(nodes) = founded.filter(|_| heard.is_none()) {
+        if let Some(nodes) = founded.filter(|_| host.heard().is_none()) {
             let nodes: Vec<_> = nodes.into_iter().zip(names).collect();
             return Ok(Agreed::Founded(place(&nodes)));
         }

@@ -73,9 +73,14 @@ pub async fn edit(router: &Arc<Router>, changes: &[Change], within: Duration) ->
         let why = match map.with(changes) {
             Ok(Some(next)) => match publish(router, &next).await {
                 Ok(newer) => {
+                    let is_ours = newer == next;
                     context.map.take(newer).await?;
                     // Peers hear of it at once.
                     context.map.spread();
+                    // Made again on a later map, the changes could undo what others have done since.
+                    if is_ours {
+                        return Ok(Arc::new(next));
+                    }
                     continue;
                 }
                 Err(refusal) => refusal.to_string(),
@@ -112,7 +117,7 @@ pub async fn edit_version(router: &Arc<Router>, map: &Map, changes: &[Change]) -
 }
 
 /// Publishes a map, unless its version has a content already; returns the one that it has.
-async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
+pub(super) async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
     let bytes = next.to_bytes().map_err(refused)?;
     let address = address_of(next.version)?;
     let claim = ClaimAsk {

@@ -6,6 +6,7 @@
 
 use super::Map;
 use crate::context::Context;
+use crate::ids::ReplicaId;
 use crate::peer::host::Host;
 use crate::peer::link::PeerLink;
 use crate::placement::Placement;
@@ -24,11 +25,12 @@ const EVERY: Duration = Duration::from_secs(1);
 /// The pause after a replica could not be destroyed.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// Follows the map until `stop`.
-pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut stop: Stopping) {
+/// Follows the map until `stop`. The replicas that run were started by the map `before`.
+pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>, mut stop: Stopping) {
     let mut changes = replicas.context().map.subscribe();
-    let mut before = changes.borrow_and_update().clone();
-    let mut is_clean = destroy_unnamed(&replicas, &before).await;
+    // The map may have changed before this task began, and an earlier process may have left replicas behind.
+    changes.mark_changed();
+    let mut is_clean = false;
     loop {
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
@@ -42,9 +44,15 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut stop: Stopping) {
         is_clean = destroy_unnamed(&replicas, &map).await;
         // One that is replaced on this node makes room for the new one.
         for placement in Placement::all(&map, context.config.node) {
-            if let Some(old) = replicas.placement(placement.shard).filter(|old| *old != placement) {
+            if let Some(old) =
+                replicas.placement(placement.shard).filter(|old| old.replica != placement.replica)
+            {
                 replicas.stop(old.log_group()).await;
             }
+        }
+        // Shutdown has stopped all replicas meanwhile.
+        if stop.is_up() {
+            return;
         }
         start(&replicas, &map, Some(&before));
         context.leader_changes.send_modify(|changes| *changes += 1);
@@ -57,15 +65,19 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut stop: Stopping) {
 pub fn start(replicas: &Replicas, map: &Map, before: Option<&Map>) {
     let context = replicas.context();
     let node = context.config.node;
-    let was_there = |placement: &Placement| {
-        before.is_none_or(|before| before.replicas_on(node).any(|(_, it)| it.replica == placement.replica))
-    };
+    let was_there =
+        |placement: &Placement| before.is_none_or(|before| !is_later(before, placement.log_group()));
     for placement in Placement::all(map, node) {
         if !was_there(&placement) {
             let _empty = context.log.create_group(placement.log_group());
         }
         replicas.start(placement);
     }
+}
+
+/// Whether a replica's id was given out after this map, which therefore says nothing about it.
+fn is_later(map: &Map, id: GroupId) -> bool {
+    map.row(id.shard).is_some_and(|row| ReplicaId::from_u64(id.replica).incarnation() >= row.next)
 }
 
 /// Destroys what this node has of replicas that the map does not name; returns whether nothing is left of them.
@@ -75,6 +87,7 @@ async fn destroy_unnamed(replicas: &Replicas, map: &Map) -> bool {
     let has_left = |id: &GroupId| {
         let row = map.row(id.shard);
         row.is_some_and(|row| row.members.iter().all(|member| member.replica.as_u64() != id.replica))
+            && !is_later(map, *id)
     };
     // Nothing has moved since the cluster was founded.
     if map.version == 1 {
@@ -83,7 +96,7 @@ async fn destroy_unnamed(replicas: &Replicas, map: &Map) -> bool {
     let mut is_clean = true;
     for id in context.log.groups().into_iter().filter(has_left) {
         replicas.stop(id).await;
-        if let Err(error) = destroy(context, id).await {
+        if let Err(error) = destroy(replicas, id).await {
             tracing::warn!(shard = id.shard, %error, "a replica that left its group could not be removed yet");
             is_clean = false;
         }
@@ -92,10 +105,13 @@ async fn destroy_unnamed(replicas: &Replicas, map: &Map) -> bool {
 }
 
 /// The records first: while the log knows the replica, it is found again after a crash.
-async fn destroy(context: &Context, id: GroupId) -> Result<(), String> {
+async fn destroy(replicas: &Replicas, id: GroupId) -> Result<(), String> {
+    let context = replicas.context();
     context.records.remove(id).map_err(|error| error.to_string())?;
-    // Whatever was wrong with it says nothing about a later replica of the shard.
-    context.halts.clear(id.shard);
+    // Whatever was wrong with it says nothing about a later replica of the shard. One that runs already has its own halt.
+    if replicas.placement(id.shard).is_none() {
+        context.halts.clear(id.shard);
+    }
     match context.log.remove_group(id).await {
         Ok(()) | Err(LogError::Removed(_)) => {
             tracing::info!(shard = id.shard, "removed a replica that left its group");
@@ -106,8 +122,12 @@ async fn destroy(context: &Context, id: GroupId) -> Result<(), String> {
 }
 
 /// Asks the peers for newer maps until `stop`.
-pub async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
+pub async fn ask_peers(context: Arc<Context>, host: Arc<Host>, mut stop: Stopping) {
     loop {
+        // A node that was away may know none of today's nodes, and so cannot ask them.
+        if let Some(map) = host.heard().filter(|map| map.node(context.config.node).is_some()) {
+            take(&context, map).await;
+        }
         let links = context.links.all();
         let asked = links.iter().filter(|link| link.speaks(VERSION_OF_MAPS));
         join_all(asked.map(|link| ask(&context, link))).await;
@@ -119,16 +139,18 @@ pub async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
     }
 }
 
+async fn take(context: &Context, map: Map) {
+    if let Err(error) = context.map.take(map).await {
+        tracing::error!(%error, "the new map of the cluster could not be saved");
+    }
+}
+
 async fn ask(context: &Context, link: &PeerLink) {
     let ask = MapAsk { version: context.map.now().version };
     let Ok(PeerBody::MapReply(reply)) = link.ask(ask, 16, EVERY).await else { return };
     let Some(bytes) = reply.map else { return };
     match Map::from_bytes(bytes.as_slice()) {
-        Ok(map) if map.cluster == context.config.cluster => {
-            if let Err(error) = context.map.take(map).await {
-                tracing::error!(%error, "the new map of the cluster could not be saved");
-            }
-        }
+        Ok(map) if map.cluster == context.config.cluster => take(context, map).await,
         Ok(_) => tracing::error!(peer = %link.peer(), "a peer sent the map of another cluster"),
         Err(error) => tracing::error!(peer = %link.peer(), %error, "a peer sent a map that cannot be used"),
     }

@@ -4,21 +4,24 @@
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
 //! the old one had.
 
-use super::edit::edit;
+use super::edit::{edit, publish};
 use super::{Change, Map, Site};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ids::NodeId;
 use crate::peer::connection::{Introduction, dial, next_frame, write_out};
 use crate::router::Router;
+use crate::stop::Stopping;
 use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::peer::{Channel, JoinAsk, MapReply, PeerBody, PeerFrame, Refused};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// How long the change may take.
 const EDIT: Duration = Duration::from_secs(15);
+/// How often a node compares its site in the map with its configuration.
+const COMPARE: Duration = Duration::from_secs(1);
 /// How long a connection may take.
 const CONNECT: Duration = Duration::from_secs(2);
 
@@ -65,6 +68,42 @@ pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
         Ok(Err(error)) => refused(error.to_string()),
         Err(error) => refused(error.to_string()),
     }
+}
+
+/// Corrects this node's addresses and zone in the map when they are not the configured ones. A process does so once, so that two
+/// processes of one node do not take turns for ever.
+pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
+    let context = router.context();
+    let correct = async {
+        loop {
+            sleep(COMPARE).await;
+            let is_in_doubt = context.lives.is_refused() || context.lives.displacement().is_some();
+            let Some(next) = corrected(&context.map.now(), &context.config).filter(|_| !is_in_doubt) else {
+                continue;
+            };
+            // Not an edit: on a later map, that would add a node again that was removed.
+            let Ok(newer) = publish(&router, &next).await else { continue };
+            let is_ours = newer == next;
+            if context.map.take(newer).await.is_ok() && is_ours {
+                return;
+            }
+        }
+    };
+    tokio::select! {
+        () = correct => {}
+        () = stop.wait() => {}
+    }
+}
+
+/// The next map, with this node's configured site; none if nothing is to correct.
+fn corrected(map: &Map, config: &NodeConfig) -> Option<Map> {
+    let PeerConfig { name, zone, peer_addr, client_addr } =
+        config.peers.iter().find(|peer| peer.name == config.name)?.clone();
+    // Peers have a founder's addresses in their configurations, but the planner finds zones only in the map.
+    if map.node(config.node)?.site.is_none() && (zone.is_empty() || map.version == 1) {
+        return None;
+    }
+    map.with(&[Change::Join { id: config.node, name, site: Site { zone, peer_addr, client_addr } }]).ok()?
 }
 
 /// Where the founders are, as this node's configuration has it: the new node need not have them in its own.

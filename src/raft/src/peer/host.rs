@@ -53,16 +53,16 @@ impl Host {
         *self.met.write() = met;
     }
 
-    /// The map of a cluster whose nodes look for another one at this node's address.
+    /// The newest map that a peer has sent unasked, on connecting.
     #[must_use]
     pub fn heard(&self) -> Option<Map> {
         self.heard.read().clone()
     }
 
-    /// Notes such a map, as long as this node has none itself.
+    /// Notes such a map.
     pub fn hear(&self, map: Map) {
         let mut heard = self.heard.write();
-        if self.roster.read().is_none() && heard.as_ref().is_none_or(|known| known.version < map.version) {
+        if heard.as_ref().is_none_or(|known| known.version < map.version) {
             *heard = Some(map);
         }
     }

@@ -412,11 +412,15 @@ impl LinkTask {
         let greeted = timeout(self.connect, greet(&self.lives, self.peer, &mut stream, &mut decoder)).await;
         self.lives.set_displaced(self.peer, matches!(greeted, Ok(Err(GreetError::Displaced))));
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;
+        // The peer's own map may be so old that it has no link to this node.
+        if self.map.read().as_ref().is_some_and(|map| map.version > 1) {
+            self.tell(&mut stream, welcome.version).await;
+        }
         self.version.store(welcome.version, Ordering::Relaxed);
         Ok((stream, decoder, life))
     }
 
-    /// Shows the map to a node that answers in another one's place. It may have lost its disk, and be about to found a cluster
+    /// Sends the map unasked. A node that answers in another one's place may have lost its disk, and be about to found a cluster
     /// beside the one that there is.
     async fn tell(&self, stream: &mut Stream, version: u16) {
         let map = self.map.read().as_ref().and_then(|map| map.to_bytes().ok());

@@ -155,7 +155,7 @@ async fn take_request(
             return replies.send(rpc, MeetReply { node, name, met, roster });
         }
         PeerBody::MapReply(MapReply { map: Some(map) }) => {
-            // Not asked for, and not answered: the peer expected another node here.
+            // Not asked for, and not answered: this node may not know the peer.
             return match Map::from_bytes(map.as_slice()) {
                 Ok(map) if map.cluster == host.me().cluster => host.hear(map),
                 _ => tracing::debug!(peer = %guest.node, "a peer sent a map that is none of this cluster"),

@@ -22,6 +22,7 @@ mod leading;
 mod leases;
 mod lives;
 mod membership;
+mod moves;
 mod node;
 mod overtaken;
 mod planning;
