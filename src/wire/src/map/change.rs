@@ -8,6 +8,7 @@ use crate::ids::{NodeId, ReplicaId};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
+use std::collections::BTreeSet;
 
 /// One change of the map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -267,7 +268,9 @@ impl Map {
 
     fn stand(&mut self, id: NodeId, standing: Standing) -> Result<(), MapError> {
         self.node_mut(id)?.standing = standing;
-        let left = self.nodes.iter().filter(|node| node.standing == Standing::Serves).count();
+        // Of several nodes with one name, all but one have lost their disks.
+        let serving = self.nodes.iter().filter(|node| node.standing == Standing::Serves);
+        let left = serving.map(|node| &node.name).collect::<BTreeSet<_>>().len();
         let needed = self.rows.iter().map(|row| row.staying().len()).max().unwrap_or(0);
         if standing != Standing::Serves && left < needed {
             return Err(rule(format!(
