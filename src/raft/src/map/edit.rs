@@ -117,7 +117,7 @@ pub async fn edit_version(router: &Arc<Router>, map: &Map, changes: &[Change]) -
 }
 
 /// Publishes a map, unless its version has a content already; returns the one that it has.
-pub(super) async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
+async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
     let bytes = next.to_bytes().map_err(refused)?;
     let address = address_of(next.version)?;
     let claim = ClaimAsk {

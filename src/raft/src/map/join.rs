@@ -4,7 +4,7 @@
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
 //! the old one had.
 
-use super::edit::{edit, publish};
+use super::edit::{edit, edit_version};
 use super::{Change, Map, Site};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ids::NodeId;
@@ -78,13 +78,11 @@ pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
         loop {
             sleep(COMPARE).await;
             let is_in_doubt = context.lives.is_refused() || context.lives.displacement().is_some();
-            let Some(next) = corrected(&context.map.now(), &context.config).filter(|_| !is_in_doubt) else {
-                continue;
-            };
-            // Not an edit: on a later map, that would add a node again that was removed.
-            let Ok(newer) = publish(&router, &next).await else { continue };
-            let is_ours = newer == next;
-            if context.map.take(newer).await.is_ok() && is_ours {
+            let map = context.map.now();
+            // On this version only: on a later one, the change could add a node again that was removed.
+            if let Some(change) = correction(&map, &context.config).filter(|_| !is_in_doubt)
+                && matches!(edit_version(&router, &map, &[change]).await, Ok(true))
+            {
                 return;
             }
         }
@@ -95,15 +93,12 @@ pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
     }
 }
 
-/// The next map, with this node's configured site; none if nothing is to correct.
-fn corrected(map: &Map, config: &NodeConfig) -> Option<Map> {
+/// The change to this node's configured site, if the map has another one.
+fn correction(map: &Map, config: &NodeConfig) -> Option<Change> {
     let PeerConfig { name, zone, peer_addr, client_addr } =
         config.peers.iter().find(|peer| peer.name == config.name)?.clone();
-    // Peers have a founder's addresses in their configurations, but the planner finds zones only in the map.
-    if map.node(config.node)?.site.is_none() && (zone.is_empty() || map.version == 1) {
-        return None;
-    }
-    map.with(&[Change::Join { id: config.node, name, site: Site { zone, peer_addr, client_addr } }]).ok()?
+    let site = Site { zone, peer_addr, client_addr };
+    (*map.node(config.node)?.site.as_ref()? != site).then_some(Change::Join { id: config.node, name, site })
 }
 
 /// Where the founders are, as this node's configuration has it: the new node need not have them in its own.
