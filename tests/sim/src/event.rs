@@ -15,6 +15,8 @@ pub enum Event {
     Remove,
     /// A replica is moved by hand.
     Move,
+    /// Settings change: nodes count as lost after seconds, and take more or fewer moves.
+    Tune,
     /// A node dies for good, and is removed later.
     Death,
     /// A node comes back with an empty disk.
@@ -26,11 +28,12 @@ pub enum Event {
 }
 
 impl Event {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Join,
         Self::Drain,
         Self::Remove,
         Self::Move,
+        Self::Tune,
         Self::Death,
         Self::Wipe,
         Self::SetBack,

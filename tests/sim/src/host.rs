@@ -104,8 +104,8 @@ impl Cluster {
                 cache_bytes_max: 64 << 10,
                 ..RecordConfig::default()
             },
-            // Short enough for faults to make a node count as lost.
-            timing: Timing { lost_ms: 5_000, replaced_ms: 2_000, ..Timing::default() },
+            // Short enough for repairs to happen under faults.
+            timing: Timing { damaged_ms: 5_000, replaced_ms: 2_000, ..Timing::default() },
             ..Tuning::default()
         }
     }

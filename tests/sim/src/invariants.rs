@@ -41,8 +41,10 @@ impl Invariants {
 
     /// How much there was to check.
     #[must_use]
-    pub fn counts(&self) -> [(&'static str, usize); 3] {
+    pub fn counts(&self) -> [(&'static str, usize); 4] {
+        let repaired = |map: Arc<Map>| map.rows.iter().filter(|row| row.repaired_ms.is_some()).count();
         [
+            ("shards repaired", self.map().map_or(0, repaired)),
             ("new maps", self.maps.len().saturating_sub(1)),
             ("new voters", self.promoted.len()),
             ("replicas destroyed", self.destroyed.len()),

@@ -28,8 +28,6 @@ const PROVE_WITHIN_MS: u64 = 15_000;
 const AGREE_WITHIN_MS: u64 = 10_000;
 /// How soon after the faults' end every group must be as its row, ms.
 const SETTLE_WITHIN_MS: u64 = 60_000;
-/// How long the cluster waits before it replaces a damaged replica, ms.
-const DAMAGED_MS: u64 = 60_000;
 /// How long clients may take to finish what they began, ms: their longest deadline and a little.
 const REST_WITHIN_MS: u64 = 16_000;
 /// How long the scans may take, ms.
@@ -99,8 +97,6 @@ pub struct Verdict {
     pub scanned: u64,
     /// Processes that ended themselves.
     pub fatals: u64,
-    /// Replicas out of service for good, as they must be after damage to their log.
-    pub quarantined: u64,
     /// Messages delivered.
     pub delivered: u64,
     /// The changes of the membership that took effect, by kind.
@@ -215,7 +211,7 @@ impl Run {
         if self.wait(REST_WITHIN_MS, |run| run.load.busy.get() == 0)?.is_none() {
             self.fail("a client's call outlived its deadline");
         }
-        let until_ms = healed_at_ms + SETTLE_WITHIN_MS + if self.site.log_damaged { DAMAGED_MS } else { 0 };
+        let until_ms = healed_at_ms + SETTLE_WITHIN_MS;
         let settled =
             |run: &Self| run.site.now_ms().is_multiple_of(LOOK_MS) && run.site.unsettled().is_none();
         self.wait(until_ms.saturating_sub(self.site.now_ms()), settled)?;
@@ -291,11 +287,8 @@ impl Run {
 
     fn shard_disagrees(&self, shard: u32, replicas: &[(usize, ShardStatus)]) -> Option<String> {
         let of_shard = replicas.iter().filter(|(_, status)| status.shard == shard);
-        let (stopped, running): (Vec<_>, Vec<_>) =
-            of_shard.partition(|(_, status)| status.role == ShardRole::Stopped);
-        // A damaged log keeps its replica out of service for good.
-        let excused = stopped.iter().filter(|(i, _)| self.site.log_damaged && *i == self.plan.victim).count();
-        if running.len() + excused != 3 {
+        let running: Vec<_> = of_shard.filter(|(_, status)| status.role != ShardRole::Stopped).collect();
+        if running.len() != 3 {
             return Some(format!("shard {shard} has {} running replicas of 3", running.len()));
         }
         let same = |a: &ShardStatus, b: &ShardStatus| {
@@ -332,8 +325,6 @@ impl Run {
         verdict.complaints.clone_from(&site.complaints);
         verdict.fatals = site.fatals.iter().sum();
         verdict.delivered = trace::ways().delivered();
-        let stopped = |(_, status): &(usize, ShardStatus)| status.role == ShardRole::Stopped;
-        verdict.quarantined = site.replicas().iter().filter(|it| stopped(it)).count() as u64;
         for struck in &site.struck {
             let kind = verdict.faults.entry(struck.planned.fault.kind().to_owned()).or_default();
             kind.planned += 1;

@@ -50,7 +50,6 @@ pub struct Summary {
     acknowledged: u64,
     scanned: u64,
     fatals: u64,
-    quarantined: u64,
     delivered: u64,
     served_after_ms: Vec<u64>,
     agreed_after_ms: Vec<u64>,
@@ -198,7 +197,6 @@ impl Summary {
         self.acknowledged += verdict.acknowledged;
         self.scanned += verdict.scanned;
         self.fatals += verdict.fatals;
-        self.quarantined += verdict.quarantined;
         self.delivered += verdict.delivered;
         for (name, kind) in &verdict.faults {
             let sum = self.faults.entry(name.clone()).or_default();
@@ -261,10 +259,7 @@ impl Summary {
             "callers: {} answered, {} refused as definite, {} unknown; {} completions acknowledged, {} found again",
             self.answered, self.refused, self.unknown, self.acknowledged, self.scanned
         ));
-        say(&format!(
-            "{} messages delivered; {} processes ended themselves; {} replicas quarantined",
-            self.delivered, self.fatals, self.quarantined
-        ));
+        say(&format!("{} messages delivered; {} processes ended themselves", self.delivered, self.fatals));
         say(&format!(
             "every shard served after the heal, ms: p50 {} p99 {} worst {}",
             served.0, served.1, served.2

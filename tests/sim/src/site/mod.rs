@@ -77,8 +77,6 @@ pub struct Site<'a> {
     stops: Vec<u64>,
     /// What a process said when it refused to start or could not stop.
     pub complaints: Vec<String>,
-    /// The log of the victim was damaged.
-    pub log_damaged: bool,
     /// What must hold while the membership changes.
     pub invariants: Invariants,
     /// The events that took effect, by kind.
@@ -131,7 +129,6 @@ impl<'a> Site<'a> {
             fatals: vec![0; plan.nodes],
             stops: vec![0; plan.nodes],
             complaints: Vec::new(),
-            log_damaged: false,
             random: Random::of(plan.seed, "faults"),
             wires: BTreeMap::new(),
             down_until_ms: vec![None; plan.nodes],

@@ -11,7 +11,7 @@ use crate::invariants::differs_from;
 use crate::machine::Storage;
 use crate::trace;
 use hapax_raft::ids::NodeId;
-use hapax_raft::map::{Change, Map, Row, Standing};
+use hapax_raft::map::{Change, Map, Row, SettingsUpdate, Standing};
 use hapax_raft::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -101,6 +101,11 @@ impl Site<'_> {
                 let from = self.pick(&row.by_preference()).filter(|from| from.node() != id)?;
                 self.order("move", Change::Move { shard: row.shard, from: Some(from), to: Some(id) }, map)
             }
+            Event::Tune => {
+                let (lost_after_ms, moves) = (Some(1_000 + for_ms), self.pick(&[1, 2, 8]));
+                let update = SettingsUpdate { lost_after_ms, moves, ..SettingsUpdate::default() };
+                self.order("tune", Change::Set(update), map)
+            }
             Event::Death => self.try_lose(i, now + 2 * for_ms).then(|| {
                 self.happened("death", i);
                 self.switch_off(i);
@@ -113,18 +118,15 @@ impl Site<'_> {
         }
     }
 
-    /// Switches off nodes that have left, removes dead ones, and wipes those of which no replica runs.
+    /// Switches off nodes that have left, removes dead ones, and wipes those that the cluster does not repair.
     fn tend_nodes(&mut self, map: &Map) {
         let now = self.now_ms();
         for (i, id) in self.members() {
-            let is_ruined = |node: Arc<Node>| {
-                node.replicas().running().is_empty() && node.context().log.stats().quarantined_groups > 0
-            };
             if map.node(id).is_none() {
                 self.happened("left the map", i);
                 self.switch_off(i);
-            } else if map.version > 1
-                && self.machines[i].node().is_some_and(is_ruined)
+            } else if now >= self.plan.heal_at_ms
+                && self.machines[i].node().is_some_and(|node| is_damaged_again(&node))
                 && self.try_lose(i, now)
             {
                 self.happened("wipe after damage", i);
@@ -234,8 +236,7 @@ impl Site<'_> {
         for (i, _) in &members {
             let machine = &self.machines[*i];
             let Some(node) = machine.node() else { return Some(format!("{} is down", machine.name)) };
-            // Nothing is planned until the map has changed once.
-            let trouble = || node.troubles().pop().filter(|_| map.version > 1).map(|it| format!("{it:?}"));
+            let trouble = || node.troubles().pop().map(|it| format!("{it:?}"));
             if let Some(why) = differs_from(&map, &node).or_else(trouble) {
                 return Some(format!("{}: {why}", machine.name));
             }
@@ -275,6 +276,17 @@ impl Site<'_> {
         tracing::warn!(target: "sim", at_ms = self.now_ms(), kind, %to, "happened");
         *self.events.entry(kind).or_default() += 1;
     }
+}
+
+/// Whether a node has a damaged log of a shard that was repaired before. That is left to the operator.
+fn is_damaged_again(node: &Node) -> bool {
+    let map = node.map();
+    node.troubles().iter().any(|(placement, _)| {
+        let was_repaired =
+            |row: &Row| row.repaired_ms.is_some() && row.staying().contains(&placement.replica);
+        map.row(placement.shard).is_some_and(was_repaired)
+            && node.context().log.group(placement.log_group()).state().is_err()
+    })
 }
 
 fn serves(map: &Map, id: NodeId) -> bool {

@@ -133,11 +133,7 @@ impl Site<'_> {
                 had
             }
             Fault::RecordsRot(_) => machine.engine().rot(self.random.next_u64()),
-            _ => {
-                let damaged = damage_log(machine, self.random.next_u64());
-                self.log_damaged |= damaged;
-                damaged
-            }
+            _ => damage_log(machine, self.random.next_u64()),
         }
     }
 
