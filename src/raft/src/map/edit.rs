@@ -64,13 +64,22 @@ pub async fn read_newest(router: &Arc<Router>) -> Arc<Map> {
 /// # Errors
 /// [`EditError`]. Changes that were made already are no error.
 pub async fn edit(router: &Arc<Router>, changes: &[Change], within: Duration) -> Result<Arc<Map>, EditError> {
+    edit_by(router, &|_| changes.to_vec(), within).await
+}
+
+/// The same, for changes that depend on the map: they are worked out again for each version that is tried.
+pub(super) async fn edit_by(
+    router: &Arc<Router>,
+    changes: &(dyn Fn(&Map) -> Vec<Change> + Sync),
+    within: Duration,
+) -> Result<Arc<Map>, EditError> {
     let (context, deadline) = (router.context(), Instant::now() + within);
     if context.links.has_old_node() {
         return Err(EditError::OldNode);
     }
     loop {
         let map = context.map.now();
-        let why = match map.with(changes) {
+        let why = match map.with(&changes(&map)) {
             Ok(Some(next)) => match publish(router, &next).await {
                 Ok(newer) => {
                     let is_ours = newer == next;

@@ -4,7 +4,7 @@
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
 //! the old one had.
 
-use super::edit::{edit, edit_version};
+use super::edit::{edit_by, edit_version};
 use super::{Change, Map, Site};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ids::NodeId;
@@ -61,9 +61,10 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
 /// Adds a node to the map, or notes where it is now.
 pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let site = Site { zone: ask.zone, peer_addr: ask.peer_addr, client_addr: ask.client_addr };
-    let mut changes = known_sites(router);
-    changes.push(Change::Join { id: NodeId::from_u64(ask.node), name: ask.name, site });
-    match edit(router, &changes, EDIT).await.map(|map| map.to_bytes()) {
+    let join = Change::Join { id: NodeId::from_u64(ask.node), name: ask.name, site };
+    // The site of a founder that only an older map has would add it again.
+    let changes = |map: &Map| known_sites(router, map).into_iter().chain([join.clone()]).collect();
+    match edit_by(router, &changes, EDIT).await.map(|map| map.to_bytes()) {
         Ok(Ok(bytes)) => MapReply { map: Some(bytes.into()) }.into(),
         Ok(Err(error)) => refused(error.to_string()),
         Err(error) => refused(error.to_string()),
@@ -102,9 +103,8 @@ fn correction(map: &Map, config: &NodeConfig) -> Option<Change> {
 }
 
 /// Where the founders are, as this node's configuration has it: the new node need not have them in its own.
-fn known_sites(router: &Router) -> Vec<Change> {
+fn known_sites(router: &Router, map: &Map) -> Vec<Change> {
     let context = router.context();
-    let map = context.map.now();
     let founders = map.nodes.iter().filter(|node| node.site.is_none());
     let known = founders.filter_map(|node| {
         let PeerConfig { zone, peer_addr, client_addr, .. } = context.links.config_of(node.id)?;
