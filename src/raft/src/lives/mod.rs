@@ -115,11 +115,11 @@ impl Lives {
         Ok(Arc::new(lives))
     }
 
-    /// Sets the nodes of the cluster. Nothing is kept about other nodes.
+    /// Sets the nodes of the cluster. Nothing new is kept about other nodes.
     pub fn set_nodes(&self, nodes: impl Iterator<Item = NodeId>) {
         let nodes: Vec<NodeId> = nodes.collect();
         let mut state = self.state.lock();
-        state.now.retain(|node| node == self.me || nodes.contains(&node));
+        state.now.make_room(self.me, &nodes);
         state.displaced_at.retain(|node| nodes.contains(node));
         state.nodes = nodes;
     }

@@ -12,7 +12,7 @@
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::{Decode, Encode};
-use hapax_wire::limits::LIVES;
+use hapax_wire::limits::{LIVES, NODES};
 use hapax_wire::peer::{KnownLife, Life, Lives};
 use std::collections::BTreeMap;
 
@@ -99,9 +99,14 @@ impl Record {
         self.own.first().copied().unwrap_or_default()
     }
 
-    /// Forgets all other nodes: a report has room only for as many as a cluster can have at one time.
-    pub fn retain(&mut self, is_kept: impl Fn(NodeId) -> bool) {
-        self.peers.retain(|node, _| is_kept(NodeId::from_u64(*node)));
+    /// Forgets former nodes as far as a report needs their room for `nodes` and `me`. The others stay known: one may come back
+    /// with an old directory, and ask a lagging replica for its vote.
+    pub fn make_room(&mut self, me: NodeId, nodes: &[NodeId]) {
+        let known = self.peers.keys().map(|node| NodeId::from_u64(*node));
+        let former: Vec<NodeId> = known.filter(|node| *node != me && !nodes.contains(node)).collect();
+        for node in former.iter().skip(NODES.saturating_sub(nodes.len() + 1)) {
+            self.peers.remove(&node.as_u64());
+        }
     }
 
     /// Notes that the log has grown.
@@ -399,6 +404,17 @@ mod tests {
                 }
                 way.pop();
             }
+        }
+    }
+
+    #[test]
+    fn former_nodes_are_kept_as_far_as_a_report_has_room() {
+        let (mut record, me) = (Record::default(), NodeId::from_u64(0));
+        for number in 1..2 * NODES {
+            let node = NodeId::from_u64((number as u64) << 16);
+            record.make_room(me, &[me, node]);
+            record.note(node, Life::default());
+            assert_eq!(record.peers.len(), number.min(NODES - 2));
         }
     }
 
