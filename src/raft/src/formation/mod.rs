@@ -244,7 +244,9 @@ async fn agree(
             sleep(PAUSE / 5).await;
             continue;
         }
-        let now = Progress { met: peers.len() - missing.len(), of: peers.len(), missing };
+        // A node may be missing for two reasons, or not be in the configuration.
+        let met = names.iter().filter(|name| missing.iter().all(|(it, _)| it != *name)).count();
+        let now = Progress { met, of: peers.len(), missing };
         if reported.as_ref() != Some(&now) {
             progress(now.clone());
             reported = Some(now);
