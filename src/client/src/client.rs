@@ -14,6 +14,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use hapax_core::{Address, Answer, ErrorCode, LogTime, Request};
 use hapax_wire::ClusterId;
 use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -231,6 +232,15 @@ impl Client {
             }
         }
         Err(last)
+    }
+
+    /// Sends a step of a backup or a recovery to the node with this client address, once.
+    ///
+    /// # Errors
+    /// The node's refusal, or a timeout. An export needs the role reader for `*`, a recovery the role admin.
+    pub async fn admin(&self, client_addr: &str, request: AdminRequest) -> Result<AdminReply, Error> {
+        let deadline = env::after(self.inner().env.now(), self.timeout);
+        self.inner().pool.link(&client_addr.into(), deadline).await?.admin(request, deadline).await
     }
 
     /// Drains the client before a service shuts down: rejects new executions (`unavailable`, definite) and waits until

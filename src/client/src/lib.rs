@@ -113,7 +113,7 @@ pub use hapax_core::{
     Reply, Request, StateKind, Tenant, Token, Trace, View, Witness,
 };
 pub use hapax_core::{command, limits, reply as replies, request, view};
-pub use hapax_wire::client::ShardTable;
+pub use hapax_wire::client::{ShardTable, admin};
 pub use hapax_wire::{ClusterId, map, status};
 
 /// A placeholder for a result that is not stored: its length and SHA-256, which identify the result if it is stored

@@ -221,6 +221,19 @@ impl Access {
         needs(Role::Admin, &client.admin, &Place { tenant: RESERVED_TENANT, operation: None })
     }
 
+    /// Whether a client may export whole shards: it needs the role reader for every tenant and operation.
+    ///
+    /// # Errors
+    /// As [`Access::check`].
+    pub fn check_export(&self, principal: &Principal) -> Result<(), Refusal> {
+        let Some(clients) = &self.clients else { return Ok(()) };
+        let client = clients.get(principal).ok_or_else(unlisted)?;
+        if client.reader.iter().any(Scope::covers_everything) {
+            return Ok(());
+        }
+        Err(forbidden("tenant", "a backup needs the role reader for `*`"))
+    }
+
     /// Whether a client is listed at all. A listed client may connect and read the shard table.
     ///
     /// # Errors

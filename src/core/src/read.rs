@@ -6,8 +6,9 @@
 //! index.
 
 use crate::access::ReadRights;
-use crate::command::Command;
+use crate::command::{Command, Verb};
 use crate::fingerprint::Fingerprint;
+use crate::policy::Mode;
 use crate::record::Record;
 use crate::reply::Reply;
 use crate::time::LogTime;
@@ -41,6 +42,21 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     let first = answer_at(found, command, at.applied, stamp)?;
     let second = answer_at(found, command, stamp, stamp)?;
     (first == second).then_some(first)
+}
+
+/// The reply to a claim whose record may have been lost: it finds none, and was first sent before its shard was restored or
+/// recovered at `seeded`. `None` for every other command.
+#[must_use]
+pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, seeded: LogTime) -> Option<Reply> {
+    let Verb::Claim(claim) = &command.verb else { return None };
+    if claim.first_sent? >= seeded || found.is_some_and(|record| record.settle(at.latest()).is_some()) {
+        return None;
+    }
+    match claim.terms.mode {
+        Mode::Enforce => Some(Reply::TooOld),
+        Mode::Observe => Some(verbs::claim::shadow(claim, Some(Reply::TooOld))),
+        Mode::Off => None,
+    }
 }
 
 /// The reply at `time`, if it changes nothing.

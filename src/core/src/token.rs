@@ -41,6 +41,12 @@ impl Token {
         self.0
     }
 
+    /// The epoch of the shard that granted it.
+    #[must_use]
+    pub fn epoch(self) -> u8 {
+        self.0.to_be_bytes()[0]
+    }
+
     /// Whether this is [`Token::NONE`].
     #[must_use]
     pub fn is_none(self) -> bool {

@@ -8,6 +8,11 @@ use hapax_wire::ClusterId;
 use hapax_wire::peer::Setting;
 use std::sync::Arc;
 
+/// The maximum number of replicas on a node with fjall. When fjall 3.1.13 opens a database, it queues a message for
+/// each keyspace with new tables before anything consumes them, and blocks for ever at the thousandth. A replica has
+/// two keyspaces while it receives a snapshot.
+pub const FJALL_REPLICAS_MAX: u64 = 480;
+
 /// One node of the fixed cluster, as the configuration names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerConfig {

@@ -1,7 +1,7 @@
 //! The placement of a cluster's shards, as agreed on when it was formed.
 //!
-//! The layout is written once, before any group starts, and read at every later start. It has a
-//! version, so that a meta group can take over from here.
+//! The layout is written once, before any group starts, and read at every later start, until the first change of
+//! the map retires it.
 
 use crate::atomic_file::{AtomicFileError, Kind};
 use crate::ids::{NodeId, ReplicaId};
@@ -15,6 +15,8 @@ use std::path::Path;
 const FILE_NAME: &str = "layout";
 const KIND: Kind = Kind { magic: b"HAPAXLA\n", version: VERSION };
 const VERSION: u8 = 1;
+/// What is left of a layout that no longer holds.
+const RETIRED: Kind = Kind { version: VERSION + 1, ..KIND };
 
 /// Nodes, and the replicas of every shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +46,11 @@ pub enum LayoutError {
         /// The version found.
         found: u8,
     },
+    /// The map that has replaced it is gone.
+    #[error(
+        "the file `map` is missing: copy it from another node of the cluster, or wipe the data directory"
+    )]
+    Retired,
     /// It belongs to another cluster.
     #[error("the layout file is of another cluster")]
     WrongCluster,
@@ -107,7 +114,7 @@ impl Layout {
     /// # Errors
     /// [`LayoutError`].
     pub fn load(disk: &dyn Disk, dir: &Path, cluster: ClusterId) -> Result<Option<Self>, LayoutError> {
-        let Some(roster) = KIND.load::<Roster>(disk, &dir.join(FILE_NAME))? else { return Ok(None) };
+        let Some(roster) = read(disk, dir)? else { return Ok(None) };
         if roster.cluster != cluster {
             return Err(LayoutError::WrongCluster);
         }
@@ -123,11 +130,30 @@ impl Layout {
     }
 }
 
+/// Reads the layout file, of whichever cluster.
+pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Roster>, LayoutError> {
+    Ok(KIND.load(disk, &dir.join(FILE_NAME))?)
+}
+
+/// Makes the layout of a directory that has a map unusable. A program from before maps then refuses to start there: it would
+/// create the replicas that have moved away, empty and under their old ids.
+///
+/// # Errors
+/// When the disk fails.
+pub fn retire(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let path = dir.join(FILE_NAME);
+    match RETIRED.load::<()>(disk, &path) {
+        Ok(Some(())) => Ok(()),
+        _ => RETIRED.save(disk, &path, &()),
+    }
+}
+
 impl From<AtomicFileError> for LayoutError {
     fn from(error: AtomicFileError) -> Self {
         match error {
             AtomicFileError::Io(error) => Self::Io(error),
             AtomicFileError::Damaged => Self::Damaged,
+            AtomicFileError::Version(found) if found == RETIRED.version => Self::Retired,
             AtomicFileError::Version(found) => Self::Version { found },
         }
     }

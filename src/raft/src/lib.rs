@@ -6,6 +6,8 @@
 //! | [`router`], [`replicas`] | which node answers a call; the replicas of this one |
 //! | [`formation`], [`layout`] | how a cluster is founded, and where its shards are then |
 //! | [`map`] | the nodes, and where the replicas of each shard should be |
+//! | [`export`], [`seed`], [`recovery`] | a shard for a backup; a new group from saved records; shards without a quorum |
+//! | [`verify`] | checks the data of a stopped node |
 //! | [`lives`] | whether data directories are the newest that their nodes had |
 //! | [`replica`] | one replica: opening, leading, applying, snapshots, upkeep |
 //! | [`serve`] | from a call to its reply on the leader: batching, reads, waiting |
@@ -26,6 +28,7 @@ pub mod codec;
 pub mod config;
 pub mod context;
 pub mod env;
+pub mod export;
 pub mod formation;
 pub mod greetings;
 pub mod health;
@@ -37,15 +40,18 @@ pub mod node;
 pub mod observe;
 pub mod peer;
 pub mod placement;
+pub mod recovery;
 pub mod replica;
 pub mod replicas;
 pub mod router;
 pub mod security;
+pub mod seed;
 pub mod serve;
 pub mod status;
 pub mod stop;
 pub mod task;
 pub mod types;
 pub mod usage;
+pub mod verify;
 
 pub use hapax_wire::ids;

@@ -131,7 +131,7 @@ impl Node {
         health_watch::look_at_disk(node.context(), Instant::now());
         node.acceptor.host().attach(&node.router);
         let map = node.map();
-        follow::start(node.replicas(), &map, None);
+        follow::start(node.replicas(), &map);
         node.start_tasks(map);
         Ok(node)
     }
@@ -174,7 +174,7 @@ impl Node {
         self.router.context()
     }
 
-    /// The router.
+    /// The router, which knows the leaders of all shards.
     #[must_use]
     pub fn router(&self) -> &Arc<Router> {
         &self.router
@@ -256,6 +256,8 @@ impl Node {
         }
         for supervisor in self.replicas().supervisors() {
             let name = match supervisor.placement.shard {
+                // During an upgrade from a version without it, it has no quorum yet.
+                META_SHARD if self.context().links.has_old_node() => continue,
                 META_SHARD => "the meta shard".to_owned(),
                 shard => format!("shard {shard}"),
             };
@@ -284,7 +286,7 @@ impl Node {
         let deadline = Instant::now() + within;
         loop {
             let mut led = self.replicas().running();
-            led.retain(|replica| replica.state().lead().is_some());
+            led.retain(|replica| replica.state().lead().is_some() && replica.voters().iter().count() > 1);
             if led.is_empty() || Instant::now() >= deadline {
                 return led.len();
             }

@@ -12,6 +12,7 @@
 //! | `security` | a node's certificates, its access table, and the identification of callers |
 //! | `pki` | creates certificates |
 //! | `audit` | the log of privileged calls and refusals |
+//! | `backup` | the files of a backup |
 //! | [`metrics`] | counters and gauges |
 //! | [`anomaly`] | detection of unusual rates of operations |
 //! | [`placement`] | the assignment of shards to nodes |
@@ -21,6 +22,7 @@
 pub mod anomaly;
 pub mod api;
 pub(crate) mod audit;
+pub(crate) mod backup;
 pub mod cli;
 pub mod config;
 pub mod dev;

@@ -171,7 +171,9 @@ pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Identity>, IdentityErr
 
 fn create(disk: &dyn Disk, dir: &Path, expected: Expected) -> Result<Identity, IdentityError> {
     let names = disk.list(dir).map_err(io_error("list the data directory"))?;
-    let others = names.iter().any(|name| name != LOCK_NAME && !name.starts_with(FILE_NAME));
+    // The directory may be the mount point of a new disk.
+    let others =
+        names.iter().any(|name| name != "lost+found" && name != LOCK_NAME && !name.starts_with(FILE_NAME));
     if others {
         return Err(IdentityError::Missing(dir.to_owned()));
     }

@@ -29,6 +29,10 @@ pub const PONG: u8 = 12;
 pub const MAP_ASK_OF_CLIENT: u8 = 13;
 /// Node to client: the map.
 pub const MAP_IS: u8 = 14;
+/// Client to node: a step of a backup or a recovery.
+pub const ADMIN_ASK: u8 = 15;
+/// Node to client: its result.
+pub const ADMIN_ANSWER: u8 = 16;
 
 /// Peers: introduces the node, with its supported versions.
 pub const PEER_HELLO: u8 = 64;

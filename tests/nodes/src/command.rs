@@ -94,6 +94,31 @@ impl Hapax {
         Ok(ran(tokio::task::spawn_blocking(move || command.output()).await??))
     }
 
+    /// Runs a command that must succeed.
+    ///
+    /// # Errors
+    /// If it does not.
+    pub async fn succeeds(&self, arguments: &[&str]) -> Result<Ran> {
+        let ran = self.run(arguments).await?;
+        anyhow::ensure!(ran.status == 0, "{arguments:?}: {}{}", ran.text(), ran.stderr);
+        Ok(ran)
+    }
+
+    /// Runs a command that must fail, and print `why`.
+    ///
+    /// # Errors
+    /// If it does not.
+    pub async fn fails(&self, arguments: &[&str], why: &str) -> Result<()> {
+        let ran = self.run(arguments).await?;
+        let text = ran.text() + &ran.stderr;
+        anyhow::ensure!(
+            ran.status == 1 && text.contains(why),
+            "{arguments:?}: status {}: {text}",
+            ran.status
+        );
+        Ok(())
+    }
+
     /// Runs a command with this standard input.
     ///
     /// # Errors

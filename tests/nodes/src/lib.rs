@@ -20,6 +20,7 @@ pub mod ports;
 pub mod process;
 pub mod raw;
 pub mod rng;
+pub mod settled;
 pub mod spec;
 pub mod wait;
 

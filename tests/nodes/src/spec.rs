@@ -133,7 +133,9 @@ impl Spec {
         let founders = 0..self.nodes;
         let joins = !founders.contains(&i);
         if joins {
-            let _infallible = writeln!(text, "join = [\"{}\"]", addr(10, self.nodes / 2));
+            let others = (0..self.nodes + self.joining).filter(|other| *other != i);
+            let _infallible =
+                writeln!(text, "join = {:?}", others.map(|other| addr(10, other)).collect::<Vec<_>>());
         }
         for peer in if joins { i..i + 1 } else { founders } {
             let zone = self.zones.get(peer).copied().unwrap_or_default();

@@ -121,6 +121,15 @@ impl Probe {
         .await
     }
 
+    /// The longest time for which a shard served no write, of those that end after `since`.
+    #[must_use]
+    pub fn longest_gap(&self, since: Instant) -> Duration {
+        let longest = |times: &Mutex<Vec<Instant>>| {
+            times.lock().windows(2).filter(|two| two[1] > since).map(|two| two[1] - two[0]).max()
+        };
+        self.served.iter().filter_map(longest).max().unwrap_or_default()
+    }
+
     /// Stops to ask.
     pub async fn stop(&mut self) {
         self.tasks.shutdown().await;

@@ -3,30 +3,11 @@
 
 use anyhow::{Result, ensure};
 use hapax_tests::load::{Caller, Load};
-use hapax_tests::{Spec, TestCluster, program, until};
+use hapax_tests::{Spec, TestCluster, program};
 use std::time::Duration;
 
 const LOAD: Load = Load { keys: 6_000, copies: 2, workers: 16, within: Duration::from_secs(240) };
 const LITTLE: Load = Load { keys: 300, copies: 2, workers: 8, within: Duration::from_secs(60) };
-/// Four data shards and the meta shard.
-const REPLICAS: u64 = 5;
-/// How long a node may take to get its replicas.
-const MOVED: Duration = Duration::from_secs(60);
-
-/// Waits until a node has all replicas, a former one of its name is gone, and no replica is on its way.
-async fn settled(cluster: &TestCluster, name: &str) -> Result<()> {
-    until(&format!("{name} to have all replicas"), MOVED, async || {
-        let list = async |what| cluster.command().run(&[what, "list", "--json"]).await?.json();
-        let both = async { anyhow::Ok((list("node").await?, list("shard").await?)) };
-        let (nodes, shards) = both.await.map_err(|error| format!("{error:#}"))?;
-        let named = nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["name"] == name);
-        let replicas: Vec<Option<u64>> = named.map(|node| node["replicas"].as_u64()).collect();
-        let mut rows = shards["shards"].as_array().into_iter().flatten();
-        let is_done = replicas == [Some(REPLICAS)] && rows.all(|row| row["moving"] == false);
-        if is_done { Ok(()) } else { Err(format!("{nodes} {shards}")) }
-    })
-    .await
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
@@ -38,7 +19,7 @@ async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
     cluster.ready(3).await?;
     let drained = cluster.command().run(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
     ensure!(drained.status == 0, "{drained:?}");
-    settled(&cluster, "node-4").await?;
+    cluster.settled(&[1, 2, 3]).await?;
     let removed = cluster.command().run(&["node", "list"]).await?.text();
     ensure!(!removed.contains("node-1"), "{removed}");
     cluster.kill(0)?;
@@ -49,7 +30,7 @@ async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
         std::fs::remove_dir_all(cluster.data_dir(founder))?;
         cluster.launch(founder)?;
         cluster.ready(founder).await?;
-        settled(&cluster, &format!("node-{}", founder + 1)).await?;
+        cluster.settled(&[1, 2, 3]).await?;
     }
     let ledger = load.finish().await?;
     cluster.all_ready().await?;
@@ -67,14 +48,15 @@ async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Re
         cluster.launch(joining)?;
         cluster.ready(joining).await?;
     }
-    settled(&cluster, "node-3").await?;
+    cluster.settled(&[0, 1, 2]).await?;
     let ledger = LITTLE.begin(Caller::of(&cluster).await?).finish().await?;
 
     cluster.kill(0)?;
     std::fs::remove_dir_all(cluster.data_dir(0))?;
+    std::fs::create_dir_all(cluster.data_dir(0).join("lost+found"))?;
     cluster.launch(0)?;
     cluster.ready(0).await?;
-    settled(&cluster, "node-1").await?;
+    cluster.settled(&[0, 1, 2]).await?;
     let read = ledger.check_on_every_node(&cluster).await?;
     ensure!(read > 0, "no result was read back");
     cluster.finish()

@@ -2,6 +2,7 @@
 
 mod all_nodes_killed;
 mod audited;
+mod backup;
 mod bad_input;
 mod changing_certificates;
 mod changing_nodes;
@@ -19,6 +20,7 @@ mod http_api;
 mod http_layer;
 mod interrupting;
 mod killed_at_start;
+mod lost_majority;
 mod old_directory;
 mod one_node_killed;
 mod power_cut;

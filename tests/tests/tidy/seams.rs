@@ -67,6 +67,7 @@ const EFFECTS: [Effect; 5] = [
             ("src/server/src/config/", "reads the configuration before a node is made"),
             ("src/server/src/dev/", "lays out directories for real processes"),
             ("src/server/src/cli/", "reads what the command line names"),
+            ("src/server/src/backup.rs", "writes and reads backups for the command line"),
             ("src/server/src/pki.rs", "makes certificates for the command line"),
             ("src/server/src/security/contents.rs", "reads who may do what, again every few seconds"),
             ("src/tls/src/directory.rs", "reads keys and certificates"),

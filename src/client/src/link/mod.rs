@@ -24,6 +24,7 @@ use crate::env::{self, Env, Instant, Task};
 use crate::error::Error;
 use crate::routes::Routes;
 use hapax_core::{Answer, ErrorCode, Reply, Request};
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
@@ -42,6 +43,7 @@ enum Outgoing {
     TableAsk { id: u64 },
     StatusAsk { id: u64 },
     MapAsk { id: u64, changes: Vec<Change> },
+    AdminAsk { id: u64, request: AdminRequest },
     Ping { nonce: u64 },
 }
 
@@ -123,6 +125,21 @@ impl Link {
         match self.ask(Purpose::Question, |id| Outgoing::MapAsk { id, changes }, deadline).await? {
             ToClient::MapIs(is) => Map::from_bytes(is.map.as_slice())
                 .map_err(|error| Error::definite(ErrorCode::Version, error.to_string())),
+            ToClient::Answer(answer) => Err(refused(answer.answer)),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Sends a step of a backup or a recovery.
+    pub(crate) async fn admin(&self, request: AdminRequest, deadline: Instant) -> Result<AdminReply, Error> {
+        if self.version < VERSION_OF_MAPS {
+            return Err(Error::definite(
+                ErrorCode::Version,
+                "the node runs an older version: upgrade it first",
+            ));
+        }
+        match self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await? {
+            ToClient::AdminAnswer(answer) => Ok(answer.reply),
             ToClient::Answer(answer) => Err(refused(answer.answer)),
             _ => Err(unexpected()),
         }

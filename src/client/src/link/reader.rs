@@ -74,6 +74,7 @@ fn sort(shared: &Shared, message: ToClient, answers: &mut Vec<(u64, Result<ToCli
         ToClient::Table(table) => answers.push((table.id, Ok(ToClient::Table(table)))),
         ToClient::Status(status) => answers.push((status.id, Ok(ToClient::Status(status)))),
         ToClient::MapIs(map) => answers.push((map.id, Ok(ToClient::MapIs(map)))),
+        ToClient::AdminAnswer(answer) => answers.push((answer.id, Ok(ToClient::AdminAnswer(answer)))),
         // The arrival of a pong is all that matters.
         ToClient::Pong(_) | ToClient::Welcome(_) | ToClient::Error(_) => {}
     }

@@ -78,10 +78,10 @@ impl Calls {
             ToServer::TableAsk(ask) => ToClient::Table(wire::Table { id: ask.id, table: table() }),
             ToServer::Ping(ping) => ToClient::Pong(wire::Pong { nonce: ping.nonce }),
             ToServer::StatusAsk(ask) => ToClient::Status(wire::Status { id: ask.id, status: status() }),
-            ToServer::MapAsk(ask) => {
+            ToServer::MapAsk(wire::MapAsk { id, .. }) | ToServer::AdminAsk(wire::AdminAsk { id, .. }) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "the test kit has no cluster");
                 let answer = Answer { reply: Reply::Error(refusal), witness: None };
-                ToClient::Answer(wire::Answer { id: ask.id, answer })
+                ToClient::Answer(wire::Answer { id, answer })
             }
             ToServer::Cancel(cancel) => return self.cancel(cancel.id),
             ToServer::Error(_) => return,

@@ -324,7 +324,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
         }
         ToServer::Cancel(cancel) => world.note(Event::Cancel { conn, id: cancel.id }),
         ToServer::StatusAsk(ask) => tell(ToClient::Status(wire::Status { id: ask.id, status: status(node) })),
-        ToServer::MapAsk(_) | ToServer::Error(_) => {}
+        ToServer::MapAsk(_) | ToServer::AdminAsk(_) | ToServer::Error(_) => {}
         ToServer::Calls(calls) => {
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");
             world.note(Event::Frame { calls: calls.calls.len() });

@@ -47,6 +47,11 @@ impl Scope {
         covers_operation && self.covers_tenant(tenant)
     }
 
+    /// Whether the scope is `*`.
+    pub(super) fn covers_everything(&self) -> bool {
+        self.tenant.is_none() && self.operations == Operations::All
+    }
+
     /// Whether the scope includes all of another scope.
     #[must_use]
     pub(super) fn contains(&self, other: &Self) -> bool {

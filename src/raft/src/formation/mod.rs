@@ -16,17 +16,21 @@ pub mod meeting;
 use crate::config::{NodeConfig, PeerConfig};
 use crate::env::net::Stream;
 use crate::ids::NodeId;
-use crate::layout::{Layout, LayoutError};
+use crate::layout::{self, Layout, LayoutError};
 use crate::map::current::MapFileError;
 use crate::map::{Map, current, join};
 use crate::peer::connection::{HandshakeError, dial, next_frame, write_out};
 use crate::peer::host::Host;
 use bytes::BytesMut;
-use hapax_core::ErrorCode;
+use futures_util::future::join_all;
+use hapax_core::{ErrorCode, META_SHARD};
 use hapax_store::disk::Disk;
 use hapax_store::log::{Log, LogError};
 use hapax_wire::Decoder;
-use hapax_wire::peer::{Channel, MeetAsk, MeetReply, PeerBody, PeerFrame, Roster, RosterAsk, RosterNode};
+use hapax_wire::peer::{
+    Channel, MapAsk, MeetAsk, MeetReply, PeerBody, PeerFrame, Roster, RosterAsk, RosterNode,
+};
+use hapax_wire::version::VERSION_OF_MAPS;
 use meeting::Meeting;
 use std::io;
 use std::path::Path;
@@ -37,6 +41,8 @@ use tokio::time::{Instant, sleep, timeout};
 const PAUSE: Duration = Duration::from_millis(100);
 /// Timeout for one peer's answer.
 const ANSWER: Duration = Duration::from_secs(2);
+/// How long a node that starts waits for the maps of its peers.
+const NEWER_MAP: Duration = Duration::from_secs(1);
 
 /// The progress of formation, for logs and status.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +76,12 @@ pub enum FormationError {
          it to let the node join as a new one"
     )]
     LogWiped,
+    /// There are replicas, but nothing says where they belong.
+    #[error(
+        "the data directory has replicas but no map: `hapax restore` did not finish, or a file was removed. Empty the \
+         directory, then restore again or let the node join its cluster"
+    )]
+    NoMap,
     /// The data directory belongs to another node of the cluster.
     #[error("this is the directory of another node, {owner}, not of {name}")]
     OtherNode {
@@ -111,10 +123,14 @@ pub fn recall(
 ) -> Result<Option<Map>, FormationError> {
     let founded = || Ok(Layout::load(disk, dir, config.cluster)?.map(|layout| layout.to_map(config.cluster)));
     let found = match current::load(disk, dir, config.cluster)? {
-        Some(map) => Some(map),
+        // The process may have ended between the two files.
+        Some(map) => layout::retire(disk, dir).map(|()| Some(map))?,
         None => founded().map_err(FormationError::Layout)?,
     };
-    let Some(map) = found else { return Ok(None) };
+    let Some(map) = found else {
+        let has_replicas = log.groups().iter().any(|group| group.shard <= META_SHARD);
+        return if has_replicas { Err(FormationError::NoMap) } else { Ok(None) };
+    };
     if log.is_new() {
         return Err(FormationError::LogWiped);
     }
@@ -135,8 +151,17 @@ pub async fn form(
     place: Place<'_>,
     progress: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Map, FormationError> {
+    // A peer that has lost its disk must find a cluster here from the first moment.
+    recalled.iter().for_each(|map| host.set_roster(map.to_roster()));
     let map = match recalled {
-        Some(map) => map,
+        Some(map) => match newer_map(host, config, &map).await {
+            Some(newer) => {
+                current::save(disk, dir, &newer)?;
+                check_membership(&newer, config)?;
+                newer
+            }
+            None => map,
+        },
         None => {
             host.lives().save().await?;
             match agree(host, config, place, progress).await? {
@@ -153,6 +178,23 @@ pub async fn form(
     };
     host.set_roster(map.to_roster());
     Ok(map)
+}
+
+/// Asks all peers for a newer map before any replica starts. Nodes that were given up for lost may come back together, as a
+/// quorum of a group that was recovered without them.
+async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Option<Map> {
+    let ask = |peer: PeerConfig| async move {
+        let dialled = dial(&peer.peer_addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
+        let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
+        let reply = exchange(&mut stream, &mut decoder, MapAsk { version: own.version }.into()).await;
+        let Ok(PeerBody::MapReply(reply)) = reply else { return None };
+        Map::from_bytes(reply.map?.as_slice()).ok()
+    };
+    let others = own.nodes.iter().filter(|node| node.id != config.node);
+    let peers = others.filter_map(|node| PeerConfig::of(node, &config.peers));
+    let answers = join_all(peers.map(|peer| timeout(NEWER_MAP, ask(peer)))).await;
+    let maps = answers.into_iter().filter_map(|answer| answer.ok().flatten());
+    maps.filter(|map| map.cluster == own.cluster && map.version > own.version).max_by_key(|map| map.version)
 }
 
 fn check_membership(map: &Map, config: &NodeConfig) -> Result<(), FormationError> {

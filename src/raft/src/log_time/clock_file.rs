@@ -107,6 +107,11 @@ impl ClockFile {
         Arc::clone(self.clocks.lock().entry(shard).or_default())
     }
 
+    /// Forgets what is known of a shard's log time.
+    pub fn forget(&self, shard: u32) {
+        self.clocks.lock().remove(&shard);
+    }
+
     /// How long this process has been running at `boot_ms`, ms.
     #[must_use]
     pub fn up_ms(&self, boot_ms: u64) -> u64 {

@@ -7,6 +7,7 @@ use super::policies::ActivePolicies;
 use super::{Map, MapError, Row};
 use crate::atomic_file::{AtomicFileError, Kind};
 use crate::env::aside;
+use crate::layout;
 use hapax_core::PolicyTable;
 use hapax_store::disk::Disk;
 use hapax_wire::ClusterId;
@@ -52,12 +53,17 @@ pub enum MapFileError {
 /// # Errors
 /// [`MapFileError`].
 pub fn load(disk: &dyn Disk, dir: &Path, cluster: ClusterId) -> Result<Option<Map>, MapFileError> {
-    let Some(bytes) = KIND.load::<Vec<u8>>(disk, &dir.join(FILE_NAME))? else { return Ok(None) };
-    let map = Map::from_bytes(&bytes)?;
+    let Some(map) = read(disk, dir)? else { return Ok(None) };
     if map.cluster != cluster {
         return Err(MapFileError::WrongCluster);
     }
     Ok(Some(map))
+}
+
+/// The same, of whichever cluster.
+pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Map>, MapFileError> {
+    let bytes = KIND.load::<Vec<u8>>(disk, &dir.join(FILE_NAME))?;
+    Ok(bytes.map(|bytes| Map::from_bytes(&bytes)).transpose()?)
 }
 
 /// Writes the map of a data directory, durably and atomically.
@@ -66,7 +72,8 @@ pub fn load(disk: &dyn Disk, dir: &Path, cluster: ClusterId) -> Result<Option<Ma
 /// What the disk says.
 pub fn save(disk: &dyn Disk, dir: &Path, map: &Map) -> io::Result<()> {
     let bytes = map.to_bytes().map_err(|error| io::Error::other(error.to_string()))?;
-    KIND.save(disk, &dir.join(FILE_NAME), &bytes)
+    KIND.save(disk, &dir.join(FILE_NAME), &bytes)?;
+    layout::retire(disk, dir)
 }
 
 impl CurrentMap {
@@ -109,9 +116,18 @@ impl CurrentMap {
     /// # Errors
     /// What the disk says; the old map counts then.
     pub async fn take(&self, map: Map) -> io::Result<()> {
+        self.take_if(map, |_| true).await.map(drop)
+    }
+
+    /// The same, if `expected` also holds for the version that it replaces; returns whether it was taken.
+    ///
+    /// # Errors
+    /// As for [`CurrentMap::take`].
+    pub async fn take_if(&self, map: Map, expected: impl FnOnce(u64) -> bool) -> io::Result<bool> {
         let turn = Arc::clone(&self.saving).lock_owned().await;
-        if map.version <= self.now().version {
-            return Ok(());
+        let own = self.now().version;
+        if map.version <= own || !expected(own) {
+            return Ok(false);
         }
         let policies =
             (map.policies != self.now().policies).then(|| ActivePolicies::of(&map, &self.configured));
@@ -127,7 +143,7 @@ impl CurrentMap {
                 *active.write() = Arc::new(policies);
             }
             current.send_replace(Arc::new(map));
-            Ok(())
+            Ok(true)
         });
         saved.await.unwrap_or_else(|| Err(io::Error::other("writing the file `map` failed")))
     }

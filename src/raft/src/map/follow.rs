@@ -6,14 +6,14 @@
 
 use super::Map;
 use crate::context::Context;
-use crate::ids::ReplicaId;
+use crate::ids::{NodeId, ReplicaId};
 use crate::peer::host::Host;
 use crate::peer::link::PeerLink;
 use crate::placement::Placement;
 use crate::replicas::Replicas;
 use crate::stop::Stopping;
 use futures_util::future::join_all;
-use hapax_store::log::{GroupId, LogError};
+use hapax_store::log::{GroupId, Log, LogError};
 use hapax_wire::peer::{MapAsk, PeerBody};
 use hapax_wire::version::VERSION_OF_MAPS;
 use std::sync::Arc;
@@ -41,6 +41,7 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>,
         let context = replicas.context();
         context.links.follow(&map);
         host.set_roster(map.to_roster());
+        stop_old(&replicas, &map).await;
         is_clean = destroy_unnamed(&replicas, &map).await;
         // One that is replaced on this node makes room for the new one.
         for placement in Placement::all(&map, context.config.node) {
@@ -54,24 +55,34 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>,
         if stop.is_up() {
             return;
         }
-        start(&replicas, &map, Some(&before));
+        create_logs(&context.log, context.config.node, &map, &before);
+        start(&replicas, &map);
         context.leader_changes.send_modify(|changes| *changes += 1);
         before = map;
     }
 }
 
-/// Starts the replicas that the map gives this node and that do not run yet. Those that the map `before` did not give it are
-/// new: the log need not know them.
-pub fn start(replicas: &Replicas, map: &Map, before: Option<&Map>) {
-    let context = replicas.context();
-    let node = context.config.node;
-    let was_there =
-        |placement: &Placement| before.is_none_or(|before| !is_later(before, placement.log_group()));
-    for placement in Placement::all(map, node) {
-        if !was_there(&placement) {
-            let _empty = context.log.create_group(placement.log_group());
+/// Stops the replicas of groups that a recovery has replaced.
+async fn stop_old(replicas: &Replicas, map: &Map) {
+    for row in &map.rows {
+        if let Some(old) = replicas.placement(row.shard).filter(|own| row.is_old(own.replica)) {
+            replicas.stop(old.log_group()).await;
         }
-        replicas.start(placement);
+    }
+}
+
+/// Starts the replicas that the map gives this node and that do not run yet.
+pub fn start(replicas: &Replicas, map: &Map) {
+    Placement::all(map, replicas.context().config.node).for_each(|placement| replicas.start(placement));
+}
+
+/// Creates the logs of the replicas that a node has got since the map `before`. A log that was once damaged would take them for
+/// lost.
+pub fn create_logs(log: &Log, node: NodeId, map: &Map, before: &Map) {
+    for id in
+        Placement::all(map, node).map(|placement| placement.log_group()).filter(|id| is_later(before, *id))
+    {
+        let _empty = log.create_group(id);
     }
 }
 
@@ -86,8 +97,7 @@ async fn destroy_unnamed(replicas: &Replicas, map: &Map) -> bool {
     // The log also holds what is no replica of a shard.
     let has_left = |id: &GroupId| {
         let row = map.row(id.shard);
-        row.is_some_and(|row| row.members.iter().all(|member| member.replica.as_u64() != id.replica))
-            && !is_later(map, *id)
+        row.is_some_and(|row| !row.keeps(ReplicaId::from_u64(id.replica))) && !is_later(map, *id)
     };
     // Nothing has moved since the cluster was founded.
     if map.version == 1 {

@@ -22,7 +22,7 @@ pub mod policies;
 pub mod repair;
 
 pub use hapax_wire::map::{
-    Change, Map, MapError, MapNode, Member, Row, Settings, SettingsUpdate, Site, Standing,
+    Change, Map, MapError, MapNode, Member, Row, Seed, Settings, SettingsUpdate, Site, Standing,
 };
 
 #[cfg(test)]

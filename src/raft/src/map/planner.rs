@@ -6,6 +6,7 @@
 use super::Map;
 use super::edit::edit_version;
 use super::plan::{Seen, plan};
+use crate::config::FJALL_REPLICAS_MAX;
 use crate::context::Context;
 use crate::ids::NodeId;
 use crate::router::Router;
@@ -73,9 +74,12 @@ pub(super) fn look(context: &Context, map: &Map) -> Seen {
     let (me, health) = (context.config.node, &context.health);
     let nodes = || map.nodes.iter().map(|node| node.id);
     let can_write = |node: NodeId| if node == me { health.can_lead() } else { health.peer_can_lead(node) };
+    // Peers are taken to have this node's engine.
+    let is_limited = context.engine == "fjall" && u64::from(map.shards()) > FJALL_REPLICAS_MAX;
+    let is_at_limit = |node| is_limited && map.replicas_on(node).count() as u64 >= FJALL_REPLICAS_MAX;
     Seen {
         silent: nodes().filter(|node| *node != me && !context.links.is_up(*node)).collect(),
-        full: nodes().filter(|node| !can_write(*node)).collect(),
+        full: nodes().filter(|node| !can_write(*node) || is_at_limit(*node)).collect(),
         zones: nodes().filter_map(|node| Some((node, context.links.config_of(node)?.zone))).collect(),
         ..Seen::default()
     }

@@ -160,7 +160,8 @@ impl PeerAcceptor {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
         };
-        let version = match Versions::SPOKEN.agree(hello.versions) {
+        let level = self.host.router().map(|router| router.context().map.now().level);
+        let version = match Versions::from_level(level).agree(hello.versions) {
             Ok(version) => version,
             Err(refusal) => return self.turn_away(stream, refusal).await,
         };

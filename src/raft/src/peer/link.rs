@@ -19,7 +19,7 @@ use hapax_wire::peer::{
     AppendOutcome, Beat, Beats, Channel, FollowsAsk, FollowsOf, ForwardCancel, ForwardReplies, MapReply,
     PeerBody, PeerFrame,
 };
-use hapax_wire::version::{VERSION_OF_MAPS, format_of};
+use hapax_wire::version::{VERSION_OF_MAPS, Versions, format_of};
 use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
 use std::io;
@@ -409,6 +409,10 @@ impl LinkTask {
             self.tell(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
+        let spoken = Versions::from_level(self.map.read().as_ref().map(|map| map.level));
+        spoken
+            .agree(Versions { min: welcome.version, max: welcome.version })
+            .map_err(HandshakeError::Stranger)?;
         let greeted = timeout(self.connect, greet(&self.lives, self.peer, &mut stream, &mut decoder)).await;
         self.lives.set_displaced(self.peer, matches!(greeted, Ok(Err(GreetError::Displaced))));
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;

@@ -123,6 +123,7 @@ impl Replica {
                 log: context.log.clone(),
                 hints: Arc::clone(&context.hints),
                 shards: context.shards,
+                seeded: context.map.row(placement.shard).and_then(|row| Some(row.lineage.seed?.at)),
             },
             raft: raft.clone(),
             scheduler: Scheduler::new(placement.shard, scheduler_limits, Arc::clone(&context.waiters)),

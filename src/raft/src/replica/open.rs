@@ -45,6 +45,10 @@ pub struct Opened {
 pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Result<Opened, OpenError> {
     let id = placement.log_group();
     let log = context.log.group(id);
+    let seed = context.map.row(id.shard).and_then(|row| row.lineage.seed);
+    if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
+        crate::seed::recover(&context.log, &context.records, id.shard, seed).await?;
+    }
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
         Err(error) => {

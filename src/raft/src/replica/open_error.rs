@@ -9,6 +9,9 @@ use hapax_store::records::StoreError;
 /// The reason why a replica does not run.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
+    /// It is the first replica after a recovery, and cannot be written.
+    #[error("the shard could not be recovered: {0}")]
+    Seed(#[from] crate::seed::SeedError),
     /// The log is damaged, or its disk failed.
     #[error(transparent)]
     Log(#[from] LogError),

@@ -60,6 +60,7 @@ impl ReplicaSupervisor {
 pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupervisor>, mut stop: Stopping) {
     let mut pause = RESTART_FIRST;
     let mut damaged = false;
+    forget_predecessor(&context, &supervisor.placement);
     loop {
         // Permanently: this node has forgotten what it acknowledged.
         let mut refused = context.lives.refused();
@@ -145,6 +146,17 @@ pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupe
         tokio::select! {
             () = sleep(pause) => pause = (pause * 2).min(RESTART_LONGEST),
             () = stop.wait() => return,
+        }
+    }
+}
+
+/// Halts and clocks are kept by shard. A replica that has never run must not inherit those of an earlier one on this node.
+fn forget_predecessor(context: &Context, placement: &Placement) {
+    let log = context.log.group(placement.log_group());
+    if placement.replica.incarnation() > 0 && log.state().is_ok_and(|log| log.vote.is_none()) {
+        context.clocks.forget(placement.shard);
+        if context.halts.get(placement.shard).is_some() {
+            context.halts.clear(placement.shard);
         }
     }
 }

@@ -138,6 +138,14 @@ impl Router {
         let arrived = Instant::now();
         let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
         let verb = call.request.ask.name();
+        if shard == META_SHARD && self.is_before_recovery(&call) {
+            let refusal = Refusal::definite(
+                ErrorCode::Unavailable,
+                "this version of the map is from before a recovery",
+            );
+            self.answer_now(caller, shard, &call, Reply::Error(refusal));
+            return None;
+        }
         let share = match self.context().payloads.take(&call.request.ask) {
             Ok(share) => share,
             Err(refusal) => {
@@ -167,6 +175,14 @@ impl Router {
         let wait_until = (wait_ms > 0).then(|| wait_until(arrived, deadline, wait_ms));
         let caller = Arc::clone(caller);
         Some(QueuedCall { caller, id: call.id, verb, arrived, deadline, wait_until, share, work })
+    }
+
+    /// Whether a call is for a version of the map that the meta shard has lost. Answered as absent, it would prove an old map
+    /// to be the newest, or give the version a second content.
+    fn is_before_recovery(&self, call: &Call) -> bool {
+        let key = call.request.ask.address().and_then(|address| str::from_utf8(address.key()).ok());
+        let version = key.and_then(|key| key.parse::<u64>().ok());
+        version.is_some() && version <= self.context().map.now().recovery
     }
 
     /// Answers a stale read if this follower can, now or after reading the record from disk. Returns the calls that are

@@ -32,6 +32,8 @@ const EVENTS: usize = 1024;
 
 /// The running replica, as the scheduler sees it.
 pub struct LiveReplica {
+    /// When its group was recovered or restored, if it was.
+    pub seeded: Option<LogTime>,
     /// Its shared state.
     pub shard: Arc<ReplicaState>,
     /// Confirms whether it leads.
@@ -45,6 +47,10 @@ pub struct LiveReplica {
 }
 
 impl ReplicaView for LiveReplica {
+    fn seeded(&self) -> Option<LogTime> {
+        self.seeded
+    }
+
     fn look(&self, address: &Address) -> Option<Seen> {
         match self.shard.records.look_at(address) {
             (Look::Known(found), at) => {

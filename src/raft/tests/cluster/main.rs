@@ -28,6 +28,7 @@ mod overtaken;
 mod planning;
 mod quorum;
 mod quota;
+mod recovery;
 mod replaced;
 mod scheduling;
 mod serving;

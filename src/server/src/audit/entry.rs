@@ -6,6 +6,7 @@ use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token
 use hapax_raft::call::Origin;
 use hapax_raft::security::Denied;
 use hapax_tls::Port;
+use hapax_wire::client::admin::AdminRequest;
 use hapax_wire::map::{Change, Map};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -152,6 +153,21 @@ impl Entry {
             Err(refusal) => (refusal.code.name(), Some(refusal.text.clone()), None),
         };
         Self { event: Event::Answered, reply: Some(reply), why, count, ..asked.clone() }
+    }
+
+    /// A step of a backup or a recovery.
+    pub(super) fn admin(principal: &Principal, origin: &Origin, request: AdminRequest) -> Self {
+        Self {
+            verb: Some("admin"),
+            reason: Some(request.to_string()),
+            ..Self::changes(principal, origin, &[], Vec::new())
+        }
+    }
+
+    /// Whether that step was accepted.
+    pub(super) fn accepted(asked: Self, refusal: Option<&Refusal>) -> Self {
+        let reply = Some(refusal.map_or("accepted", |refusal| refusal.code.name()));
+        Self { event: Event::Answered, reply, why: refusal.map(|refusal| refusal.text.clone()), ..asked }
     }
 
     /// The answer to a call.

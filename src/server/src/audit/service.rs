@@ -9,9 +9,12 @@ use crate::config::policies::differences;
 use crate::listen::{MapChange, Service};
 use hapax_core::{Answer, Ask, ErrorCode, Grants, Refusal, Reply, Role};
 use hapax_raft::call::{Call, Caller, ReplySink};
+use hapax_raft::export::Export;
 use hapax_raft::map::edit::EditError;
 use hapax_raft::node::Node;
+use hapax_raft::recovery;
 use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
@@ -145,6 +148,23 @@ impl Service for Audited {
         self.node.status()
     }
 
+    async fn admin(
+        &self,
+        request: AdminRequest,
+        export: &mut Option<Export>,
+        caller: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        let is_logged = matches!(request, AdminRequest::Export(_) | AdminRequest::RecoverMeta(_));
+        let Some(audit) = self.audit.as_ref().filter(|_| is_logged) else {
+            return carry_out(&self.node, request, export).await;
+        };
+        let entry = Entry::admin(caller.principal(), caller.origin(), request);
+        audit.first(vec![entry.clone()]).await?;
+        let reply = carry_out(&self.node, request, export).await;
+        audit.note(Entry::accepted(entry, reply.as_ref().err()));
+        reply
+    }
+
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
         let (node, audit) = (Arc::clone(&self.node), self.audit.clone().filter(|_| !changes.is_empty()));
         let (principal, origin) = (caller.principal().clone(), *caller.origin());
@@ -180,6 +200,28 @@ async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
     let all = differences(old.as_ref().unwrap_or(&node.context().config.policies), &new);
     let head = format!("differences from version {}: {}", map.policies_version(), all.len());
     std::iter::once(head).chain(all.into_iter().take(DIFFERENCES)).collect()
+}
+
+async fn carry_out(
+    node: &Node,
+    request: AdminRequest,
+    export: &mut Option<Export>,
+) -> Result<AdminReply, Refusal> {
+    let inventory = || recovery::inventory(node.replicas()).map_err(|error| refusal_of(&error.into()));
+    match (request, export) {
+        (AdminRequest::Export(shard), export) => {
+            export.insert(Export::begin(node.router(), shard).await?).next().await
+        }
+        (AdminRequest::NextPart, Some(export)) => export.next().await,
+        (AdminRequest::NextPart, None) => {
+            Err(Refusal::definite(ErrorCode::Unavailable, "this connection has no export"))
+        }
+        (AdminRequest::Inventory, _) => inventory().map(AdminReply::Inventory),
+        (AdminRequest::RecoverMeta(version), _) => {
+            recovery::recover_meta(node.router(), version).await.map_err(|error| refusal_of(&error))?;
+            inventory().map(AdminReply::Inventory)
+        }
+    }
 }
 
 fn refusal_of(error: &EditError) -> Refusal {

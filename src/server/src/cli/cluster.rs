@@ -3,6 +3,7 @@
 use super::args::Globals;
 use super::exit::Exit;
 use super::groups::Groups;
+use super::recover::{DropOldArgs, RecoverArgs};
 use super::render::Screen;
 use super::session::Session;
 use anyhow::Context as _;
@@ -88,6 +89,8 @@ enum ShardCommand {
         #[arg(long)]
         no_wait: bool,
     },
+    Recover(RecoverArgs),
+    DropOld(DropOldArgs),
 }
 
 fn shard(text: &str) -> Result<u32, String> {
@@ -128,7 +131,11 @@ impl ShardArgs {
     /// Shows or moves replicas.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
-        let map = session.client().map(Vec::new()).await?;
+        let map = match &self.command {
+            ShardCommand::Recover(args) => return args.run(session.client(), screen).await,
+            ShardCommand::DropOld(args) => return args.run(session.client(), screen).await,
+            ShardCommand::List | ShardCommand::Move { .. } => session.client().map(Vec::new()).await?,
+        };
         let ShardCommand::Move { shard, from, to, no_wait } = &self.command else {
             return show_rows(&session, screen, &map).await;
         };

@@ -5,6 +5,7 @@
 
 mod args;
 mod audit;
+mod backup;
 mod cert;
 mod claim;
 mod cluster;
@@ -20,10 +21,12 @@ mod input;
 mod list;
 mod paste;
 mod policy;
+mod recover;
 mod release;
 mod render;
 mod renew;
 mod resolve;
+mod restore;
 mod run;
 mod server;
 mod session;
@@ -32,6 +35,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod token;
+mod verify_data;
 
 use crate::server::World;
 use crate::values;
@@ -91,6 +95,9 @@ enum Command {
     Cluster(settings::ClusterArgs),
     Node(cluster::NodeArgs),
     Shard(cluster::ShardArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
+    VerifyData(verify_data::VerifyDataArgs),
     Cert(cert::CertArgs),
     Token(token::TokenArgs),
     Audit(audit::AuditArgs),
@@ -115,6 +122,8 @@ pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce(
     let ended = match &cli.command {
         Command::Server(args) => args.run(screen, world),
         Command::Gateway(args) => args.run(&cli.globals, screen),
+        Command::Restore(args) => args.run(screen, &world()),
+        Command::VerifyData(args) => args.run(screen),
         Command::Cert(args) => args.run(screen),
         Command::Token(args) => args.run(screen),
         Command::Audit(args) => args.run(screen),
@@ -160,6 +169,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
         match &cli.command {
             Command::Dev(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Backup(args) => args.run(globals, screen).await,
             Command::Status(args) => args.run(globals, screen).await,
             Command::Policy(args) => args.run(globals, screen).await,
             Command::Cluster(args) => args.run(globals, screen).await,
@@ -223,6 +233,9 @@ async fn verb(
         | Command::Shard(_)
         | Command::Cert(_)
         | Command::Token(_)
+        | Command::Backup(_)
+        | Command::Restore(_)
+        | Command::VerifyData(_)
         | Command::Audit(_) => {
             anyhow::bail!("not a verb of the protocol")
         }

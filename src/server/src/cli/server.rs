@@ -33,6 +33,9 @@ pub(super) struct ServerArgs {
     /// The data directory [node.data_dir]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
+    /// Join the cluster of the nodes with these peer addresses, and never found one [cluster.join]
+    #[arg(long, value_name = "HOST:PORT,…")]
+    join: Option<String>,
     /// The address for clients [node.client_listen]
     #[arg(long, value_name = "IP:PORT")]
     client_listen: Option<String>,
@@ -85,6 +88,7 @@ impl ServerArgs {
         let named = [
             ("--name", "node.name", &self.name),
             ("--data-dir", "node.data_dir", &self.data_dir),
+            ("--join", "cluster.join", &self.join),
             ("--client-listen", "node.client_listen", &self.client_listen),
             ("--peer-listen", "node.peer_listen", &self.peer_listen),
             ("--http-listen", "http.listen", &self.http_listen),
@@ -95,16 +99,18 @@ impl ServerArgs {
         let named = named.into_iter().filter_map(|(name, path, value)| {
             Some(Flag { name: name.to_owned(), path: path.to_owned(), value: value.clone()? })
         });
-        Layers {
-            file: self.config.clone(),
-            // A variable that is not UTF-8 cannot set a field, and must not prevent the node from starting.
-            environment: std::env::vars_os()
-                .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-                .filter(|(name, _)| name.starts_with("HAPAX_"))
-                .collect(),
-            flags: self.set.iter().cloned().chain(named).collect(),
-        }
+        layers(self.config.clone(), self.set.iter().cloned().chain(named).collect())
     }
+}
+
+/// A configuration file and flags, with the environment of this process between them.
+pub(super) fn layers(file: Option<PathBuf>, flags: Vec<Flag>) -> Layers {
+    // A variable that is not UTF-8 cannot set a field, and must not prevent the node from starting.
+    let environment = std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .filter(|(name, _)| name.starts_with("HAPAX_"))
+        .collect();
+    Layers { file, environment, flags }
 }
 
 pub(super) fn refuse(screen: Screen, error: &ConfigError) -> anyhow::Result<Exit> {
@@ -112,7 +118,7 @@ pub(super) fn refuse(screen: Screen, error: &ConfigError) -> anyhow::Result<Exit
     Ok(Exit::Usage)
 }
 
-fn setting(text: &str) -> Result<Flag, String> {
+pub(super) fn setting(text: &str) -> Result<Flag, String> {
     let (path, value) = text.split_once('=').ok_or("not FIELD=VALUE")?;
     Ok(Flag { name: format!("--set {path}"), path: path.to_owned(), value: value.to_owned() })
 }

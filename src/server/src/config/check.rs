@@ -5,6 +5,7 @@ use super::schema::{Config, Engine, LogSection};
 use hapax_core::PolicyTable;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
 use hapax_core::{Tenant, limits};
+use hapax_raft::config::FJALL_REPLICAS_MAX;
 use std::collections::HashSet;
 use std::net::SocketAddr;
 
@@ -19,11 +20,6 @@ const ADVICE: &str = "Create certificates for all nodes, once:
     dir = \"security\"
   See docs/security.md. Without it, anyone who can reach a port can read and change everything. If that is intended, set
   security.open = true.";
-
-/// The maximum number of replicas on a node with fjall. When fjall 3.1.13 opens a database, it queues a message for
-/// each keyspace with new tables before anything consumes them, and blocks for ever at the thousandth. A replica has
-/// two keyspaces while it receives a snapshot.
-const FJALL_REPLICAS_MAX: u64 = 480;
 
 impl Config {
     /// Fills in omitted values that are derived from other fields.

@@ -170,7 +170,7 @@ pub(super) fn template() -> Table {
             shards: 1,
             replication: Some(1),
             nodes: Vec::<PeerSection>::new(),
-            join: Vec::new(),
+            join: vec![String::new()],
         },
         storage: StorageSection::default(),
         timing: TimingSection::default(),
@@ -186,14 +186,14 @@ pub(super) fn template() -> Table {
     Table::try_from(&config).expect("every field of a configuration has a TOML form")
 }
 
-/// All scalar values of a table, by path.
+/// All values of a table by path, except empty lists: those cannot be overridden.
 fn leaves(table: &Table) -> Vec<(String, Value)> {
     fn walk(prefix: &str, table: &Table, found: &mut Vec<(String, Value)>) {
         for (name, value) in table {
             let path = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
             match value {
                 Value::Table(inner) => walk(&path, inner, found),
-                Value::Array(_) => {}
+                Value::Array(items) if items.is_empty() => {}
                 scalar => found.push((path, scalar.clone())),
             }
         }
@@ -207,7 +207,8 @@ fn leaf<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
     let (first, rest) = path.split_once('.').map_or((path, None), |(first, rest)| (first, Some(rest)));
     match (table.get(first)?, rest) {
         (Value::Table(inner), Some(rest)) => leaf(inner, rest),
-        (Value::Table(_) | Value::Array(_), None) | (_, Some(_)) => None,
+        (Value::Array(items), None) if items.is_empty() => None,
+        (Value::Table(_), None) | (_, Some(_)) => None,
         (scalar, None) => Some(scalar),
     }
 }
@@ -220,6 +221,9 @@ fn typed(kind: &Value, text: &str, from: &str, path: &str) -> Result<Value, Conf
         Value::Integer(_) => Value::Integer(text.trim().parse().map_err(|_| wrong("a whole number"))?),
         Value::Float(_) => Value::Float(text.trim().parse().map_err(|_| wrong("a number"))?),
         Value::Boolean(_) => Value::Boolean(text.trim().parse().map_err(|_| wrong("true or false"))?),
+        Value::Array(_) => {
+            text.split(',').map(str::trim).filter(|item| !item.is_empty()).collect::<Vec<_>>().into()
+        }
         _ => Value::String(text.to_owned()),
     })
 }

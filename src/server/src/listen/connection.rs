@@ -8,9 +8,11 @@ use crate::security::{Identified, OVER_RATE};
 use hapax_core::{Answer, ErrorCode, Refusal, Reply};
 use hapax_raft::call::{Call, Caller, Origin};
 use hapax_raft::env::net::{Stream, TcpStream};
+use hapax_raft::export::Export;
 use hapax_raft::security::Denied;
 use hapax_raft::usage::{Usage, Used};
 use hapax_tls::Port;
+use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::{Calls, MapAsk, ToServer};
 use hapax_wire::map::Change;
 use hapax_wire::{Decoder, limits};
@@ -19,11 +21,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
 /// The idle timeout: a connection without a frame and without a call in flight for this long is closed.
 const IDLE: Duration = Duration::from_secs(900);
+/// Requests for the map that one connection may have in flight.
+const MAP_ASKS: usize = 16;
 
 /// The slots of a connection, held until it ends.
 struct Place {
@@ -56,8 +60,15 @@ pub(super) async fn run<S: Service>(
     let open = Arc::new(AtomicBool::new(true));
     let caller = Caller::known(principal, (origin, usage), Box::new(sink(&outbox, shared)), open);
     let (mut reading, writing) = tokio::io::split(stream);
-    let mut reader =
-        Reader { shared, decoder, caller: Arc::clone(&caller), outbox: Arc::clone(&outbox), half_sent };
+    let mut reader = Reader {
+        shared,
+        decoder,
+        caller: Arc::clone(&caller),
+        outbox: Arc::clone(&outbox),
+        half_sent,
+        export: Arc::default(),
+        map_asks: Arc::new(Semaphore::new(MAP_ASKS)),
+    };
     let write = writer::run(writing, &outbox, shared.service.as_ref(), version);
     tokio::pin!(write);
     let end = tokio::select! {
@@ -183,6 +194,9 @@ struct Reader<'a, S> {
     outbox: Arc<Outbox>,
     /// Partly received frames, counted against the limit of the client.
     half_sent: Option<Used>,
+    /// The export in progress; locked while a step of a backup or a recovery runs.
+    export: Arc<Mutex<Option<Export>>>,
+    map_asks: Arc<Semaphore>,
 }
 
 impl<S: Service> Reader<'_, S> {
@@ -261,8 +275,9 @@ impl<S: Service> Reader<'_, S> {
             ToServer::MapAsk(ask) => {
                 let access = self.shared.settings.security.access();
                 let as_admin = access.check_cluster(self.caller.principal());
-                let is_admin = as_admin.is_ok();
-                let permitted = if ask.changes.is_empty() && !is_admin {
+                // A backup includes the policies.
+                let sees_policies = as_admin.is_ok() || access.check_export(self.caller.principal()).is_ok();
+                let permitted = if ask.changes.is_empty() && as_admin.is_err() {
                     access.check_monitor(self.caller.principal())
                 } else {
                     as_admin
@@ -272,10 +287,11 @@ impl<S: Service> Reader<'_, S> {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
-                    Ok(()) => self.change_map(ask, is_admin),
+                    Ok(()) => self.change_map(ask, sees_policies),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
             }
+            ToServer::AdminAsk(ask) => self.take_admin(&ask),
             ToServer::Ping(ping) => self.outbox.put(Item::Pong(ping.nonce)),
             ToServer::Hello(_) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "a second hello");
@@ -296,15 +312,49 @@ impl<S: Service> Reader<'_, S> {
         self.refuse(id, refusal);
     }
 
-    fn change_map(&self, ask: MapAsk, is_admin: bool) {
+    fn take_admin(&self, &AdminAsk { id, request }: &AdminAsk) {
+        let (access, principal) = (self.shared.settings.security.access(), self.caller.principal());
+        // Checked for each part: a role that is withdrawn ends an export.
+        let permitted = match request {
+            AdminRequest::Export(_) | AdminRequest::NextPart => access.check_export(principal),
+            AdminRequest::Inventory | AdminRequest::RecoverMeta(_) => access.check_cluster(principal),
+        };
+        if let Err(refusal) = permitted {
+            return self.deny(id, refusal);
+        }
+        let Ok(mut export) = Arc::clone(&self.export).try_lock_owned() else {
+            return self.refuse(
+                id,
+                Refusal::definite(ErrorCode::Overloaded, "the previous request is still running"),
+            );
+        };
+        let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
+        let outbox = Arc::clone(&self.outbox);
+        hapax_raft::task::spawn(async move {
+            let reply = service.admin(request, &mut export, &caller).await;
+            // Before the reply, which the next request follows at once.
+            drop(export);
+            outbox.put(match reply {
+                Ok(reply) => Item::Admin(id, reply),
+                Err(refusal) => Item::Answer(id, Answer { reply: Reply::Error(refusal), witness: None }),
+            });
+        });
+    }
+
+    fn change_map(&self, ask: MapAsk, sees_policies: bool) {
+        let Ok(place) = Arc::clone(&self.map_asks).try_acquire_owned() else {
+            return self
+                .refuse(ask.id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
+        };
         let changed = self.shared.service.map(ask.changes, &self.caller);
         let outbox = Arc::clone(&self.outbox);
         hapax_raft::task::spawn(async move {
-            let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
+            let changed = changed.await.map(|map| if sees_policies { map } else { map.withhold_policies() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),
             });
+            drop(place);
             outbox.put(match changed {
                 Ok(map) => Item::Map(ask.id, map),
                 Err(refusal) => Item::Answer(ask.id, Answer { reply: Reply::Error(refusal), witness: None }),

@@ -2,7 +2,9 @@
 
 use hapax_core::Refusal;
 use hapax_raft::call::{Call, Caller};
+use hapax_raft::export::Export;
 use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use std::pin::Pin;
@@ -26,4 +28,13 @@ pub trait Service: Send + Sync + 'static {
     fn status(&self) -> NodeStatus;
     /// Makes changes to the map of the cluster, if any, and returns it. The caller may do that.
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange;
+    /// Carries out a step of a backup or a recovery that the caller may ask for. `export` is that of its connection.
+    fn admin(
+        &self,
+        request: AdminRequest,
+        export: &mut Option<Export>,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<AdminReply, Refusal>> + Send
+    where
+        Self: Sized;
 }

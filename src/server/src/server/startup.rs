@@ -18,7 +18,7 @@ use hapax_raft::env::net::TcpListener;
 use hapax_raft::formation::{self, Progress};
 use hapax_raft::ids::NodeId;
 use hapax_raft::lives::Lives;
-use hapax_raft::map::Map;
+use hapax_raft::map::{Map, follow};
 use hapax_raft::node::{Node, Stored};
 use hapax_raft::observe::{Anomaly, Observer};
 use hapax_raft::peer::acceptor::PeerAcceptor;
@@ -133,12 +133,9 @@ impl Running {
         port.drain();
         api.drain();
         let left = || deadline.saturating_duration_since(Instant::now());
-        // The configuration says only how the cluster was founded.
-        if node.map().rows.iter().any(|row| row.members.len() > 1) {
-            let still_led = node.hand_over(left() / 2).await;
-            if still_led > 0 {
-                tracing::warn!(shards = still_led, "no node took over these leaderships in time");
-            }
+        let still_led = node.hand_over(left() / 2).await;
+        if still_led > 0 {
+            tracing::warn!(shards = still_led, "no node took over these leaderships in time");
         }
         let (in_flight, _) = tokio::join!(port.drained(left() / 2), api.drained(left() / 2));
         if in_flight > 0 {
@@ -243,8 +240,12 @@ async fn form(
     };
     health.starting("connecting to the other nodes".to_owned());
     let dir = storage.dir.path();
-    let formed = formation::form(acceptor.host(), told, disk, dir, recalled, &place, &progress).await;
-    Ok(formed?)
+    let formed =
+        formation::form(acceptor.host(), told, disk, dir, recalled.clone(), &place, &progress).await?;
+    if let Some(before) = &recalled {
+        follow::create_logs(&storage.log, told.node, &formed, before);
+    }
+    Ok(formed)
 }
 
 /// Checks the settings that cannot change after the cluster was formed.

@@ -63,7 +63,7 @@ pub use error::StoreError;
 pub use removal::{SetAside, WholeLog};
 pub use scan::ScanPage;
 pub use shard::{Changes, Expired, Look, ShardRecords, ShardStats};
-pub use snapshot::{SnapshotChunks, SnapshotSink, SnapshotSource};
+pub use snapshot::{SnapshotChunks, SnapshotReader, SnapshotSink, SnapshotSource};
 pub use store::RecordStore;
 pub use tally::Counts;
 pub use unreadable::Unreadable;

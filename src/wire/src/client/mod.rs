@@ -6,6 +6,7 @@
 //! other messages are requests with an id and their replies. Calls that are unanswered when the connection ends have an
 //! unknown outcome.
 
+pub mod admin;
 mod answer;
 mod calls;
 mod cancel;
@@ -17,6 +18,7 @@ mod status;
 mod table;
 mod welcome;
 
+pub use admin::{AdminAnswer, AdminAsk};
 pub use answer::Answer;
 pub use calls::{Call, Calls, CallsFrame, Malformed, Push};
 pub use cancel::Cancel;
@@ -47,12 +49,14 @@ pub enum ToServer {
     StatusAsk(StatusAsk),
     /// Asks for the map of the cluster, or changes it.
     MapAsk(MapAsk),
+    /// A step of a backup or a recovery.
+    AdminAsk(AdminAsk),
     /// Checks whether the connection is alive.
     Ping(Ping),
     /// The client closes the connection.
     Error(Error),
 }
-message_set!(ToServer { Hello, Calls, Cancel, TableAsk, StatusAsk, MapAsk, Ping, Error });
+message_set!(ToServer { Hello, Calls, Cancel, TableAsk, StatusAsk, MapAsk, AdminAsk, Ping, Error });
 
 /// The messages that a client may receive from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,9 +71,11 @@ pub enum ToClient {
     Status(Status),
     /// The map of the cluster.
     MapIs(MapIs),
+    /// The result of a step of a backup or a recovery.
+    AdminAnswer(AdminAnswer),
     /// The reply to a ping.
     Pong(Pong),
     /// The node closes the connection.
     Error(Error),
 }
-message_set!(ToClient { Welcome, Answer, Table, Status, MapIs, Pong, Error });
+message_set!(ToClient { Welcome, Answer, Table, Status, MapIs, AdminAnswer, Pong, Error });

@@ -3,8 +3,11 @@
 //! Contract: a change is judged against the map that it is made from, and made as a whole or not at all. Made twice it
 //! changes nothing the second time, so an editor that does not know whether it succeeded may try again.
 
-use super::{Map, MapError, MapNode, Member, PackedPolicies, Row, SettingsUpdate, Site, Standing, rule};
+use super::{
+    Map, MapError, MapNode, Member, PackedPolicies, Row, Seed, SettingsUpdate, Site, Standing, rule,
+};
 use crate::ids::{NodeId, ReplicaId};
+use crate::version::VERSION_OF_MAPS;
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -13,6 +16,25 @@ use std::collections::BTreeSet;
 /// One change of the map.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
+    /// A node is gone for good, however few are left.
+    Lost {
+        /// The node.
+        id: NodeId,
+    },
+    /// A shard that has lost its quorum begins again as one replica.
+    Recover {
+        /// The shard.
+        shard: u32,
+        /// The new replica, which gets the row's next incarnation.
+        seed: Seed,
+    },
+    /// The replicas from before a recovery are destroyed.
+    DropOld {
+        /// The shard.
+        shard: u32,
+        /// The seed that is known to have replaced them.
+        seed: ReplicaId,
+    },
     /// A node joins, or reports that it has moved.
     Join {
         /// Its id.
@@ -95,6 +117,7 @@ impl Change {
             Self::Stand { .. } | Self::Prefer { .. } => true,
             Self::Set(_) | Self::Policies { .. } => true,
             Self::Repair { .. } | Self::Keep { .. } => false,
+            Self::Lost { .. } | Self::Recover { .. } | Self::DropOld { .. } => true,
             // On one node the old replica is stopped first, which only the cluster knows to be safe.
             Self::Move { from: Some(from), to: Some(to), .. } => from.node() != *to,
             Self::Move { .. } | Self::Join { .. } | Self::Leave { .. } | Self::Moved { .. } => false,
@@ -116,6 +139,9 @@ impl Encode for Change {
             Self::Repair { shard, replica, at_ms } => (8u8, shard, replica, at_ms).encode(encoder),
             Self::Keep { shard, replica, instead_of } => (9u8, shard, replica, instead_of).encode(encoder),
             Self::Policies { replaces, table } => (10u8, replaces, table).encode(encoder),
+            Self::Lost { id } => (20u8, id).encode(encoder),
+            Self::Recover { shard, seed } => (21u8, shard, seed).encode(encoder),
+            Self::DropOld { shard, seed } => (22u8, shard, seed).encode(encoder),
         }
     }
 }
@@ -157,6 +183,9 @@ impl<Context> Decode<Context> for Change {
                 let (replaces, table) = Decode::decode(decoder)?;
                 Self::Policies { replaces, table }
             }
+            20 => Self::Lost { id: Decode::decode(decoder)? },
+            21 => Self::Recover { shard: Decode::decode(decoder)?, seed: Decode::decode(decoder)? },
+            22 => Self::DropOld { shard: Decode::decode(decoder)?, seed: Decode::decode(decoder)? },
             _ => return Err(DecodeError::Other("unknown change of the map")),
         })
     }
@@ -169,6 +198,12 @@ impl std::fmt::Display for Change {
         match self {
             Self::Join { id, name, site } => write!(f, "node {name} ({id}) joins at {}", site.peer_addr),
             Self::Stand { id, standing } => write!(f, "node {id} {}", standing.name()),
+            Self::Lost { id } => write!(f, "node {id} is lost"),
+            Self::Recover { shard, seed: Seed { from: Some(from), .. } } => {
+                write!(f, "shard {shard} is recovered from {from}")
+            }
+            Self::Recover { shard, .. } => write!(f, "shard {shard} begins again without records"),
+            Self::DropOld { shard, .. } => write!(f, "shard {shard} drops its old replicas"),
             Self::Leave { id } => write!(f, "node {id} has left"),
             Self::Move { shard, from: Some(from), to: Some(to) } => {
                 write!(f, "shard {shard} moves from {from} to node {to}")
@@ -212,6 +247,8 @@ impl Map {
         if next == (Self { version: next.version, ..self.clone() }) {
             return Ok(None);
         }
+        // A program that does not follow the map would serve by a layout that no longer holds.
+        next.level = next.level.max(VERSION_OF_MAPS);
         next.check()?;
         next.to_bytes()?;
         Ok(Some(next))
@@ -221,6 +258,9 @@ impl Map {
         match change {
             Change::Join { id, name, site } => self.join(*id, name, site),
             Change::Stand { id, standing } => self.stand(*id, *standing)?,
+            Change::Lost { id } => self.lose(*id),
+            Change::Recover { shard, seed } => self.row_mut(*shard)?.recover(*seed)?,
+            Change::DropOld { shard, seed } => self.row_mut(*shard)?.drop_old(*seed)?,
             Change::Leave { id } => self.leave(*id)?,
             Change::Move { shard, from, to } => self.exchange(*shard, *from, *to)?,
             Change::Policies { replaces, table } => self.set_policies(*replaces, table)?,

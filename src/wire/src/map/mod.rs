@@ -6,14 +6,17 @@
 
 mod change;
 mod policies;
+mod recovery;
 mod settings;
 
 pub use change::Change;
 pub use policies::{MapPolicies, POLICY_BYTES_MAX, PackedPolicies};
+pub use recovery::{Lineage, Seed};
 pub use settings::{Settings, SettingsUpdate};
 
 use crate::ids::{NodeId, ReplicaId};
 use crate::peer::{Roster, RosterNode, RosterShard};
+use crate::version::{VERSION, VERSION_OLDEST};
 use crate::{ClusterId, limits};
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::{Decode, Encode};
@@ -34,6 +37,10 @@ pub struct Map {
     pub cluster: ClusterId,
     /// Rises by one with each change.
     pub version: u64,
+    /// The version that the last recovery of the meta shard began with, or the restore. The meta shard has no earlier ones.
+    pub recovery: Option<u64>,
+    /// The protocol version that every node must speak. It only rises.
+    pub level: u16,
     /// What holds for all shards.
     pub settings: Settings,
     /// The nodes, by id.
@@ -109,6 +116,8 @@ pub struct Row {
     pub repaired_ms: Option<u64>,
     /// The version that last changed this row.
     pub changed: u64,
+    /// What recoveries and restores have left.
+    pub lineage: Lineage,
 }
 
 /// A replica in a row.
@@ -126,6 +135,9 @@ pub enum MapError {
     /// The bytes are of a newer program.
     #[error("the map has format {0}; this program reads {FORMAT}")]
     Format(u8),
+    /// The cluster has left this program's version behind.
+    #[error("the cluster needs protocol version {0}, and this program speaks up to {VERSION}: upgrade it")]
+    Level(u16),
     /// The bytes are no map.
     #[error("the map does not decode")]
     Damaged,
@@ -163,10 +175,27 @@ impl Map {
         let meta = table.first().map(|row| (META_SHARD, row));
         let rows = (0..).zip(table).chain(meta).map(|(shard, replicas)| {
             let members = replicas.iter().map(|replica| Member { replica: *replica, stays: true }).collect();
-            Row { shard, members, next: 1, arrived: 1, repaired_ms: None, changed: 1 }
+            Row {
+                shard,
+                members,
+                next: 1,
+                arrived: 1,
+                repaired_ms: None,
+                changed: 1,
+                lineage: Lineage::default(),
+            }
         });
         let settings = Settings { replication, ..Settings::default() };
-        Self { cluster, version: 1, settings, nodes, rows: rows.collect(), policies: None }
+        Self {
+            cluster,
+            version: 1,
+            recovery: None,
+            level: VERSION_OLDEST,
+            settings,
+            nodes,
+            rows: rows.collect(),
+            policies: None,
+        }
     }
 
     /// How many data shards there are. It never changes.
@@ -241,6 +270,9 @@ impl Map {
             bincode::decode_from_slice(body, CONFIG).map_err(|_| MapError::Damaged)?;
         if read != body.len() {
             return Err(MapError::Damaged);
+        }
+        if map.level > VERSION {
+            return Err(MapError::Level(map.level));
         }
         map.check()?;
         Ok(map)

@@ -16,6 +16,7 @@ use hapax_core::{
     Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Principal, Reason, Refusal,
     Reply, Request, StateKind, Tenant, Token, Trace, View, Witness,
 };
+use hapax_wire::client::admin::{AdminAnswer, AdminAsk, AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_wire::client::{
     Answer, Call, Calls, Cancel, Error, Hello, Limits, MapAsk, MapIs, NodeEntry, Ping, Pong, ReplicaRef,
     ShardEntry, ShardTable, Status, StatusAsk, Table, TableAsk, ToClient, ToServer, Welcome,
@@ -107,6 +108,7 @@ fn to_server() -> Vec<(&'static str, ToServer)> {
         ("table_ask", ToServer::TableAsk(TableAsk { id: 8 })),
         ("status_ask", ToServer::StatusAsk(StatusAsk { id: 9 })),
         ("map_ask", ToServer::MapAsk(MapAsk { id: 11, changes: changes() })),
+        ("admin_ask", ToServer::AdminAsk(AdminAsk { id: 12, request: AdminRequest::Export(3) })),
         ("ping", ToServer::Ping(Ping { nonce: 10 })),
     ]
 }
@@ -117,6 +119,7 @@ fn to_client() -> Vec<(&'static str, ToClient)> {
         ("table", ToClient::Table(Table { id: 8, table: table() })),
         ("status", ToClient::Status(Status { id: 9, status: status() })),
         ("map_is", ToClient::MapIs(MapIs { id: 11, map: map().to_bytes().unwrap().into() })),
+        ("admin_answer", ToClient::AdminAnswer(AdminAnswer { id: 12, reply: inventory() })),
         ("pong", ToClient::Pong(Pong { nonce: 10 })),
         ("error", ToClient::Error(Error { refusal: refusal() })),
     ]
@@ -242,6 +245,27 @@ fn map() -> Map {
     let row = nodes.iter().map(|(node, _)| node.replica(0)).collect();
     let founded = Map::founded(cluster(), 3, &nodes, &[row]);
     founded.with(&[changes()[0].clone(), changes()[3].clone()]).unwrap().unwrap()
+}
+
+fn inventory() -> AdminReply {
+    let node = NodeId::from_u64(1 << 16);
+    let (replica, last) = (node.replica(2), Some(Position { term: 4, index: 90 }));
+    let replicas = vec![StoredReplica {
+        shard: 3,
+        replica,
+        last,
+        runs: true,
+        is_led: false,
+        voters: vec![vec![replica]],
+    }];
+    let map = map().recovered(node, LogTime(1_000), 7).unwrap().to_bytes().unwrap().into();
+    AdminReply::Inventory(Inventory {
+        node,
+        now: LogTime(2_000),
+        map,
+        connected: vec![NodeId::from_u64(2 << 16)],
+        replicas,
+    })
 }
 
 fn meet_reply() -> MeetReply {

@@ -56,15 +56,24 @@ pub enum Decision {
     Page,
 }
 
-/// Decides from the applied state and the leader's log time, `stamp`.
+/// Decides from the applied state and the leader's log time, `stamp`. Records from before `seeded` may be missing.
 #[must_use]
-pub fn decide(waiting: &Waiting, seen: &Seen, stamp: LogTime, now: Instant) -> Decision {
+pub fn decide(
+    waiting: &Waiting,
+    seen: &Seen,
+    stamp: LogTime,
+    now: Instant,
+    seeded: Option<LogTime>,
+) -> Decision {
     let found = seen.found.as_deref();
     let at = ReadAt { applied: seen.time, stamp };
     let holder = || Holder::of(seen, stamp).filter(|_| waiting.may_wait(now));
     match &waiting.call.work {
         Work::Command { command, .. } => {
-            let Some(reply) = hapax_core::read_verb(found, command, at) else { return Decision::Propose };
+            let lost = || hapax_core::read_lost(found, command, at, seeded?);
+            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(lost) else {
+                return Decision::Propose;
+            };
             if let (Reply::InFlight(_), Some(holder)) = (&reply, holder()) {
                 return Decision::WaitForHolder(holder);
             }

@@ -118,6 +118,10 @@ pub trait ReplicaView {
     fn look(&self, address: &Address) -> Option<Seen>;
     /// The last applied entry and its log time.
     fn applied(&self) -> (u64, LogTime);
+    /// When the shard was last recovered or restored, if ever.
+    fn seeded(&self) -> Option<LogTime> {
+        None
+    }
     /// The reply to a claim that a quota refuses; `None` if it is within its quota.
     fn refuse_by_quota(&self, command: &Command, found: Option<&Record>, quota: QuotaLimits)
     -> Option<Reply>;
@@ -337,7 +341,7 @@ impl Scheduler {
                 }
             },
         };
-        match decide(waiting, &seen, now.stamp(), now.at) {
+        match decide(waiting, &seen, now.stamp(), now.at, now.replica.seeded()) {
             Decision::Reply(reply, event) => {
                 let witness = self.read_witness(&seen);
                 self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, event, now);

@@ -5,7 +5,9 @@ use crate::listen::MapChange;
 use crate::metrics::Families;
 use hapax_core::{Answer, Reply};
 use hapax_raft::call::{Call, Caller};
+use hapax_raft::export::Export;
 use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::Change;
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use parking_lot::Mutex;
@@ -58,6 +60,15 @@ impl Service for Fake {
             engine: EngineStatus { name: "memory".to_owned(), figures: vec![] },
             log: vec![],
         }
+    }
+
+    async fn admin(
+        &self,
+        _: AdminRequest,
+        _: &mut Option<Export>,
+        _: &Caller,
+    ) -> Result<AdminReply, hapax_core::Refusal> {
+        unreachable!("the HTTP API has no such request")
     }
 
     fn map(&self, _: Vec<Change>, _: &Arc<Caller>) -> MapChange {

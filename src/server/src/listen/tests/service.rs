@@ -5,7 +5,9 @@ use hapax_core::outcome::{Metadata, OutcomeClass};
 use hapax_core::reply::Replayed;
 use hapax_core::{Answer, ErrorCode, LogTime, Refusal, Reply};
 use hapax_raft::call::{Call, Caller};
+use hapax_raft::export::Export;
 use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::Change;
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use parking_lot::Mutex;
@@ -93,6 +95,15 @@ impl Service for Fake {
             engine: EngineStatus { name: "memory".to_owned(), figures: vec![] },
             log: vec![],
         }
+    }
+
+    async fn admin(
+        &self,
+        _: AdminRequest,
+        _: &mut Option<Export>,
+        _: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        Err(Refusal::definite(ErrorCode::Invalid, "there is no cluster"))
     }
 
     fn map(&self, _: Vec<Change>, _: &Arc<Caller>) -> MapChange {

@@ -11,9 +11,11 @@
 //! xxh3 of all chunks before it.
 
 mod frame;
+mod reader;
 mod sink;
 mod source;
 
+pub use reader::SnapshotReader;
 pub use sink::SnapshotSink;
 pub use source::{SnapshotChunks, SnapshotSource};
 

@@ -1,0 +1,149 @@
+//! What the surviving nodes have, and which replica a shard is best recovered from.
+//!
+//! Contract: once [`Survey::lost`] has passed, every node that is not declared lost has answered, and no lost one shows a sign of
+//! life. So the newest map and the newest log found here are the best that are left.
+
+use anyhow::{Context as _, bail, ensure};
+use hapax_client::admin::{AdminReply, AdminRequest, Inventory, StoredReplica};
+use hapax_client::map::{Map, Row, Standing};
+use hapax_client::{Client, ErrorCode};
+use hapax_core::LogTime;
+use hapax_wire::ids::{NodeId, ReplicaId};
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::task::JoinSet;
+
+/// A node that has answered.
+pub(super) struct Survivor {
+    pub(super) client_addr: String,
+    inventory: Inventory,
+    map_version: u64,
+}
+
+/// The answers of all nodes at one moment.
+pub(super) struct Survey {
+    /// The newest map that any of them has.
+    pub(super) map: Map,
+    survivors: BTreeMap<NodeId, Survivor>,
+}
+
+impl Survey {
+    /// Asks every node.
+    pub(super) async fn take(client: &Client) -> anyhow::Result<Self> {
+        let table = client.refresh_table().await?;
+        let addrs: BTreeSet<String> = table.nodes.iter().map(|node| node.client_addr.clone()).collect();
+        let mut asked = JoinSet::new();
+        for addr in addrs {
+            let client = client.clone();
+            asked.spawn(async move { (client.admin(&addr, AdminRequest::Inventory).await, addr) });
+        }
+        let (mut survivors, mut maps) = (BTreeMap::new(), Vec::new());
+        for (answer, client_addr) in asked.join_all().await {
+            match answer {
+                Ok(AdminReply::Inventory(inventory)) => {
+                    let map = Map::from_bytes(inventory.map.as_slice())?;
+                    survivors.insert(
+                        inventory.node,
+                        Survivor { client_addr, inventory, map_version: map.version },
+                    );
+                    maps.push(map);
+                }
+                Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
+                    return Err(error.into());
+                }
+                _ => {}
+            }
+        }
+        let map = maps.into_iter().max_by_key(|map| map.version).context("no node answers")?;
+        Ok(Self { map, survivors })
+    }
+
+    /// The ids of the nodes that are declared lost. A node that has come back with an empty disk has another id.
+    pub(super) fn lost(&self, names: &[String]) -> anyhow::Result<BTreeSet<NodeId>> {
+        let is_alive = |id| {
+            self.survivors.values().any(|it| it.inventory.node == id || it.inventory.connected.contains(&id))
+        };
+        let mut lost = BTreeSet::new();
+        for name in names {
+            let named =
+                self.map.nodes.iter().filter(|node| node.name == *name || node.id.to_string() == *name);
+            let (alive, silent): (Vec<NodeId>, Vec<NodeId>) =
+                named.map(|node| node.id).partition(|id| is_alive(*id));
+            ensure!(alive.is_empty() || !silent.is_empty(), "{name} is not lost: it is running");
+            ensure!(!silent.is_empty(), "there is no node {name}; `hapax node list` shows all");
+            lost.extend(silent);
+        }
+        for node in self.map.nodes.iter().filter(|node| !self.survivors.contains_key(&node.id)) {
+            let is_empty =
+                node.standing != Standing::Serves && self.map.replicas_on(node.id).next().is_none();
+            if !lost.contains(&node.id) && !is_empty {
+                bail!(
+                    "{} does not answer, and may have newer data: start it, or add it to --lost",
+                    node.name
+                );
+            }
+        }
+        Ok(lost)
+    }
+
+    /// The replicas of a shard on all nodes, including old ones.
+    pub(super) fn stored(&self, shard: u32) -> impl Iterator<Item = &StoredReplica> {
+        let all = self.survivors.values().flat_map(|survivor| &survivor.inventory.replicas);
+        all.filter(move |stored| stored.shard == shard)
+    }
+
+    /// Those that belong to its present group.
+    fn members<'a>(&'a self, row: &'a Row) -> impl Iterator<Item = &'a StoredReplica> {
+        self.stored(row.shard).filter(|stored| !row.is_old(stored.replica))
+    }
+
+    /// Whether a shard's present group has a leader.
+    pub(super) fn is_led(&self, row: &Row) -> bool {
+        self.members(row).any(|stored| stored.is_led)
+    }
+
+    /// The member with the newest log. By Raft's rule for elections it has every committed entry that any other one has.
+    pub(super) fn best<'a>(&'a self, row: &'a Row) -> Option<&'a StoredReplica> {
+        self.members(row)
+            .filter(|stored| stored.last.is_some())
+            .max_by_key(|stored| (stored.last, stored.runs))
+    }
+
+    /// Whether a majority of the voters is on nodes that answer, so that the shard may come back by itself.
+    pub(super) fn has_quorum(&self, row: &Row) -> bool {
+        let is_majority = |voters: &Vec<ReplicaId>| {
+            2 * voters.iter().filter(|voter| self.survivors.contains_key(&voter.node())).count()
+                > voters.len()
+        };
+        match self.best(row) {
+            Some(best) if !best.voters.is_empty() => best.voters.iter().all(is_majority),
+            Some(_) => is_majority(&row.by_preference()),
+            // Only a seed that is still being written can help.
+            None => self
+                .members(row)
+                .any(|stored| row.lineage.seed.is_some_and(|it| it.replica == stored.replica)),
+        }
+    }
+
+    /// A node that has the newest map; the same one for two operators who see the same.
+    pub(super) fn newest(&self) -> anyhow::Result<(NodeId, &Survivor)> {
+        let found = self
+            .survivors
+            .iter()
+            .find(|(id, it)| it.map_version == self.map.version && self.map.node(**id).is_some());
+        found
+            .map(|(id, survivor)| (*id, survivor))
+            .context("no node of the cluster has the newest map yet: try again")
+    }
+
+    /// The time of the survey: the upper median of the nodes' clocks.
+    pub(super) fn now(&self) -> LogTime {
+        let mut clocks: Vec<LogTime> = self.survivors.values().map(|it| it.inventory.now).collect();
+        clocks.sort_unstable();
+        clocks.get(clocks.len() / 2).copied().unwrap_or_default()
+    }
+
+    /// The name of a node.
+    pub(super) fn name(&self, node: NodeId) -> &str {
+        self.map.node(node).map_or("?", |node| &node.name)
+    }
+}

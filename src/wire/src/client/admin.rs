@@ -1,0 +1,100 @@
+//! Requests about one node's own data, for backups and recoveries. They are never forwarded, and a connection has one in
+//! flight at a time. Only for a node that speaks version 3.
+
+use crate::ids::{NodeId, ReplicaId};
+use crate::message::message;
+use crate::peer::Position;
+use bincode::{Decode, Encode};
+use hapax_core::{Blob, LogTime, shard_name, tagged};
+
+/// The most bytes in one [`AdminReply::Part`].
+pub const PART_BYTES: usize = 256 << 10;
+
+/// An [`AdminRequest`] with its id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdminAsk {
+    /// Unique among this connection's calls and requests in flight.
+    pub id: u64,
+    /// The request.
+    pub request: AdminRequest,
+}
+message!(AdminAsk, ADMIN_ASK, CLIENT_FRAME_BYTES, id, request);
+
+/// The answer to an [`AdminAsk`]; a refusal comes as an [`super::Answer`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdminAnswer {
+    /// The id of the request.
+    pub id: u64,
+    /// The reply.
+    pub reply: AdminReply,
+}
+message!(AdminAnswer, ADMIN_ANSWER, CLIENT_FRAME_BYTES, id, reply);
+
+/// A request to one node. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdminRequest {
+    /// Begins to export a shard that the node leads, and ends this connection's previous export. Returns the first part.
+    Export(u32),
+    /// Returns the next part of this connection's export.
+    NextPart,
+    /// Returns the node's inventory.
+    Inventory,
+    /// Begins the meta shard again on this node, if its map still has this version. Returns the inventory.
+    RecoverMeta(u64),
+}
+tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64) });
+
+impl std::fmt::Display for AdminRequest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Export(shard) => write!(f, "export shard {}", shard_name(*shard)),
+            Self::NextPart => f.write_str("continue the export"),
+            Self::Inventory => f.write_str("list the replicas"),
+            Self::RecoverMeta(version) => write!(f, "recover the meta shard from map {version}"),
+        }
+    }
+}
+
+/// The reply to an [`AdminRequest`]. The tags are frozen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AdminReply {
+    /// The next bytes of an export: the chunks of a snapshot, each after its length (u32, little-endian).
+    Part(Blob),
+    /// The export is complete.
+    End,
+    /// What the node has.
+    Inventory(Inventory),
+}
+tagged!(AdminReply { 1 => Part(Blob), 2 => End, 3 => Inventory(Inventory) });
+
+/// What a node has; it needs no quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Inventory {
+    /// The node.
+    pub node: NodeId,
+    /// Its wall clock.
+    pub now: LogTime,
+    /// Its newest map, as [`crate::map::Map::to_bytes`] gives it.
+    pub map: Blob,
+    /// The peers that it is connected to.
+    pub connected: Vec<NodeId>,
+    /// Its replicas, including those that do not run.
+    pub replicas: Vec<StoredReplica>,
+}
+
+/// One replica on a node's disk.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct StoredReplica {
+    /// The shard.
+    pub shard: u32,
+    /// The replica.
+    pub replica: ReplicaId,
+    /// The last entry that a seed made from it would have; `None` if it has no usable data.
+    pub last: Option<Position>,
+    /// Whether it runs.
+    pub runs: bool,
+    /// Whether it knows a leader that a quorum confirms.
+    pub is_led: bool,
+    /// The voters of its group, if it runs: one set, or two while they change.
+    pub voters: Vec<Vec<ReplicaId>>,
+}
