@@ -1,16 +1,23 @@
-//! A rolling upgrade from one real program to another; see `hapax_tests::upgrade`.
+//! A rolling upgrade from one real program to another, a way back, and the point after which there is none.
 
 use anyhow::{Result, ensure};
 use clap::Parser;
-use hapax_tests::upgrade::{Report, roll};
-use hapax_tests::{Hapax, Spec, TestCluster, note};
+use hapax_tests::load::{Caller, Load};
+use hapax_tests::{Hapax, Spec, TestCluster, note, until};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
+
+const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 16, within: Duration::from_secs(300) };
+/// Calls between two restarts.
+const CALLS: u32 = 1500;
+/// A change of the map, which only the newer program knows.
+const CHANGE: [&str; 4] = ["cluster", "set", "--moves", "3"];
 
 /// Upgrades three nodes one after another, under load, from an older program to this one
 ///
-/// No result may be lost and no key granted twice; what only the newer program knows must be refused as definite until the
-/// last node is upgraded, and work then. The older program's command line is served all the time.
+/// No result may be lost and no key granted twice, and the older command line is served all the time. Nodes may go back until
+/// the map changes, which is refused while one of them is old. After that the older program is locked out.
 #[derive(Debug, Parser)]
 #[command(after_help = "\
 Example:
@@ -19,7 +26,7 @@ Example:
   cargo build -p hapax-tests --bins
   target/debug/rolling-upgrade --from /tmp/older/target/debug/hapax")]
 struct Arguments {
-    /// The older program: `hapax`, as it was built then
+    /// The older program: `hapax` of a version without `hapax node`
     #[arg(long, value_name = "PROGRAM")]
     from: PathBuf,
     /// The newer one; by default `hapax-under-test`, beside this program
@@ -36,12 +43,9 @@ fn main() -> Result<ExitCode> {
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     Ok(match runtime.block_on(run(&arguments.from, &to)) {
-        Ok(report) => {
+        Ok(keys) => {
             note!(
-                "All nodes were upgraded. {} keys were completed under load, each once, and read back from every node; {} \
-                 calls refused while a node was of the older version.",
-                report.keys,
-                report.refused
+                "All nodes were upgraded. {keys} keys were completed under load, each once, and read back from every node."
             );
             ExitCode::SUCCESS
         }
@@ -52,16 +56,46 @@ fn main() -> Result<ExitCode> {
     })
 }
 
-async fn run(from: &Path, to: &Path) -> Result<Report> {
+async fn run(from: &Path, to: &Path) -> Result<u32> {
     let mut cluster = TestCluster::start(from, Spec { is_older: true, ..Spec::nodes(3).shards(4) }).await?;
-    let (seeds, old) = (cluster.seeds(), cluster.command());
-    let upgrade = |cluster: &mut TestCluster, i: usize| {
-        cluster.set_program(to);
-        cluster.launch(i)
-    };
-    let report = roll(&mut cluster, &seeds, upgrade, async |name| serves(&old, name).await).await?;
+    let (old, new) = (cluster.command(), Hapax::new(to, &cluster.client_addr(0)));
+    let load = LOAD.begin(Caller::of(&cluster).await?);
+    for (step, (i, program)) in [(0, to), (1, to), (1, from), (1, to)].into_iter().enumerate() {
+        cluster.stop(i).await?;
+        launch(&mut cluster, i, program)?;
+        cluster.all_ready().await?;
+        load.goes_on(CALLS).await?;
+        serves(&old, &format!("old-{step}")).await?;
+        new.fails(&CHANGE, "version").await?;
+    }
+
+    // The last old node is away when the map changes: its peers refuse it.
+    cluster.stop(2).await?;
+    load.goes_on(CALLS).await?;
+    new.succeeds(&CHANGE).await?;
+    launch(&mut cluster, 2, from)?;
+    let is_refused = async || cluster.log(2).find("no common version").ok_or_else(|| "not yet".to_owned());
+    until("the old node to be refused", LOAD.within, is_refused).await?;
+    cluster.kill(2)?;
+    launch(&mut cluster, 2, to)?;
+    cluster.all_ready().await?;
+
+    // Now its own data directory does.
+    cluster.stop(2).await?;
+    launch(&mut cluster, 2, from)?;
+    ensure!(!cluster.stopped(2).await?.success() && cluster.log(2).contains("layout file has version 2"));
+    launch(&mut cluster, 2, to)?;
+    cluster.all_ready().await?;
+    serves(&old, "old-after").await?;
+    let ledger = load.end().await?;
+    ledger.is_everywhere(&cluster).await?;
     cluster.finish()?;
-    Ok(report)
+    Ok(ledger.keys())
+}
+
+fn launch(cluster: &mut TestCluster, i: usize, program: &Path) -> Result<()> {
+    cluster.set_program(program);
+    cluster.launch(i)
 }
 
 /// The older command line claims, completes, and is told of it.

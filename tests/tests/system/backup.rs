@@ -87,7 +87,7 @@ async fn a_damaged_or_mixed_backup_and_an_unfinished_restore_are_refused() -> Re
     hapax.fails(&["backup", &first], "is not empty").await?;
     hapax.fails(&["restore", &first, "--config", &text(&old.config_file(0))], "needs a new id").await?;
 
-    let new = TestCluster::prepare(program!(), Spec::nodes(1).shards(1))?;
+    let new = TestCluster::prepare(program!(), Spec::nodes(3).shards(1))?;
     let restore = ["restore", &second, "--config", &text(&new.config_file(0))];
     let file = old.path("second/shard-0");
     let intact = damage(&file, "second")?;
@@ -105,6 +105,14 @@ async fn a_damaged_or_mixed_backup_and_an_unfinished_restore_are_refused() -> Re
     hapax.succeeds(&restore).await?;
     hapax.succeeds(&["verify-data", &text(&new.data_dir(0))]).await?;
     hapax.fails(&restore, "is not empty").await?;
+
+    // Restored on two nodes, it would be two clusters with one id.
+    new.launch(0)?;
+    new.ready(0).await?;
+    hapax.succeeds(&["restore", &second, "--config", &text(&new.config_file(1))]).await?;
+    new.launch(1)?;
+    ensure!(!new.stopped(1).await?.success() && new.log(1).contains("another restore"));
+    new.kill(0)?;
 
     // As a restore leaves it that is killed before its last step.
     ["map", "layout"].iter().try_for_each(|name| fs::remove_file(new.data_dir(0).join(name)))?;

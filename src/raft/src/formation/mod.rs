@@ -18,12 +18,12 @@ use crate::env::net::Stream;
 use crate::ids::NodeId;
 use crate::layout::{self, Layout, LayoutError};
 use crate::map::current::MapFileError;
-use crate::map::{Map, current, join};
+use crate::map::{Map, MapError, current, join};
 use crate::peer::connection::{HandshakeError, dial, next_frame, write_out};
 use crate::peer::host::Host;
 use bytes::BytesMut;
 use futures_util::future::join_all;
-use hapax_core::{ErrorCode, META_SHARD};
+use hapax_core::{Blob, ErrorCode, META_SHARD};
 use hapax_store::disk::Disk;
 use hapax_store::log::{Log, LogError};
 use hapax_wire::Decoder;
@@ -32,6 +32,7 @@ use hapax_wire::peer::{
 };
 use hapax_wire::version::VERSION_OF_MAPS;
 use meeting::Meeting;
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -93,6 +94,21 @@ pub enum FormationError {
     /// The cluster goes on without this node.
     #[error("node {0:?} was removed from the cluster: wipe its data directory to let it join as a new one")]
     Removed(String),
+    /// The same, and the cluster may have lost records that this node has.
+    #[error(
+        "node {0:?} was removed from the cluster, which has been recovered: its data directory may have records that \
+         the cluster lost. Move it aside to let the node join as a new one"
+    )]
+    LeftBehind(String),
+    /// A peer has a map that this program cannot use.
+    #[error("the map of the node at {0}: {1}")]
+    PeerMap(String, MapError),
+    /// There are two clusters with this id.
+    #[error(
+        "the node at {0} comes from another restore or recovery of this cluster, and both would grant the same keys: \
+         keep one, and start the other nodes with empty data directories"
+    )]
+    Diverged(String),
     /// This node runs where the configuration has another one.
     #[error(
         "the configuration has {expected:?} at {addr}, but this node answers there, and is named {found:?}: one \
@@ -151,10 +167,13 @@ pub async fn form(
     place: Place<'_>,
     progress: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Map, FormationError> {
-    // A peer that has lost its disk must find a cluster here from the first moment.
-    recalled.iter().for_each(|map| host.set_roster(map.to_roster()));
+    // Peers that start at the same time, or have lost their disks, must find the cluster here.
+    if let Some(map) = &recalled {
+        host.set_roster(map.to_roster());
+        host.hear(map.clone());
+    }
     let map = match recalled {
-        Some(map) => match newer_map(host, config, &map).await {
+        Some(map) => match newer_map(host, config, &map).await? {
             Some(newer) => {
                 current::save(disk, dir, &newer)?;
                 check_membership(&newer, config)?;
@@ -182,19 +201,36 @@ pub async fn form(
 
 /// Asks all peers for a newer map before any replica starts. Nodes that were given up for lost may come back together, as a
 /// quorum of a group that was recovered without them.
-async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Option<Map> {
-    let ask = |peer: PeerConfig| async move {
-        let dialled = dial(&peer.peer_addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
-        let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
-        let reply = exchange(&mut stream, &mut decoder, MapAsk { version: own.version }.into()).await;
-        let Ok(PeerBody::MapReply(reply)) = reply else { return None };
-        Map::from_bytes(reply.map?.as_slice()).ok()
-    };
+async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option<Map>, FormationError> {
     let others = own.nodes.iter().filter(|node| node.id != config.node);
     let peers = others.filter_map(|node| PeerConfig::of(node, &config.peers));
-    let answers = join_all(peers.map(|peer| timeout(NEWER_MAP, ask(peer)))).await;
-    let maps = answers.into_iter().filter_map(|answer| answer.ok().flatten());
-    maps.filter(|map| map.cluster == own.cluster && map.version > own.version).max_by_key(|map| map.version)
+    let configured = config.peers.iter().filter(|peer| peer.name != config.name).cloned();
+    let addrs: BTreeSet<String> =
+        peers.chain(configured).map(|peer| peer.peer_addr).chain(config.join.clone()).collect();
+    let answers = join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(host, addr)))).await;
+    let mut newest: Option<Map> = None;
+    for (addr, answer) in addrs.into_iter().zip(answers) {
+        let Ok(Some(bytes)) = answer else { continue };
+        let map = Map::from_bytes(bytes.as_slice())
+            .map_err(|error| FormationError::PeerMap(addr.clone(), error))?;
+        if map.has_diverged_from(own) {
+            return Err(FormationError::Diverged(addr));
+        }
+        if map.cluster == own.cluster && map.version > newest.as_ref().unwrap_or(own).version {
+            newest = Some(map);
+        }
+    }
+    Ok(newest)
+}
+
+/// The map of the node at `addr`, if it answers and its cluster has ever changed.
+async fn changed_map(host: &Host, addr: &str) -> Option<Blob> {
+    let dialled = dial(addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
+    let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
+    match exchange(&mut stream, &mut decoder, MapAsk { version: 1 }.into()).await {
+        Ok(PeerBody::MapReply(reply)) => reply.map,
+        _ => None,
+    }
 }
 
 fn check_membership(map: &Map, config: &NodeConfig) -> Result<(), FormationError> {
@@ -202,6 +238,9 @@ fn check_membership(map: &Map, config: &NodeConfig) -> Result<(), FormationError
         Some(own) if own.name == config.name => Ok(()),
         Some(other) => {
             Err(FormationError::OtherNode { owner: other.name.clone(), name: config.name.clone() })
+        }
+        None if map.rows.iter().any(|row| !row.lineage.old.is_empty()) => {
+            Err(FormationError::LeftBehind(config.name.clone()))
         }
         None => Err(FormationError::Removed(config.name.clone())),
     }

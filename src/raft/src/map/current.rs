@@ -129,6 +129,11 @@ impl CurrentMap {
         if map.version <= own || !expected(own) {
             return Ok(false);
         }
+        if map.has_diverged_from(&self.now()) {
+            return Err(io::Error::other(
+                "it comes from another recovery or restore of this cluster: stop one of the two",
+            ));
+        }
         let policies =
             (map.policies != self.now().policies).then(|| ActivePolicies::of(&map, &self.configured));
         let policies = policies.transpose().map_err(io::Error::other)?;

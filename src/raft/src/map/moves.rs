@@ -139,6 +139,10 @@ impl Decision {
     pub fn new(replica: &Arc<Replica>, map: &Map, committed: Option<u64>) -> Option<Self> {
         let leader = CommittedLeader::new(replica.state().lead()?.term);
         let (row, voters) = (map.row(replica.placement().shard)?.clone(), replica.voters());
+        // It is about to be stopped, and must not take the replicas of the recovered group into its own.
+        if row.is_old(replica.placement().replica) {
+            return None;
+        }
         let step = next(&row.staying(), &look(replica, &voters, committed));
         Some(Self { step, replica: Arc::clone(replica), leader, voters, row, version: map.version })
     }

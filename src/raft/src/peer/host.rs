@@ -53,7 +53,7 @@ impl Host {
         *self.met.write() = met;
     }
 
-    /// The newest map that a peer has sent unasked, on connecting.
+    /// The newest map that this node started with, or that a peer has sent unasked on connecting.
     #[must_use]
     pub fn heard(&self) -> Option<Map> {
         self.heard.read().clone()

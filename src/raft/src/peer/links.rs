@@ -71,10 +71,11 @@ impl Links {
         }
     }
 
-    /// Whether a node that was met speaks a version that does not follow changes of the map.
+    /// Whether a connected node speaks a version that does not follow changes of the map. One that is away must not block its
+    /// own replacement; if it returns, the level of the map keeps it out.
     #[must_use]
     pub fn has_old_node(&self) -> bool {
-        self.all().iter().any(|link| link.format().is_some() && !link.speaks(VERSION_OF_MAPS))
+        self.all().iter().any(|link| link.is_up() && !link.speaks(VERSION_OF_MAPS))
     }
 
     fn link(&self, node: NodeId, config: &PeerConfig) -> Arc<PeerLink> {

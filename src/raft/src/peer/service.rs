@@ -161,6 +161,11 @@ async fn take_request(
                 _ => tracing::debug!(peer = %guest.node, "a peer sent a map that is none of this cluster"),
             };
         }
+        PeerBody::MapAsk(ask) if host.router().is_none() => {
+            let newer =
+                host.heard().filter(|map| map.version > ask.version).and_then(|map| map.to_bytes().ok());
+            return replies.send(rpc, MapReply { map: newer.map(Into::into) });
+        }
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
             return replies.send(rpc, Refused { refusal });

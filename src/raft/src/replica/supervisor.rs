@@ -154,7 +154,12 @@ pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupe
 fn forget_predecessor(context: &Context, placement: &Placement) {
     let log = context.log.group(placement.log_group());
     if placement.replica.incarnation() > 0 && log.state().is_ok_and(|log| log.vote.is_none()) {
-        context.clocks.forget(placement.shard);
+        // A seed goes on with the time that its source knew: a cold start would trust this one wall clock.
+        let seed = context.map.row(placement.shard).and_then(|row| row.lineage.seed);
+        let is_seed = seed.is_some_and(|seed| seed.replica == placement.replica);
+        if !is_seed || context.clocks.clock(placement.shard).lock().anchor().is_none() {
+            context.clocks.forget(placement.shard);
+        }
         if context.halts.get(placement.shard).is_some() {
             context.halts.clear(placement.shard);
         }

@@ -182,7 +182,7 @@ impl Router {
     fn is_before_recovery(&self, call: &Call) -> bool {
         let key = call.request.ask.address().and_then(|address| str::from_utf8(address.key()).ok());
         let version = key.and_then(|key| key.parse::<u64>().ok());
-        version.is_some() && version <= self.context().map.now().recovery
+        version.is_some() && version <= self.context().map.now().recoveries.last().copied()
     }
 
     /// Answers a stale read if this follower can, now or after reading the record from disk. Returns the calls that are

@@ -175,7 +175,9 @@ fn a_damaged_cut_foreign_or_newer_layout_file_is_refused_and_none_is_none() {
     assert!(matches!(load(&[bytes.as_slice(), &[0]].concat()), Err(LayoutError::Damaged)));
     let mut newer = bytes.clone();
     newer[8] = 2;
-    assert!(matches!(load(&newer), Err(LayoutError::Version { found: 2 })));
+    assert!(matches!(load(&newer), Err(LayoutError::Retired)));
+    newer[8] = 3;
+    assert!(matches!(load(&newer), Err(LayoutError::Version { found: 3 })));
     assert!(load(&bytes).unwrap().is_some());
     let other = Layout::load(&disk, Path::new("/n"), ClusterId([1; 16]));
     assert!(matches!(other, Err(LayoutError::WrongCluster)));

@@ -4,6 +4,7 @@ use crate::asks::{ask_node, claim, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{LogTime, Reply, StateKind};
 use hapax_raft::map::edit::prove;
+use hapax_raft::map::moves::Decision;
 use hapax_raft::map::{Change, Map};
 use hapax_raft::recovery::recover_meta;
 use std::time::Duration;
@@ -73,4 +74,20 @@ async fn a_seed_is_finished_after_the_node_has_stopped_while_writing_it() {
         assert_eq!(state(&cluster, 0, "kept").await, StateKind::Completed);
         assert_eq!(state(&cluster, 0, "first").await, StateKind::Claimed);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_leader_and_the_map_of_another_recovery_change_nothing() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
+    let (node, id) = (&cluster.node(0).node, cluster.homes[0].id);
+    let (founded, leader) = (node.map(), node.replicas().of(0).unwrap());
+    let recovered = founded.with(&[order(&cluster, 0)]).unwrap().unwrap();
+    assert!(
+        Decision::new(&leader, &founded, None).is_some()
+            && Decision::new(&leader, &recovered, None).is_none()
+    );
+
+    let [own, other] = [1, 2].map(|random| founded.recovered(id, LogTime(1), random).unwrap());
+    node.context().map.take(own).await.unwrap();
+    assert!(node.context().map.take(other).await.is_err());
 }

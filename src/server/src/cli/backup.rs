@@ -4,6 +4,7 @@ use super::args::Globals;
 use super::exit::Exit;
 use super::render::Screen;
 use super::session::Session;
+use super::survey::Survey;
 use crate::backup::{Backup, ShardFile};
 use crate::times::utc;
 use anyhow::{Context as _, bail};
@@ -22,8 +23,8 @@ const ROUNDS_MIN: u32 = 3;
 
 /// Save all records and policies of a running cluster
 ///
-/// The backup has everything that was acknowledged before it began. The cluster keeps serving. With TLS it needs the roles
-/// monitor and reader for `*`. The files contain every result, and are not encrypted.
+/// The backup has everything that was acknowledged before it began. The cluster keeps serving. With TLS it needs the role
+/// reader for `*`. The files contain every result, and are not encrypted.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
@@ -40,7 +41,8 @@ impl BackupArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
         let (client, began_ms) = (session.client(), session.wall_ms());
-        let map = client.map(Vec::new()).await?;
+        // From all nodes: one that is cut off may have old policies.
+        let map = Survey::take(client).await?.map;
         let backup = Backup::create(&self.dir)?;
         let mut shards = Vec::new();
         for shard in 0..map.shards() {

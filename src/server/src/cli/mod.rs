@@ -32,6 +32,7 @@ mod server;
 mod session;
 mod settings;
 mod status;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod token;

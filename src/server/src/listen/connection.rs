@@ -275,9 +275,8 @@ impl<S: Service> Reader<'_, S> {
             ToServer::MapAsk(ask) => {
                 let access = self.shared.settings.security.access();
                 let as_admin = access.check_cluster(self.caller.principal());
-                // A backup includes the policies.
-                let sees_policies = as_admin.is_ok() || access.check_export(self.caller.principal()).is_ok();
-                let permitted = if ask.changes.is_empty() && as_admin.is_err() {
+                let is_admin = as_admin.is_ok();
+                let permitted = if ask.changes.is_empty() && !is_admin {
                     access.check_monitor(self.caller.principal())
                 } else {
                     as_admin
@@ -287,7 +286,7 @@ impl<S: Service> Reader<'_, S> {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
-                    Ok(()) => self.change_map(ask, sees_policies),
+                    Ok(()) => self.change_map(ask, is_admin),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
             }
@@ -317,7 +316,10 @@ impl<S: Service> Reader<'_, S> {
         // Checked for each part: a role that is withdrawn ends an export.
         let permitted = match request {
             AdminRequest::Export(_) | AdminRequest::NextPart => access.check_export(principal),
-            AdminRequest::Inventory | AdminRequest::RecoverMeta(_) => access.check_cluster(principal),
+            AdminRequest::Inventory => {
+                access.check_cluster(principal).or_else(|_| access.check_export(principal))
+            }
+            AdminRequest::RecoverMeta(_) => access.check_cluster(principal),
         };
         if let Err(refusal) = permitted {
             return self.deny(id, refusal);
@@ -341,7 +343,7 @@ impl<S: Service> Reader<'_, S> {
         });
     }
 
-    fn change_map(&self, ask: MapAsk, sees_policies: bool) {
+    fn change_map(&self, ask: MapAsk, is_admin: bool) {
         let Ok(place) = Arc::clone(&self.map_asks).try_acquire_owned() else {
             return self
                 .refuse(ask.id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
@@ -349,7 +351,7 @@ impl<S: Service> Reader<'_, S> {
         let changed = self.shared.service.map(ask.changes, &self.caller);
         let outbox = Arc::clone(&self.outbox);
         hapax_raft::task::spawn(async move {
-            let changed = changed.await.map(|map| if sees_policies { map } else { map.withhold_policies() });
+            let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),

@@ -99,7 +99,10 @@ fn others(
     let map = current::load(world.disk.as_ref(), &config.node.data_dir, told.cluster);
     let Some(map) = map.context("node.data_dir")? else { return Ok((told, config.replication() == 1)) };
     told.peers = map.nodes.iter().filter_map(|node| PeerConfig::of(node, &told.peers)).collect();
-    let is_only_copy = map.replicas_on(node).any(|(row, _)| row.members.len() == 1);
+    let is_only_copy = map.replicas_on(node).any(|(row, own)| {
+        // A replica that is still arriving may have nothing yet.
+        row.members.iter().all(|it| *it == own || it.replica.incarnation() >= row.arrived)
+    });
     Ok((told, is_only_copy))
 }
 

@@ -37,8 +37,8 @@ pub struct Map {
     pub cluster: ClusterId,
     /// Rises by one with each change.
     pub version: u64,
-    /// The version that the last recovery of the meta shard began with, or the restore. The meta shard has no earlier ones.
-    pub recovery: Option<u64>,
+    /// The versions that the restore and the recoveries of the meta shard began with. The meta shard has none before the last.
+    pub recoveries: Vec<u64>,
     /// The protocol version that every node must speak. It only rises.
     pub level: u16,
     /// What holds for all shards.
@@ -189,7 +189,7 @@ impl Map {
         Self {
             cluster,
             version: 1,
-            recovery: None,
+            recoveries: Vec::new(),
             level: VERSION_OLDEST,
             settings,
             nodes,

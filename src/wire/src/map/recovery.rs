@@ -95,8 +95,9 @@ impl Row {
                 Token::EPOCH_MAX
             )));
         }
+        // The group does not grow before its leader has reported that the seed is written.
+        self.arrived = seed.replica.incarnation();
         self.use_incarnations(1)?;
-        self.arrived = self.next;
         let old = std::mem::replace(&mut self.members, vec![Member { replica: seed.replica, stays: true }]);
         self.lineage.old.extend(old.iter().map(|member| member.replica));
         self.lineage.seed = Some(seed);
@@ -135,8 +136,7 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] if the map does not have the node, or ids or epochs are exhausted.
     pub fn recovered(&self, node: NodeId, at: LogTime, random: u64) -> Result<Self, MapError> {
-        let version = self.version.saturating_add(VERSIONS_SKIPPED + random % (VERSIONS_SKIPPED / 2));
-        let mut next = self.beginning_at(version);
+        let mut next = self.beginning(random);
         for row in &mut next.rows {
             row.lineage.skipped.push(row.next);
             row.use_incarnations(SKIPPED)?;
@@ -162,8 +162,9 @@ impl Map {
     ) -> Result<Self, MapError> {
         let epoch = self.rows.iter().map(Row::epoch).fold(epoch, u8::max).saturating_add(1);
         let seed = Seed { replica: node.id.replica(1), from: None, epoch, at };
-        let mut next =
-            Self { cluster, nodes: vec![node], ..self.beginning_at(self.version.saturating_add(1)) };
+        // Node ids are random.
+        let mut next = self.beginning(node.id.as_u64() >> 16);
+        (next.cluster, next.nodes) = (cluster, vec![node]);
         // Paused, it would stay at one replica.
         next.settings.paused = false;
         for row in &mut next.rows {
@@ -175,9 +176,18 @@ impl Map {
         Ok(next)
     }
 
-    fn beginning_at(&self, version: u64) -> Self {
+    /// Whether two maps come from different recoveries or restores of the same cluster. Neither may replace the other: each
+    /// has replicas that the other would destroy.
+    #[must_use]
+    pub fn has_diverged_from(&self, other: &Self) -> bool {
+        self.recoveries.iter().zip(&other.recoveries).any(|(own, other)| own != other)
+    }
+
+    fn beginning(&self, random: u64) -> Self {
+        let version = self.version.saturating_add(VERSIONS_SKIPPED + random % (VERSIONS_SKIPPED / 2));
         let level = self.level.max(VERSION_OF_MAPS);
-        let mut next = Self { version, recovery: Some(version), level, ..self.clone() };
+        let mut next = Self { version, level, ..self.clone() };
+        next.recoveries.push(version);
         // No report about an earlier row applies to these.
         next.rows.iter_mut().for_each(|row| row.changed = version);
         next

@@ -3,11 +3,11 @@
 //! Contract: nothing changes before the operator has seen what is left and has confirmed. A shard with a leader is never
 //! recovered. The nodes carry a recovery out by themselves, so the command may be interrupted and run again.
 
-mod survey;
-
 use super::exit::Exit;
 use super::render::Screen;
 use super::restore::LOST_WORK;
+use super::survey::Survey;
+use crate::times::utc;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use hapax_client::Client;
@@ -19,7 +19,6 @@ use hapax_wire::ids::ReplicaId;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use survey::Survey;
 use tokio::time::{Instant, sleep};
 
 /// After this time a shard that is only between two leaders has one again, and a dead leader no longer counts.
@@ -30,6 +29,7 @@ const POLL: Duration = Duration::from_millis(500);
 const REPORT: Duration = Duration::from_secs(10);
 
 const DESTROY_FIRST: &str = "Destroy the lost nodes first: if they come back apart from the others, they grant the same keys again.\n";
+const CHANGED: &str = "the cluster has changed in the meantime: run the command again";
 const NEXT: &str =
     "next: add nodes until `hapax shard list` shows enough replicas; then `hapax shard drop-old all`\n";
 
@@ -100,26 +100,27 @@ impl RecoverArgs {
         screen.err(DESTROY_FIRST)?;
         Survey::take(client).await?.lost(&self.lost)?;
         sleep(ELECTION).await;
-        let sources = self.choose(&Survey::take(client).await?, Some(screen))?;
+        let shown = Survey::take(client).await?;
+        let sources = self.choose(&shown, Some(screen))?;
+        screen.err(&format!("Records expire by the nodes' clocks, which say {}.\n", utc(shown.now()?.0)))?;
         self.confirm(screen)?;
         // The operator may have taken hours.
-        let survey = Survey::take(client).await?;
+        let mut survey = Survey::take(client).await?;
         let lost = survey.lost(&self.lost)?;
-        ensure!(
-            self.choose(&survey, None)? == sources,
-            "the cluster has changed in the meantime: run the command again"
-        );
+        ensure!(self.choose(&survey, None)? == sources, CHANGED);
         let (node, survivor) = survey.newest()?;
         if sources.contains_key(&META_SHARD) {
             client.admin(&survivor.client_addr, AdminRequest::RecoverMeta(survey.map.version)).await?;
-            wait(client, screen, &BTreeSet::from([META_SHARD])).await?;
+            survey = wait(client, screen, &BTreeSet::from([META_SHARD])).await?;
         }
-        let data = survey.map.rows.iter().filter(|row| row.shard != META_SHARD).filter_map(|row| {
-            let from = *sources.get(&row.shard)?;
-            let seed = row.next_seed(from.map_or(node, ReplicaId::node), from, survey.now());
-            Some(Change::Recover { shard: row.shard, seed })
-        });
-        let changes: Vec<Change> = lost.into_iter().map(|id| Change::Lost { id }).chain(data).collect();
+        let mut changes: Vec<Change> = lost.into_iter().map(|id| Change::Lost { id }).collect();
+        for row in survey.map.rows.iter().filter(|row| row.shard != META_SHARD) {
+            let Some(&from) = sources.get(&row.shard) else { continue };
+            // A lost node may have returned while the meta shard was recovered.
+            ensure!(!survey.is_led(row) && self.source(&survey, row)? == from, CHANGED);
+            let seed = row.next_seed(from.map_or(node, ReplicaId::node), from, survey.now()?);
+            changes.push(Change::Recover { shard: row.shard, seed });
+        }
         order(client, &changes).await?;
         wait(client, screen, &sources.keys().copied().collect()).await?;
         report(screen, "recovered", sources.into_keys())?;
@@ -211,7 +212,7 @@ fn describe(survey: &Survey, row: &Row, source: Option<ReplicaId>) -> String {
 }
 
 /// Waits until these shards have leaders.
-async fn wait(client: &Client, screen: Screen, shards: &BTreeSet<u32>) -> anyhow::Result<()> {
+async fn wait(client: &Client, screen: Screen, shards: &BTreeSet<u32>) -> anyhow::Result<Survey> {
     let mut reported = Instant::now();
     loop {
         sleep(POLL).await;
@@ -219,7 +220,7 @@ async fn wait(client: &Client, screen: Screen, shards: &BTreeSet<u32>) -> anyhow
         let left =
             survey.map.rows.iter().filter(|row| shards.contains(&row.shard) && !survey.is_led(row)).count();
         if left == 0 {
-            return Ok(());
+            return Ok(survey);
         }
         if reported.elapsed() >= REPORT {
             reported = Instant::now();

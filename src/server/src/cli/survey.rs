@@ -3,6 +3,7 @@
 //! Contract: once [`Survey::lost`] has passed, every node that is not declared lost has answered, and no lost one shows a sign of
 //! life. So the newest map and the newest log found here are the best that are left.
 
+use crate::times::span;
 use anyhow::{Context as _, bail, ensure};
 use hapax_client::admin::{AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_client::map::{Map, Row, Standing};
@@ -12,11 +13,16 @@ use hapax_wire::ids::{NodeId, ReplicaId};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::task::JoinSet;
 
+/// How far a node's clock may be from this machine's, ms.
+const SKEW_MAX_MS: u64 = 60_000;
+
 /// A node that has answered.
 pub(super) struct Survivor {
     pub(super) client_addr: String,
     inventory: Inventory,
     map_version: u64,
+    /// How far its clock is from this machine's, ms.
+    skew_ms: u64,
 }
 
 /// The answers of all nodes at one moment.
@@ -34,16 +40,19 @@ impl Survey {
         let mut asked = JoinSet::new();
         for addr in addrs {
             let client = client.clone();
-            asked.spawn(async move { (client.admin(&addr, AdminRequest::Inventory).await, addr) });
+            asked.spawn(async move {
+                (client.admin(&addr, AdminRequest::Inventory).await, addr, client.env().wall_ms())
+            });
         }
         let (mut survivors, mut maps) = (BTreeMap::new(), Vec::new());
-        for (answer, client_addr) in asked.join_all().await {
+        for (answer, client_addr, now_ms) in asked.join_all().await {
             match answer {
                 Ok(AdminReply::Inventory(inventory)) => {
                     let map = Map::from_bytes(inventory.map.as_slice())?;
+                    let skew_ms = inventory.now.0.abs_diff(now_ms);
                     survivors.insert(
                         inventory.node,
-                        Survivor { client_addr, inventory, map_version: map.version },
+                        Survivor { client_addr, inventory, skew_ms, map_version: map.version },
                     );
                     maps.push(map);
                 }
@@ -108,12 +117,11 @@ impl Survey {
             .max_by_key(|stored| (stored.last, stored.runs))
     }
 
-    /// Whether a majority of the voters is on nodes that answer, so that the shard may come back by itself.
+    /// Whether a majority of the voters runs, so that the shard may come back by itself.
     pub(super) fn has_quorum(&self, row: &Row) -> bool {
-        let is_majority = |voters: &Vec<ReplicaId>| {
-            2 * voters.iter().filter(|voter| self.survivors.contains_key(&voter.node())).count()
-                > voters.len()
-        };
+        let runs =
+            |voter: &&ReplicaId| self.members(row).any(|stored| stored.replica == **voter && stored.runs);
+        let is_majority = |voters: &Vec<ReplicaId>| 2 * voters.iter().filter(runs).count() > voters.len();
         match self.best(row) {
             Some(best) if !best.voters.is_empty() => best.voters.iter().all(is_majority),
             Some(_) => is_majority(&row.by_preference()),
@@ -135,11 +143,17 @@ impl Survey {
             .context("no node of the cluster has the newest map yet: try again")
     }
 
-    /// The time of the survey: the upper median of the nodes' clocks.
-    pub(super) fn now(&self) -> LogTime {
-        let mut clocks: Vec<LogTime> = self.survivors.values().map(|it| it.inventory.now).collect();
-        clocks.sort_unstable();
-        clocks.get(clocks.len() / 2).copied().unwrap_or_default()
+    /// The time of the survey by the latest clock. The clocks must agree: one that is ahead expires records early, and one that
+    /// is behind lets lost work pass as new.
+    pub(super) fn now(&self) -> anyhow::Result<LogTime> {
+        if let Some((node, it)) = self.survivors.iter().find(|(_, it)| it.skew_ms > SKEW_MAX_MS) {
+            bail!(
+                "the clocks of {} and of this machine differ by {}: correct that first",
+                self.name(*node),
+                span(it.skew_ms)
+            );
+        }
+        self.survivors.values().map(|it| it.inventory.now).max().context("no node answers")
     }
 
     /// The name of a node.
