@@ -249,7 +249,7 @@ impl RaftNetworkV2<Types> for Network {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            self.link()?;
+            // Errors belong in the stream. openraft backs off only when `input` is read, and would spin on an error here.
             let replies: BoxStream<'s, _> = Box::pin(pipeline(&*self, input));
             Ok(replies)
         })
