@@ -31,6 +31,7 @@ mod trace;
 #[cfg(not(tokio_unstable))]
 compile_error!("build it in its own directory, whose .cargo/config.toml sets what it needs: cd tests/sim");
 
+use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use runner::Work;
 use std::fs::OpenOptions;
@@ -161,7 +162,12 @@ fn main() -> anyhow::Result<ExitCode> {
 #[expect(clippy::print_stdout, reason = "the verdict is for the process that started this one")]
 fn one(seed: u64, seconds: u64, exact: bool, events: Option<PathBuf>) -> anyhow::Result<ExitCode> {
     tracing::subscriber::set_global_default(trace::Watch { exact })?;
-    let verdict = run::seed(seed, seconds, exact);
+    // A task that spins stops the simulation's time, so only real time can end the seed.
+    let (done, verdict) = std::sync::mpsc::channel();
+    std::thread::spawn(move || done.send(run::seed(seed, seconds, exact)).is_ok());
+    let limit = Duration::from_secs(60 + seconds * if exact { 10 } else { 1 });
+    let verdict =
+        verdict.recv_timeout(limit).with_context(|| format!("seed {seed} did not end within {limit:?}"))?;
     if let Some(path) = events {
         let lines: Vec<String> =
             verdict.events.iter().map(|(hash, text)| format!("{hash:x} {text}")).collect();
