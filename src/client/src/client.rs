@@ -190,6 +190,12 @@ impl Client {
         Ok(self.table())
     }
 
+    /// The addresses that the client was configured with.
+    #[must_use]
+    pub fn seeds(&self) -> &[String] {
+        &self.made.config.seeds
+    }
+
     /// The cluster's id.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
@@ -206,6 +212,9 @@ impl Client {
                 Ok(link) => link.status(deadline).await,
                 Err(error) => Err(error),
             };
+            let replaced = || Error::definite(ErrorCode::Unavailable, "another node answers at its address");
+            let status =
+                status.and_then(|status| if status.node == node.id { Ok(status) } else { Err(replaced()) });
             NodeReport { client_addr: node.client_addr.clone(), name: node.name.clone(), status }
         });
         futures_util::future::join_all(reports).await
@@ -226,7 +235,10 @@ impl Client {
             };
             match answer {
                 Err(error) if matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Deadline) => {
-                    last = error
+                    // A node that is down must not hide that another one may have made the change.
+                    if last.is_definite() {
+                        last = error;
+                    }
                 }
                 answer => return answer,
             }

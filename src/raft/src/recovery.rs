@@ -57,7 +57,10 @@ fn describe(replicas: &Replicas, id: GroupId) -> StoredReplica {
         replica: ReplicaId::from_u64(id.replica),
         last: last.map(|last| Position { term: last.term, index: last.index }),
         runs: running.is_some(),
-        is_led: running.as_ref().is_some_and(|replica| of_group(context, replica).leader.is_some()),
+        // A follower cannot tell: a leader without a quorum still sends heartbeats.
+        leads: running
+            .as_ref()
+            .is_some_and(|replica| of_group(context, replica).leader == Some(replica.placement().replica)),
         voters: voters.map(|set| set.into_iter().collect()).collect(),
     }
 }

@@ -61,3 +61,23 @@ async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Re
     ensure!(read > 0, "no result was read back");
     cluster.finish()
 }
+
+/// The map has the old addresses, and cannot be corrected before the nodes have found each other.
+#[tokio::test(flavor = "multi_thread")]
+async fn all_nodes_of_a_cluster_that_has_changed_move_to_other_addresses_at_once() -> Result<()> {
+    let spec = Spec::nodes(3).shards(1);
+    let old = TestCluster::start(program!(), spec.clone().joining(1)).await?;
+    old.command().succeeds(&["cluster", "set", "--paused", "true"]).await?;
+    old.launch(3)?;
+    old.ready(3).await?;
+    let ledger = LITTLE.begin(Caller::of(&old).await?).finish().await?;
+    (0..4).try_for_each(|i| old.kill(i).map(drop))?;
+
+    let new = TestCluster::prepare(program!(), spec.environment("HAPAX_CLUSTER_ID", old.id()))?;
+    (0..3).try_for_each(|i| std::fs::rename(old.data_dir(i), new.data_dir(i)))?;
+    new.launch_all()?;
+    new.all_ready().await?;
+    ensure!(ledger.check_on_every_node(&new).await? == 900);
+    old.finish()?;
+    new.finish()
+}

@@ -31,6 +31,7 @@ async fn a_cluster_is_recovered_from_its_last_node_and_grows_again() -> Result<(
     cluster.settled(&[0]).await?;
     ensure!(ledger.check_on_every_node(&cluster).await? == 300);
     ensure!(granted(&client, &charge("lost")?).await?.epoch() > lost_token.epoch());
+    hapax.fails(&["shard", "drop-old", "all"], "add nodes first").await?;
 
     // They come back after all, as a quorum of every old group, and must not serve.
     (1..3).try_for_each(|i| cluster.launch(i))?;

@@ -45,7 +45,7 @@ pub enum EditError {
     )]
     OldNode,
     /// The meta shard did not answer in time. The change may still be made.
-    #[error("the meta shard does not answer: {0}; the change may still be made")]
+    #[error("the meta shard does not answer: {0}. The change may still be made; see `hapax shard list`")]
     Unavailable(String),
     /// This node's disk failed.
     #[error("the new map could not be saved: {0}")]

@@ -128,7 +128,7 @@ impl PeerLink {
     /// A link, and the task that keeps it connected; the task ends when the link is dropped.
     pub fn new(
         peer: NodeId,
-        addr: String,
+        (addr, configured): (String, Option<String>),
         me: Introduction,
         (lives, map): (Arc<Lives>, SharedMap),
         queued_bytes_max: usize,
@@ -145,6 +145,7 @@ impl PeerLink {
         let task = LinkTask {
             peer,
             addr,
+            configured,
             reached_at: Arc::clone(&reached_at),
             me,
             lives,
@@ -325,6 +326,8 @@ type WaitingMap = Arc<Mutex<HashMap<u64, Waiting>>>;
 struct LinkTask {
     peer: NodeId,
     addr: String,
+    /// The address in this node's configuration, if the map has another one.
+    configured: Option<String>,
     reached_at: Arc<Mutex<String>>,
     me: Introduction,
     lives: Arc<Lives>,
@@ -345,7 +348,7 @@ impl LinkTask {
         let (mut pause, mut unreached) = (RETRY_FIRST, String::new());
         // Continues from connection to connection, so that a number never identifies two messages.
         let mut rpc = 0;
-        for attempt in 0u64.. {
+        for attempt in 0usize.. {
             let addr = self.addr(attempt);
             tokio::select! {
                 connected = self.connect(&addr) => match connected {
@@ -393,10 +396,13 @@ impl LinkTask {
         }
     }
 
-    /// The address to dial: the configured one, or, every other time, the one that the peer has moved to since.
-    fn addr(&self, attempt: u64) -> String {
-        let moved = if attempt.is_multiple_of(2) { self.lives.moved(self.peer) } else { None };
-        moved.map_or_else(|| self.addr.clone(), |moved| moved.peer)
+    /// The address to dial: in turn the one that the peer has moved to, the map's, and the configured one. When all nodes
+    /// move at once, only their configurations know.
+    fn addr(&self, attempt: usize) -> String {
+        let moved = self.lives.moved(self.peer).map(|moved| moved.peer);
+        let mut known: Vec<String> =
+            moved.into_iter().chain([self.addr.clone()]).chain(self.configured.clone()).collect();
+        known.swap_remove(attempt % known.len())
     }
 
     /// A connection to the peer that is ready for requests, and the peer's life.

@@ -78,11 +78,18 @@ impl Links {
         self.all().iter().any(|link| link.is_up() && !link.speaks(VERSION_OF_MAPS))
     }
 
+    fn configured(&self, name: &str) -> Option<&PeerConfig> {
+        self.configured.iter().find(|peer| peer.name == name)
+    }
+
     fn link(&self, node: NodeId, config: &PeerConfig) -> Arc<PeerLink> {
         let (me, lives) = (self.me.clone(), Arc::clone(&self.lives));
         let addr = config.peer_addr.clone();
+        let configured =
+            self.configured(&config.name).map(|peer| peer.peer_addr.clone()).filter(|it| *it != addr);
         let map = Arc::clone(&self.map);
-        let (link, task) = PeerLink::new(node, addr, me, (lives, map), self.queue_bytes, self.connect);
+        let (link, task) =
+            PeerLink::new(node, (addr, configured), me, (lives, map), self.queue_bytes, self.connect);
         crate::task::spawn(task);
         link
     }
@@ -152,6 +159,10 @@ impl Links {
     /// The address where clients reach a node; it may have moved since this node was configured.
     #[must_use]
     pub fn client_addr(&self, node: NodeId) -> Option<String> {
+        // The map is corrected only while the meta shard has a quorum.
+        if let Some(own) = self.configured(&self.me.name).filter(|_| node == self.me.node) {
+            return Some(own.client_addr.clone());
+        }
         let moved = self.lives.moved(node).map(|moved| moved.client);
         moved.or_else(|| self.config_of(node).map(|config| config.client_addr))
     }

@@ -6,7 +6,7 @@ use hapax_core::{LogTime, Reply, StateKind};
 use hapax_raft::map::edit::prove;
 use hapax_raft::map::moves::Decision;
 use hapax_raft::map::{Change, Map};
-use hapax_raft::recovery::recover_meta;
+use hapax_raft::recovery::{inventory, recover_meta};
 use std::time::Duration;
 
 /// The order to recover shard 0 from the replica of node `i`.
@@ -90,4 +90,17 @@ async fn an_old_leader_and_the_map_of_another_recovery_change_nothing() {
     let [own, other] = [1, 2].map(|random| founded.recovered(id, LogTime(1), random).unwrap());
     node.context().map.take(own).await.unwrap();
     assert!(node.context().map.take(other).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_leader_itself_reports_that_a_shard_is_led() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    let leads = |i: &usize| {
+        inventory(cluster.node(*i).node.replicas())
+            .unwrap()
+            .replicas
+            .iter()
+            .any(|it| it.shard == 0 && it.leads)
+    };
+    cluster.wait("one replica reports it", |_| (0..3).filter(leads).count() == 1).await;
 }

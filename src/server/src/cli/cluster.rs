@@ -123,6 +123,7 @@ impl NodeArgs {
             format!("{name}: {} replicas left{paused}", map.replicas_on(id).count())
         };
         let map = wait(&session, screen, changed, is_done, left).await?;
+        screen.err(&format!("{name} has no replicas, and may be stopped\n"))?;
         show(screen, nodes_as_json(&map), nodes_as_text(&map))
     }
 }

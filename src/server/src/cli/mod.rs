@@ -149,7 +149,7 @@ next: check that the nodes are running, and that --cluster or HAPAX_CLUSTER name
 /// Prints an error.
 fn fail(screen: Screen, error: &anyhow::Error) -> Exit {
     let _closed = match error.downcast_ref::<hapax_client::Error>() {
-        Some(error) if error.code() == ErrorCode::Unavailable && !screen.json => {
+        Some(error) if error.code() == ErrorCode::Unavailable && error.is_definite() && !screen.json => {
             screen.error(&shown(error)).and_then(|()| screen.err(NO_CLUSTER))
         }
         Some(error) => screen.error(&shown(error)),

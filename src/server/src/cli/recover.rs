@@ -102,7 +102,7 @@ impl RecoverArgs {
         sleep(ELECTION).await;
         let shown = Survey::take(client).await?;
         let sources = self.choose(&shown, Some(screen))?;
-        screen.err(&format!("Records expire by the nodes' clocks, which say {}.\n", utc(shown.now()?.0)))?;
+        screen.err(&assumptions(&shown)?)?;
         self.confirm(screen)?;
         // The operator may have taken hours.
         let mut survey = Survey::take(client).await?;
@@ -185,9 +185,23 @@ impl RecoverArgs {
         let (name, mut answer) = (self.shard.name(), String::new());
         screen.err(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
         std::io::stdin().read_line(&mut answer)?;
-        ensure!(answer.trim() == name, "not confirmed: nothing was changed");
+        ensure!(answer.trim() == name, "not confirmed, so nothing was changed; scripts use --yes");
         Ok(())
     }
+}
+
+/// What the recovery relies on, and only the operator can check.
+fn assumptions(survey: &Survey) -> anyhow::Result<String> {
+    let names: Vec<&str> = survey.map.nodes.iter().map(|node| node.name.as_str()).collect();
+    let (names, now) = (names.join(", "), utc(survey.now()?.0));
+    let mut text = format!(
+        "The cluster is taken to be {names}. If it has other nodes, STOP and name them in --cluster.\n\
+         Records expire by the nodes' clocks, which say {now}.\n"
+    );
+    if survey.map.settings.paused {
+        text.push_str("The shards stay at one replica until `hapax cluster set --paused false`.\n");
+    }
+    Ok(text)
 }
 
 /// What is left of a shard.
@@ -253,6 +267,9 @@ pub(super) struct DropOldArgs {
     /// The shard, `meta` or `all`
     #[arg(value_parser = Shards::parse)]
     shard: Shards,
+    /// Also while a shard has fewer replicas than it should
+    #[arg(long)]
+    force: bool,
 }
 
 impl DropOldArgs {
@@ -263,6 +280,14 @@ impl DropOldArgs {
         rows.retain(|row| !row.lineage.old.is_empty());
         if let Some(row) = rows.iter().find(|row| !survey.is_led(row)) {
             bail!("shard {} has no leader: its old replicas may still be needed", shard_name(row.shard));
+        }
+        let wanted = usize::from(survey.map.settings.replication);
+        let is_short = |row: &&&Row| row.staying().len() - row.arriving().count() < wanted;
+        if let Some(row) = rows.iter().find(is_short).filter(|_| !self.force) {
+            bail!(
+                "shard {} has fewer than {wanted} replicas: add nodes first, or use --force",
+                shard_name(row.shard)
+            );
         }
         let drop = |row: &&Row| Some(Change::DropOld { shard: row.shard, seed: row.lineage.seed?.replica });
         order(client, &rows.iter().filter_map(drop).collect::<Vec<_>>()).await?;

@@ -95,6 +95,13 @@ fn as_text(reports: &[NodeReport], table: &ShardTable) -> String {
             out.push_str(&format!("\n{} at {} {what}: {error}\n", report.name, report.client_addr));
         }
     }
+    if replicas(reports).values().any(|shard| leader(shard).is_none())
+        && reports.iter().any(|it| it.status.is_err())
+    {
+        out.push_str(
+            "\nnext: start the silent nodes; if their disks are gone, see `hapax shard recover --help`\n",
+        );
+    }
     out
 }
 
@@ -127,9 +134,15 @@ fn node_row(report: &NodeReport, status: &NodeStatus) -> Vec<String> {
         state(status),
         status.software.clone(),
         span(status.uptime_ms),
-        leads.clone().count().to_string(),
+        leads.count().to_string(),
         status.shards.len().to_string(),
-        leads.map(|shard| shard.records).sum::<u64>().to_string(),
+        status
+            .shards
+            .iter()
+            .filter(|shard| shard.shard != hapax_core::META_SHARD)
+            .map(|shard| shard.records)
+            .sum::<u64>()
+            .to_string(),
         status.engine.name.clone(),
     ]
 }

@@ -20,7 +20,7 @@ const SKEW_MAX_MS: u64 = 60_000;
 pub(super) struct Survivor {
     pub(super) client_addr: String,
     inventory: Inventory,
-    map_version: u64,
+    map: Map,
     /// How far its clock is from this machine's, ms.
     skew_ms: u64,
 }
@@ -33,36 +33,32 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// Asks every node.
+    /// Asks every node that the command line, the shard table or the newest map names: the first one to answer may have been
+    /// removed long ago.
     pub(super) async fn take(client: &Client) -> anyhow::Result<Self> {
         let table = client.refresh_table().await?;
-        let addrs: BTreeSet<String> = table.nodes.iter().map(|node| node.client_addr.clone()).collect();
-        let mut asked = JoinSet::new();
-        for addr in addrs {
-            let client = client.clone();
-            asked.spawn(async move {
-                (client.admin(&addr, AdminRequest::Inventory).await, addr, client.env().wall_ms())
-            });
+        let known = table.nodes.iter().map(|node| &node.client_addr);
+        let addrs: BTreeSet<String> = known.chain(client.seeds()).cloned().collect();
+        let newest = |survivors: &[Survivor]| {
+            survivors
+                .iter()
+                .map(|it| &it.map)
+                .max_by_key(|map| map.version)
+                .cloned()
+                .context("no node answers")
+        };
+        let mut survivors = ask(client, addrs.iter().cloned()).await?;
+        let more = newest(&survivors)?.nodes.into_iter().filter_map(|node| Some(node.site?.client_addr));
+        survivors.extend(ask(client, more.filter(|addr| !addrs.contains(addr))).await?);
+        let map = newest(&survivors)?;
+        if let Some(other) = survivors.iter().find(|it| it.map.has_diverged_from(&map)) {
+            bail!(
+                "{} comes from another recovery or restore than other nodes: stop one side",
+                other.client_addr
+            );
         }
-        let (mut survivors, mut maps) = (BTreeMap::new(), Vec::new());
-        for (answer, client_addr, now_ms) in asked.join_all().await {
-            match answer {
-                Ok(AdminReply::Inventory(inventory)) => {
-                    let map = Map::from_bytes(inventory.map.as_slice())?;
-                    let skew_ms = inventory.now.0.abs_diff(now_ms);
-                    survivors.insert(
-                        inventory.node,
-                        Survivor { client_addr, inventory, skew_ms, map_version: map.version },
-                    );
-                    maps.push(map);
-                }
-                Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
-                    return Err(error.into());
-                }
-                _ => {}
-            }
-        }
-        let map = maps.into_iter().max_by_key(|map| map.version).context("no node answers")?;
+        let by_id = survivors.into_iter().map(|it| (it.inventory.node, it));
+        let survivors = by_id.filter(|(id, _)| map.node(*id).is_some()).collect();
         Ok(Self { map, survivors })
     }
 
@@ -107,7 +103,7 @@ impl Survey {
 
     /// Whether a shard's present group has a leader.
     pub(super) fn is_led(&self, row: &Row) -> bool {
-        self.members(row).any(|stored| stored.is_led)
+        self.members(row).any(|stored| stored.leads)
     }
 
     /// The member with the newest log. By Raft's rule for elections it has every committed entry that any other one has.
@@ -134,10 +130,7 @@ impl Survey {
 
     /// A node that has the newest map; the same one for two operators who see the same.
     pub(super) fn newest(&self) -> anyhow::Result<(NodeId, &Survivor)> {
-        let found = self
-            .survivors
-            .iter()
-            .find(|(id, it)| it.map_version == self.map.version && self.map.node(**id).is_some());
+        let found = self.survivors.iter().find(|(_, it)| it.map.version == self.map.version);
         found
             .map(|(id, survivor)| (*id, survivor))
             .context("no node of the cluster has the newest map yet: try again")
@@ -160,4 +153,30 @@ impl Survey {
     pub(super) fn name(&self, node: NodeId) -> &str {
         self.map.node(node).map_or("?", |node| &node.name)
     }
+}
+
+/// Asks the nodes at these addresses; those that are silent are left out.
+async fn ask(client: &Client, addrs: impl Iterator<Item = String>) -> anyhow::Result<Vec<Survivor>> {
+    let mut asked = JoinSet::new();
+    for addr in addrs {
+        let client = client.clone();
+        asked.spawn(async move {
+            (client.admin(&addr, AdminRequest::Inventory).await, addr, client.env().wall_ms())
+        });
+    }
+    let mut survivors = Vec::new();
+    for (answer, client_addr, now_ms) in asked.join_all().await {
+        match answer {
+            Ok(AdminReply::Inventory(inventory)) => {
+                let (map, skew_ms) =
+                    (Map::from_bytes(inventory.map.as_slice())?, inventory.now.0.abs_diff(now_ms));
+                survivors.push(Survivor { client_addr, inventory, map, skew_ms });
+            }
+            Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
+                return Err(error.into());
+            }
+            _ => {}
+        }
+    }
+    Ok(survivors)
 }

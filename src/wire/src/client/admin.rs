@@ -93,8 +93,8 @@ pub struct StoredReplica {
     pub last: Option<Position>,
     /// Whether it runs.
     pub runs: bool,
-    /// Whether it knows a leader that a quorum confirms.
-    pub is_led: bool,
+    /// Whether it leads, and a quorum confirms that.
+    pub leads: bool,
     /// The voters of its group, if it runs: one set, or two while they change.
     pub voters: Vec<Vec<ReplicaId>>,
 }

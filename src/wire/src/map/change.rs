@@ -203,7 +203,9 @@ impl std::fmt::Display for Change {
                 write!(f, "shard {shard} is recovered from {from}")
             }
             Self::Recover { shard, .. } => write!(f, "shard {shard} begins again without records"),
-            Self::DropOld { shard, .. } => write!(f, "shard {shard} drops its old replicas"),
+            Self::DropOld { shard, .. } => {
+                write!(f, "shard {} drops its old replicas", hapax_core::shard_name(*shard))
+            }
             Self::Leave { id } => write!(f, "node {id} has left"),
             Self::Move { shard, from: Some(from), to: Some(to) } => {
                 write!(f, "shard {shard} moves from {from} to node {to}")
@@ -333,7 +335,10 @@ impl Map {
         if let Some(to) = to {
             let node = self.node_mut(to)?;
             if node.standing != Standing::Serves {
-                return Err(rule(format!("node {to} gives its replicas away")));
+                return Err(rule(format!(
+                    "{} is drained or being removed: see `hapax node drain --undo`",
+                    node.name
+                )));
             }
         }
         let row = self.row_mut(shard)?;

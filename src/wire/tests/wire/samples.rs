@@ -255,7 +255,7 @@ fn inventory() -> AdminReply {
         replica,
         last,
         runs: true,
-        is_led: false,
+        leads: false,
         voters: vec![vec![replica]],
     }];
     let map = map().recovered(node, LogTime(1_000), 7).unwrap().to_bytes().unwrap().into();

@@ -104,6 +104,10 @@ pub(super) struct RunArgs {
     /// policy
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     lease: Option<Duration>,
+    /// When this run was first tried, ms since 1970; if its record may have been forgotten or lost since, the command does
+    /// not run (exit status 18)
+    #[arg(long, value_name = "MS")]
+    first_sent: Option<u64>,
     /// How long to wait for another run to finish; default: no limit
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     wait: Option<Duration>,
@@ -183,6 +187,9 @@ impl RunArgs {
             .fingerprint(hapax_client::fingerprint::bytes(&self.request(input.digest)));
         if let Some(lease) = self.lease {
             claim = claim.lease(lease);
+        }
+        if let Some(ms) = self.first_sent {
+            claim = claim.first_sent(hapax_core::LogTime(ms));
         }
         if let Some(value) = self.value {
             claim = claim.value(value);
