@@ -1,7 +1,7 @@
 //! Processes on an earlier copy of a disk: in its node's place (set back), or beside it (a clone).
 //!
 //! Contract: a copy is started only once all other nodes know that its node has written more; Hapax cannot detect a younger one.
-//! It runs until it is refused, and is wiped then. One that is never refused keeps the cluster from settling, and fails the seed.
+//! It runs until it is refused, and is wiped then. One that its peers never refuse fails the seed.
 
 use super::Site;
 use super::operator::Use;
@@ -80,6 +80,10 @@ impl Site<'_> {
                 );
                 return if on == i { self.start_empty(on, now) } else { self.switch_off(on) };
             }
+            Stage::Running { on, until_ms } if until_ms <= now && on != i && self.is_stranded(on, id) => {
+                self.happened("clone without peers", on);
+                return self.switch_off(on);
+            }
             Stage::Running { .. } => {}
         }
         self.operator.copy = Some(copy);
@@ -93,6 +97,12 @@ impl Site<'_> {
         };
         self.happened(kind, i);
         Some(place)
+    }
+
+    /// Whether all peers in a clone's map are gone. No node dials a clone, so none is left to refuse it or to vote for it.
+    fn is_stranded(&self, i: usize, id: NodeId) -> bool {
+        let Some(map) = self.machines[i].node().map(|node| node.map()) else { return false };
+        self.members().iter().all(|(_, other)| *other == id || map.node(*other).is_none())
     }
 
     fn is_refused(&self, i: usize) -> bool {
