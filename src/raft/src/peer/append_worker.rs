@@ -82,6 +82,10 @@ impl AppendWorkers {
                 return self.replies.send(rpc, Refused { refusal });
             }
         };
+        if !self.streams.contains_key(&key) {
+            // Earlier replicas of the shard on this node get no more appends.
+            self.streams.retain(|(shard, _), _| *shard != key.0);
+        }
         // At most two attempts: a stream that has ended is replaced by a new one.
         for _ in 0..2 {
             let stream = self.streams.entry(key).or_insert_with(|| start(replica, self.replies.clone()));
@@ -132,7 +136,8 @@ fn start(replica: &Arc<Replica>, replies: Replies) -> Stream {
     let numbers: Numbers = Arc::new(Mutex::new(Some(VecDeque::new())));
     let input = stream::unfold(queue, |mut queue| async move { Some((queue.recv().await?, queue)) });
     let output = replica.raft().stream_append(Box::pin(input));
-    let (answered, shard) = (Arc::clone(&numbers), Arc::clone(replica.state()));
+    // The task lasts as long as the connection. It must not keep the files of a replica that has moved away.
+    let (answered, shard) = (Arc::clone(&numbers), Arc::downgrade(replica.state()));
     crate::task::spawn(async move {
         let mut output = std::pin::pin!(output);
         let mut unanswered = VecDeque::new();
@@ -142,7 +147,9 @@ fn start(replica: &Arc<Replica>, replies: Replies) -> Stream {
             match result {
                 Ok(result) => {
                     let outcome = stream_outcome(&result);
-                    if !matches!(outcome, AppendOutcome::HigherBallot(_)) {
+                    if !matches!(outcome, AppendOutcome::HigherBallot(_))
+                        && let Some(shard) = shard.upgrade()
+                    {
                         shard.note_leader_contact();
                     }
                     if !matches!(outcome, AppendOutcome::Success(_)) {

@@ -45,6 +45,8 @@ async fn the_leaders_replica_moves_to_another_node() {
 
     // The planner would even out what is moved by hand.
     crate::planning::set(&cluster, old, SettingsUpdate { paused: Some(true), ..Default::default() }).await;
+    let records =
+        std::sync::Arc::downgrade(&cluster.node(old).node.replicas().of(SHARD).unwrap().state().records);
     let (from, to) = (cluster.homes[old].id, cluster.homes[new].id);
     for shard in [SHARD, META_SHARD] {
         let change = Change::Move { shard, from: Some(from.replica(0)), to: Some(to) };
@@ -64,6 +66,7 @@ async fn the_leaders_replica_moves_to_another_node() {
     let is_replica = |id: &GroupId| [SHARD, META_SHARD].contains(&id.shard);
     let has_nothing = |it: &Cluster| !it.node(old).log.groups().iter().any(is_replica);
     cluster.wait("the old replicas are removed", has_nothing).await;
+    cluster.wait("nothing keeps their files on the disk", |_| records.strong_count() == 0).await;
     assert_eq!(cluster.node(old).node.readiness(), Readiness::Ready);
 
     cluster.stop(stay[0]).await;
