@@ -276,18 +276,21 @@ impl Cluster {
     /// their digests against each other.
     pub(crate) async fn check_agreement(&self) {
         for shard in 0..self.setup.shards {
-            self.wait("replicas have applied the same", |cluster| {
+            // One look decides: a new leader may commit an entry at any time.
+            self.wait("replicas have applied the same, and count the same records", |cluster| {
                 let replicas = cluster.running(shard);
-                let first = replicas.first().map(|replica| replica.applied_index);
-                replicas.iter().all(|replica| Some(replica.applied_index) == first)
+                let first = replicas.first().expect("a replica runs");
+                replicas.iter().all(|other| {
+                    let is_level = other.applied_index == first.applied_index;
+                    assert!(
+                        !is_level || (other.digest, other.time) == (first.digest, first.time),
+                        "{replicas:?}"
+                    );
+                    // Counts are read after the position, and by each node's clock.
+                    is_level && other.records == first.records
+                })
             })
             .await;
-            let replicas = self.running(shard);
-            let same = replicas.windows(2).all(|two| {
-                (two[0].applied_index, two[0].digest, two[0].records, two[0].time)
-                    == (two[1].applied_index, two[1].digest, two[1].records, two[1].time)
-            });
-            assert!(same && !replicas.is_empty(), "{replicas:#?}");
         }
     }
 

@@ -106,6 +106,15 @@ impl RecordConfig {
         self
     }
 
+    /// The size of the batches in which a snapshot is stored, bytes. With fjall each becomes a table: the rows are written
+    /// once, and in syncs so small that the log on the same disk hardly waits.
+    pub(crate) fn snapshot_batch_bytes(&self) -> usize {
+        match self.kind {
+            EngineKind::Fjall => self.engine.table_bytes_min.min(self.batch_bytes),
+            EngineKind::Sled | EngineKind::Memory(_) => 0,
+        }
+    }
+
     /// The size in bytes and the age in ms at which a shard's changes are written: as configured, or less if the engine
     /// requires it.
     pub(crate) fn batch(&self) -> (usize, u64) {

@@ -5,8 +5,7 @@
 //! most 1/32 of the time span that they end, so that there are few of them. Replacing a record subtracts exactly what
 //! it added, because both follow from the record.
 //!
-//! The counts are suitable for metrics and limits, but not exact: a record that is unknown when it is changed stays
-//! counted until it would have ended.
+//! A record that is replaced without being read stays counted until it would have ended. Commands always read it.
 
 use super::engine::EngineView;
 use super::error::StoreError;

@@ -447,6 +447,19 @@ fn shards_are_apart_and_a_removed_one_is_gone() {
     }
 }
 
+#[test]
+fn a_changed_record_is_counted_once_although_the_cache_has_dropped_it() {
+    let mut home = memory();
+    home.config.cache_bytes_max = 1;
+    let mut replica = home.replica();
+    let claims = |nonce| (0..50).map(|key| claim(key, nonce + key, 100)).collect();
+    replica.apply(&batch(1, claims(1)));
+    replica.sync();
+    replica.apply(&batch(500, claims(100)));
+    let counts = replica.shard.stats().counts;
+    assert_eq!((counts.claimed, counts.total()), (50, 50));
+}
+
 /// The filter of what the engine holds is full of keys that have ended. It once stayed so for good, since nothing that ended by
 /// itself was ever counted out, and each new key was searched for on the disk.
 #[test]

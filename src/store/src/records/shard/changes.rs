@@ -11,14 +11,28 @@ use std::sync::Arc;
 /// Dropping it discards them.
 #[derive(Debug)]
 pub struct Changes<'a> {
-    pub(super) shard: &'a ShardRecords,
-    pub(super) changed: AddressMap<Option<Arc<Record>>>,
+    shard: &'a ShardRecords,
+    changed: AddressMap<Change>,
+    /// The record that was read from the shard last.
+    read: Option<(Address, Arc<Record>)>,
 }
 
-impl Changes<'_> {
+/// The change of one record.
+#[derive(Debug)]
+pub(super) struct Change {
+    /// The record that is replaced, if it was read. The counts need it, and the cache may have dropped it by the commit.
+    pub(super) before: Option<Arc<Record>>,
+    pub(super) after: Option<Arc<Record>>,
+}
+
+impl<'a> Changes<'a> {
+    pub(super) fn new(shard: &'a ShardRecords) -> Self {
+        Self { shard, changed: AddressMap::default(), read: None }
+    }
+
     /// Makes the changes visible, together with the position after them.
     pub fn commit(self, meta: AppliedMeta) {
-        self.shard.apply(self.changed, meta);
+        self.shard.commit(self.changed, meta);
     }
 }
 
@@ -26,14 +40,20 @@ impl hapax_core::Records for Changes<'_> {
     type Error = StoreError;
 
     fn get(&mut self, address: &Address) -> Result<Option<Arc<Record>>, StoreError> {
-        match self.changed.get(address) {
-            Some(record) => Ok(record.clone()),
-            None => self.shard.get(address),
+        if let Some(change) = self.changed.get(address) {
+            return Ok(change.after.clone());
         }
+        let record = self.shard.get(address)?;
+        self.read = record.clone().map(|record| (address.clone(), record));
+        Ok(record)
     }
 
     fn put(&mut self, address: &Address, record: Option<Arc<Record>>) -> Result<(), StoreError> {
-        self.changed.insert(address.clone(), record);
+        let (address, before) = match self.read.take() {
+            Some((read, before)) if read == *address => (read, Some(before)),
+            _ => (address.clone(), None),
+        };
+        self.changed.entry(address).or_insert(Change { before, after: None }).after = record;
         Ok(())
     }
 }

@@ -30,11 +30,11 @@ use super::scan::{self, ScanPage, prefix_end};
 use super::snapshot::{SnapshotSink, SnapshotSource};
 use super::store::Shared;
 use super::tally::{Counts, Tally};
-use crate::address_map::AddressMap;
 use crate::codec::meta::{AppliedMeta, decode_meta};
 use crate::codec::record::decode_record;
 use crate::log::{GroupId, LogPosition, Purpose};
 use bytes::Bytes;
+use changes::Change;
 use flow::WriterSide;
 use hapax_core::{Address, LogTime, Record};
 use parking_lot::Mutex;
@@ -237,7 +237,7 @@ impl ShardRecords {
     /// Starts collecting the changes of one or more entries; nothing is visible until they are committed.
     #[must_use]
     pub fn begin(&self) -> Changes<'_> {
-        Changes { shard: self, changed: AddressMap::default() }
+        Changes::new(self)
     }
 
     /// Makes changes and the position after them visible together. Never waits for the engine;
@@ -247,17 +247,22 @@ impl ShardRecords {
         changes: impl IntoIterator<Item = (Address, Option<Arc<Record>>)>,
         meta: AppliedMeta,
     ) {
+        let unread = |(address, after)| (address, Change { before: None, after });
+        self.commit(changes.into_iter().map(unread), meta);
+    }
+
+    fn commit(&self, changes: impl IntoIterator<Item = (Address, Change)>, meta: AppliedMeta) {
         let mut guard = self.state.lock();
         let state = &mut *guard;
         let was_pending = state.sequence > state.written.sequence;
         state.tally.advance(meta.time);
-        for (address, record) in changes {
+        for (address, Change { before, after: record }) in changes {
             state.doubt.set(&address, record.as_deref().and_then(doubtful_since));
             if let Some(record) = &record {
                 state.tally.add(record);
                 state.bloom.add(address.canonical());
             }
-            if let Some(Some(before)) = state.overlay.put(address, record) {
+            if let Some(before) = state.overlay.put(address, record).unwrap_or(before) {
                 state.tally.remove(&before);
             }
         }
@@ -410,7 +415,11 @@ impl ShardRecords {
     /// Any error of the engine; [`StoreError::NoRoom`] if disk space is low.
     pub fn install(self: &Arc<Self>) -> Result<SnapshotSink, StoreError> {
         self.check_room(0)?;
-        Ok(SnapshotSink::new(Arc::clone(self), self.shared.fresh(self.id)?))
+        Ok(SnapshotSink::new(
+            Arc::clone(self),
+            self.shared.fresh(self.id)?,
+            self.shared.config.snapshot_batch_bytes(),
+        ))
     }
 
     /// Refuses a snapshot that would use space reserved for writes that cannot be refused, or needed by merges,

@@ -23,6 +23,25 @@ pub struct SnapshotSink {
     fresh: Option<Fresh>,
     reader: SnapshotReader,
     tally: Tally,
+    /// The size at which buffered rows are written, bytes.
+    batch_bytes: usize,
+    records: Buffer,
+    /// Apart from the records, so that the batches of those do not overlap and need no merge.
+    doubtful: Buffer,
+}
+
+/// Rows in ascending order that are not written yet.
+#[derive(Default)]
+struct Buffer {
+    rows: Vec<BatchRow>,
+    bytes: usize,
+}
+
+impl Buffer {
+    fn push(&mut self, key: Bytes, value: Bytes) {
+        self.bytes += key.len() + value.len();
+        self.rows.push((key, Some(value)));
+    }
 }
 
 impl std::fmt::Debug for SnapshotSink {
@@ -32,9 +51,10 @@ impl std::fmt::Debug for SnapshotSink {
 }
 
 impl SnapshotSink {
-    pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh) -> Self {
+    pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh, batch_bytes: usize) -> Self {
         let reader = SnapshotReader::new(shard.id().shard);
-        Self { shard, fresh: Some(fresh), reader, tally: Tally::default() }
+        let (tally, records, doubtful) = Default::default();
+        Self { shard, fresh: Some(fresh), reader, tally, batch_bytes, records, doubtful }
     }
 
     /// Adds the next chunk. Blocks on the engine.
@@ -60,23 +80,28 @@ impl SnapshotSink {
         if let Some(meta) = self.reader.meta() {
             self.tally.advance(meta.time);
         }
-        let mut rows: Vec<BatchRow> = Vec::with_capacity(records.len());
-        let mut doubtful: Vec<BatchRow> = Vec::new();
         for (address, record) in &records {
             observe(address, record);
             self.tally.add(record);
             if let Some(since) = doubt::doubtful_since(record) {
                 let key = keys::doubt(address);
                 let value = doubt::encode(&key, since).into();
-                doubtful.push((key, Some(value)));
+                self.doubtful.push(key, value);
             }
-            rows.push((
-                Bytes::copy_from_slice(address.canonical()),
-                Some(encode_record(address, record).into()),
-            ));
+            self.records
+                .push(Bytes::copy_from_slice(address.canonical()), encode_record(address, record).into());
         }
-        rows.append(&mut doubtful);
-        if rows.is_empty() { Ok(()) } else { self.space()?.write(&rows) }
+        self.write_buffers(self.batch_bytes)
+    }
+
+    fn write_buffers(&mut self, bytes_min: usize) -> Result<(), StoreError> {
+        let space = &self.fresh.as_ref().ok_or(StoreError::Closed)?.space;
+        for buffer in [&mut self.records, &mut self.doubtful] {
+            if buffer.bytes >= bytes_min {
+                space.write(&std::mem::take(buffer).rows)?;
+            }
+        }
+        Ok(())
     }
 
     fn space(&self) -> Result<&dyn EngineSpace, StoreError> {
@@ -96,6 +121,7 @@ impl SnapshotSink {
     /// the new shard, and the process must end.
     pub fn finish(mut self) -> Result<AppliedMeta, StoreError> {
         let meta = self.reader.finish()?;
+        self.write_buffers(0)?;
         let mut rows = vec![self.tally.row()];
         rows.extend(Ledger { batch: 1, counts: self.tally.at(meta.time) }.rows());
         rows.push((Bytes::from_static(keys::META), Some(encode_meta(&meta, keys::META).into())));
