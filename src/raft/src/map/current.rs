@@ -7,6 +7,7 @@ use super::policies::ActivePolicies;
 use super::{Map, MapError, Row};
 use crate::atomic_file::{AtomicFileError, Kind};
 use crate::env::aside;
+use crate::ids::NodeId;
 use crate::layout;
 use hapax_core::PolicyTable;
 use hapax_store::disk::Disk;
@@ -30,8 +31,10 @@ pub struct CurrentMap {
     policies: Arc<RwLock<Arc<ActivePolicies>>>,
     /// One write at a time.
     saving: Arc<tokio::sync::Mutex<()>>,
-    /// Woken when a peer has shown that there is a newer one.
-    outdated: Notify,
+    /// The peer that has last shown that it has a newer one.
+    ahead: watch::Sender<Option<NodeId>>,
+    /// Woken when all peers are to be asked.
+    to_spread: Notify,
 }
 
 /// Why the file cannot be used.
@@ -84,7 +87,16 @@ impl CurrentMap {
     pub fn new(disk: Arc<dyn Disk>, dir: &Path, map: Map, configured: PolicyTable) -> Result<Self, MapError> {
         let policies = Arc::new(RwLock::new(Arc::new(ActivePolicies::of(&map, &configured)?)));
         let (map, saving) = (watch::Sender::new(Arc::new(map)), Arc::default());
-        Ok(Self { disk, dir: dir.to_owned(), map, configured, policies, saving, outdated: Notify::new() })
+        Ok(Self {
+            disk,
+            dir: dir.to_owned(),
+            map,
+            configured,
+            policies,
+            saving,
+            ahead: watch::Sender::new(None),
+            to_spread: Notify::new(),
+        })
     }
 
     /// The policies in force.
@@ -154,19 +166,24 @@ impl CurrentMap {
     }
 
     /// Notes the version that a peer has.
-    pub fn note(&self, version: u64) {
+    pub fn note(&self, peer: NodeId, version: u64) {
         if version > self.now().version {
-            self.outdated.notify_one();
+            self.ahead.send_replace(Some(peer));
         }
     }
 
     /// Has the peers asked for their maps now, which shows them that there is a newer one.
     pub fn spread(&self) {
-        self.outdated.notify_one();
+        self.to_spread.notify_one();
     }
 
-    /// Waits until a peer has shown that it has a newer map.
-    pub async fn outdated(&self) {
-        self.outdated.notified().await;
+    /// Follows the peers that show that they have a newer map.
+    pub(super) fn peers_ahead(&self) -> watch::Receiver<Option<NodeId>> {
+        self.ahead.subscribe()
+    }
+
+    /// Waits for [`CurrentMap::spread`].
+    pub(super) async fn spreading(&self) {
+        self.to_spread.notified().await;
     }
 }

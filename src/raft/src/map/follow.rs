@@ -22,6 +22,8 @@ use tokio::time::sleep;
 
 /// How often peers are asked for a newer map.
 const EVERY: Duration = Duration::from_secs(1);
+/// How many are asked each time.
+const POLLED: usize = 4;
 /// The pause after a replica could not be destroyed.
 const PAUSE: Duration = Duration::from_secs(5);
 
@@ -133,18 +135,41 @@ async fn destroy(replicas: &Replicas, id: GroupId) -> Result<(), String> {
 
 /// Asks the peers for newer maps until `stop`.
 pub async fn ask_peers(context: Arc<Context>, host: Arc<Host>, mut stop: Stopping) {
+    tokio::select! {
+        () = poll(&context, &host) => {}
+        () = fetch_announced(&context) => {}
+        () = stop.wait() => {}
+    }
+}
+
+/// Asks a few peers each second, in turn, and all of them at the start and after an edit. The question names this node's
+/// version, so it also announces a newer one.
+async fn poll(context: &Context, host: &Host) {
+    let (mut turn, mut count) = (0, usize::MAX);
     loop {
         // A node that was away may know none of today's nodes, and so cannot ask them.
         if let Some(map) = host.heard().filter(|map| map.node(context.config.node).is_some()) {
-            take(&context, map).await;
+            take(context, map).await;
         }
-        let links = context.links.all();
-        let asked = links.iter().filter(|link| link.speaks(VERSION_OF_MAPS));
-        join_all(asked.map(|link| ask(&context, link))).await;
-        tokio::select! {
-            () = sleep(EVERY) => {}
-            () = context.map.outdated() => {}
-            () = stop.wait() => return,
+        let mut links = context.links.all();
+        links.retain(|link| link.speaks(VERSION_OF_MAPS));
+        turn = (turn + POLLED) % links.len().max(1);
+        links.rotate_left(turn);
+        join_all(links.iter().take(count).map(|link| ask(context, link))).await;
+        count = tokio::select! {
+            () = sleep(EVERY) => POLLED,
+            () = context.map.spreading() => usize::MAX,
+        };
+    }
+}
+
+/// Fetches each newer map from the peer that announced it. If all were asked, all would send it.
+async fn fetch_announced(context: &Context) {
+    let mut ahead = context.map.peers_ahead();
+    while ahead.changed().await.is_ok() {
+        let link = ahead.borrow_and_update().and_then(|peer| context.links.get(peer));
+        if let Some(link) = link {
+            ask(context, &link).await;
         }
     }
 }

@@ -72,7 +72,7 @@ pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
 }
 
 /// Corrects this node's addresses and zone in the map when they are not the configured ones. A process does so once, so that two
-/// processes of one node do not take turns for ever.
+/// processes of one node do not take turns forever.
 pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
     let context = router.context();
     let correct = async {

@@ -23,14 +23,14 @@ use openraft::{ChangeMembers, Instant as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 /// How often groups are compared with their rows.
 const EVERY: Duration = Duration::from_millis(250);
-/// Steps that this node takes at one time.
-const MOVES: usize = 2;
+/// Steps that this node takes at one time. The planner bounds the moves.
+const STEPS: usize = 32;
 /// How long one step may take.
 const STEP: Duration = Duration::from_secs(30);
 /// Without an answer to a heartbeat for so long a replica counts as away.
@@ -41,7 +41,8 @@ pub type StepError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Compares and moves until `stop`.
 pub async fn run(router: Arc<Router>, mut stop: Stopping) {
-    let places = Arc::new(Semaphore::new(MOVES));
+    let (reports, to_publish) = mpsc::channel(STEPS);
+    let publisher = crate::task::spawn(publish(Arc::clone(&router), to_publish));
     let mut steps: BTreeMap<u32, JoinHandle<()>> = BTreeMap::new();
     // What was committed at the previous look: a replica that has it has caught up.
     let mut committed: BTreeMap<u32, u64> = BTreeMap::new();
@@ -62,19 +63,28 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
                 continue;
             };
             committed.insert(shard, committed_index(&replica));
-            if matches!(decision.step, Step::Wait(_)) {
+            if matches!(decision.step, Step::Wait(_)) || steps.len() >= STEPS {
                 continue;
             }
-            let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-            let router = Arc::clone(&router);
-            let task = async move {
-                attempt(&router, &decision).await;
-                drop(place);
-            };
+            let task = attempt(Arc::clone(&router), decision, reports.clone());
             steps.insert(shard, crate::task::spawn(task));
         }
     }
-    steps.values().for_each(JoinHandle::abort);
+    steps.values().chain([&publisher]).for_each(JoinHandle::abort);
+}
+
+/// The report of a finished move, and a sender that is dropped once it is published or given up.
+type Report = (Change, oneshot::Sender<()>);
+
+/// Publishes all waiting reports in one edit: every node fetches and syncs each version of the map.
+async fn publish(router: Arc<Router>, mut reports: mpsc::Receiver<Report>) {
+    let mut waiting = Vec::new();
+    while reports.recv_many(&mut waiting, STEPS).await > 0 {
+        let (changes, _senders): (Vec<_>, Vec<_>) = waiting.drain(..).unzip();
+        if let Err(error) = edit(&router, &changes, STEP).await {
+            tracing::debug!(%error, "finished moves are reported again");
+        }
+    }
 }
 
 /// Whether the group is as its row, and no replica is left to be destroyed.
@@ -84,10 +94,18 @@ fn is_settled(row: &Row, replica: &Replica) -> bool {
 }
 
 /// Takes a step. What goes wrong is only logged: the next look begins from what is there.
-async fn attempt(router: &Arc<Router>, decision: &Decision) {
+async fn attempt(router: Arc<Router>, decision: Decision, reports: mpsc::Sender<Report>) {
     let (shard, step) = (decision.row.shard, &decision.step);
-    match timeout(STEP, decision.take(router)).await {
-        Ok(Ok(())) => tracing::info!(shard, ?step, "took a step of a move"),
+    match timeout(STEP, decision.take(&router)).await {
+        Ok(Ok(report)) => {
+            tracing::info!(shard, ?step, "took a step of a move");
+            let (sender, published) = oneshot::channel();
+            if let Some(report) = report
+                && reports.send((report, sender)).await.is_ok()
+            {
+                let _dropped = published.await;
+            }
+        }
         Ok(Err(error)) => tracing::debug!(shard, ?step, %error, "a step of a move is tried again"),
         Err(_) => tracing::warn!(shard, ?step, "a step of a move did not end in time"),
     }
@@ -147,11 +165,11 @@ impl Decision {
         Some(Self { step, replica: Arc::clone(replica), leader, voters, row, version: map.version })
     }
 
-    /// Takes the step.
+    /// Takes the step. The last one returns the report for the map.
     ///
     /// # Errors
     /// When the term, the membership or the map is no longer the newest, or that cannot be found out.
-    pub async fn take(&self, router: &Arc<Router>) -> Result<(), StepError> {
+    pub async fn take(&self, router: &Arc<Router>) -> Result<Option<Change>, StepError> {
         // A joint membership is finished whatever the map says, and so also while the meta shard has no quorum.
         if self.voters.sets().len() == 1 {
             prove(router, self.version).await?;
@@ -160,32 +178,34 @@ impl Decision {
         let ids =
             |replicas: &BTreeSet<ReplicaId>| replicas.iter().map(|it| it.as_u64()).collect::<BTreeSet<u64>>();
         let change = match &self.step {
-            Step::Wait(_) => return Ok(()),
+            Step::Wait(_) => return Ok(None),
             Step::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
             Step::Remove(learners) => ChangeMembers::RemoveNodes(ids(learners)),
             Step::Add(learners) => {
                 ChangeMembers::AddNodes(ids(learners).into_iter().map(|id| (id, ())).collect())
             }
             Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(ids(voters)),
-            Step::HandOver(to) => return Ok(raft.trigger().transfer_leader(to.as_u64()).await?),
-            Step::Done => return self.report(router).await,
+            Step::HandOver(to) => {
+                raft.trigger().transfer_leader(to.as_u64()).await?;
+                return Ok(None);
+            }
+            Step::Done => return self.report().await.map(Some),
         };
         let guards = [
             Precondition::CommittedLeaderId { committed_leader_id: self.leader },
             Precondition::LastMembershipLogId { last_membership_log_id: self.voters.set_at() },
         ];
         raft.change_membership_if(change, false, guards).await?;
-        Ok(())
+        Ok(None)
     }
 
     /// Reports that the group is as its row, after an entry of this term that is committed on this membership.
-    async fn report(&self, router: &Arc<Router>) -> Result<(), StepError> {
+    async fn report(&self) -> Result<Change, StepError> {
         self.commit_tick().await?;
         if self.replica.voters().set_at() != self.voters.set_at() {
             return Err("the membership has changed".into());
         }
-        edit(router, &[Change::Moved { shard: self.row.shard, changed: self.row.changed }], STEP).await?;
-        Ok(())
+        Ok(Change::Moved { shard: self.row.shard, changed: self.row.changed })
     }
 
     async fn commit_tick(&self) -> Result<(), StepError> {

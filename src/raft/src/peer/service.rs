@@ -213,7 +213,7 @@ async fn take_request(
         }
         PeerBody::MapAsk(ask) => {
             let map = &replicas.context().map;
-            map.note(ask.version);
+            map.note(guest.node, ask.version);
             let now = map.now();
             let newer = (now.version > ask.version).then(|| now.to_bytes().ok()).flatten();
             replies.send(rpc, MapReply { map: newer.map(Into::into) });
