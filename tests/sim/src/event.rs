@@ -25,10 +25,12 @@ pub enum Event {
     SetBack,
     /// A spare machine runs on an earlier copy of a node's disk; once refused, it is wiped.
     Clone,
+    /// Two nodes of one row die for good; the operator recovers what has lost its majority.
+    Disaster,
 }
 
 impl Event {
-    const ALL: [Self; 9] = [
+    const USUAL: [Self; 9] = [
         Self::Join,
         Self::Drain,
         Self::Remove,
@@ -55,7 +57,7 @@ pub struct PlannedEvent {
 /// Draws which kinds of events a seed has, and then their times. Every seed may have joins: most others need a fourth node.
 pub fn draw(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> {
     let kinds: Vec<Event> =
-        Event::ALL.into_iter().filter(|it| *it == Event::Join || random.permille(550)).collect();
+        Event::USUAL.into_iter().filter(|it| *it == Event::Join || random.permille(550)).collect();
     let pace_ms = [1_500, 4_000, 8_000][random.index(3)];
     let (mut events, mut at_ms) = (Vec::new(), from_ms);
     while at_ms < to_ms {
@@ -64,4 +66,10 @@ pub fn draw(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> 
         at_ms += random.between(20, pace_ms);
     }
     events
+}
+
+/// Draws one or two disasters.
+pub fn draw_disasters(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> {
+    let at = |at_ms| PlannedEvent { at_ms, for_ms: 0, event: Event::Disaster };
+    (0..=random.below(2)).map(|_| at(random.between(from_ms, to_ms))).collect()
 }

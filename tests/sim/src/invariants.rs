@@ -41,9 +41,11 @@ impl Invariants {
 
     /// How much there was to check.
     #[must_use]
-    pub fn counts(&self) -> [(&'static str, usize); 4] {
+    pub fn counts(&self) -> [(&'static str, usize); 5] {
         let repaired = |map: Arc<Map>| map.rows.iter().filter(|row| row.repaired_ms.is_some()).count();
+        let recovered = |map: Arc<Map>| map.rows.iter().map(|row| usize::from(row.epoch())).sum();
         [
+            ("shards recovered", self.map().map_or(0, recovered)),
             ("shards repaired", self.map().map_or(0, repaired)),
             ("new maps", self.maps.len().saturating_sub(1)),
             ("new voters", self.promoted.len()),
@@ -58,6 +60,9 @@ impl Invariants {
             self.note_logs(node);
             for replica in node.replicas().running() {
                 let shard = replica.placement().shard;
+                if self.map().is_some_and(|map| is_old(&map, shard, replica.placement().replica)) {
+                    continue;
+                }
                 self.check_new_voters(shard, &replica.voters(), nodes);
                 let applied = Voters::from(replica.state().applied.lock().membership.clone());
                 if self.committed.get(&shard).and_then(Voters::set_at) < applied.set_at() {
@@ -77,11 +82,19 @@ impl Invariants {
 
     fn note_map(&mut self, map: &Arc<Map>) {
         if let Some(before) = self.map().filter(|before| before.version < map.version) {
+            self.committed.retain(|shard, voters| !voters.iter().any(|voter| is_old(map, *shard, voter)));
+            let is_kept = |id: &GroupId| {
+                map.row(id.shard).is_some_and(|row| row.keeps(ReplicaId::from_u64(id.replica)))
+            };
+            // The version that dropped them may be lost.
+            if map.recoveries != before.recoveries {
+                self.dropped.retain(|id| !is_kept(id));
+            }
             let now = named(map);
             for id in now.intersection(&self.dropped) {
                 self.violations.insert(format!("the id of {} was given out twice", name(*id)));
             }
-            self.dropped.extend(named(&before).difference(&now));
+            self.dropped.extend(named(&before).into_iter().filter(|id| !is_kept(id)));
         }
         if self.maps.entry(map.version).or_insert_with(|| Arc::clone(map)) != map {
             self.violations.insert(format!("version {} of the map has two contents", map.version));
@@ -146,6 +159,10 @@ pub fn differs_from(map: &Map, node: &Node) -> Option<String> {
 fn logs(node: &Node) -> BTreeSet<GroupId> {
     let map = node.map();
     node.context().log.groups().into_iter().filter(|id| map.row(id.shard).is_some()).collect()
+}
+
+fn is_old(map: &Map, shard: u32, replica: ReplicaId) -> bool {
+    map.row(shard).is_some_and(|row| row.is_old(replica))
 }
 
 fn named(map: &Map) -> BTreeSet<GroupId> {

@@ -18,6 +18,7 @@ use hapax_client::env::Env;
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, ReleaseReply, omitted};
 use hapax_core::request::{CompleteAsk, ReleaseAsk, RenewAsk};
 use hapax_core::{Address, Blob, Metadata, Outcome, OutcomeClass, Token, Witness};
+use hapax_server::cli::recover_all;
 use hapax_tests::workload::{Recorder, Settings, Targets, Workload, WorkloadWorld, final_scan};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -57,6 +58,8 @@ pub struct Load {
     pub served: RefCell<BTreeSet<u32>>,
     /// The machines through which the scan reads.
     pub members: RefCell<Vec<usize>>,
+    /// The ids of the nodes that the operator declares lost, after a disaster.
+    pub lost: RefCell<Vec<String>>,
     /// Keys of the scan that were found as they must be.
     pub scanned: Cell<u64>,
     /// The scan of the callers' keys is over.
@@ -77,6 +80,7 @@ impl Load {
             oracle: RefCell::default(),
             served: RefCell::default(),
             members: RefCell::default(),
+            lost: RefCell::default(),
             scanned: Cell::new(0),
             scan_done: Cell::new(false),
             final_scan: RefCell::new(None),
@@ -127,6 +131,7 @@ pub async fn run(plan: Rc<Plan>, load: Rc<Load>) -> turmoil::Result {
         let caller = Caller::new(&plan, &load, number);
         tokio::task::spawn_local(caller.run());
     }
+    tokio::task::spawn_local(Caller::new(&plan, &load, plan.callers).recover());
     work(&plan, &load).await;
     std::future::pending().await
 }
@@ -170,7 +175,8 @@ impl Caller {
     }
 
     async fn run(mut self) {
-        let client = self.connect().await;
+        let timeout = Duration::from_secs(self.random.between(2, 12));
+        let client = self.connect(timeout).await;
         loop {
             match self.load.phase.get() {
                 Phase::Work => {
@@ -190,10 +196,32 @@ impl Caller {
         }
     }
 
-    async fn connect(&mut self) -> Client {
+    /// Runs `hapax shard recover` as long as lost nodes are in the map, and sometimes interrupts it.
+    async fn recover(mut self) {
+        let tell = |text: &str| {
+            tracing::warn!(target: "sim", text, "shard recover");
+            Ok(())
+        };
+        loop {
+            self.think(1_000).await;
+            let lost = self.load.lost.borrow().clone();
+            if lost.is_empty() {
+                continue;
+            }
+            let is_hasty = self.load.phase.get() == Phase::Work && self.random.permille(300);
+            let patience =
+                Duration::from_millis(if is_hasty { self.random.between(3_000, 9_000) } else { 30_000 });
+            let client = self.connect(Duration::from_secs(3)).await;
+            let ended = tokio::time::timeout(patience, Box::pin(recover_all(&client, lost, &tell))).await;
+            let ended = ended.map(|it| it.map_err(|error| error.to_string()));
+            tracing::warn!(target: "sim", ?ended, "shard recover");
+        }
+    }
+
+    async fn connect(&mut self, timeout: Duration) -> Client {
         loop {
             let mut config = ClientConfig::new((0..self.plan.nodes).map(client_addr));
-            config.timeout = Duration::from_secs(self.random.between(2, 12));
+            config.timeout = timeout;
             config.attempt_timeout = Duration::from_millis(self.random.between(400, 4000));
             match Client::connect_in(config, self.env.clone()).await {
                 Ok(client) => return client,

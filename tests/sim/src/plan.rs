@@ -3,7 +3,7 @@
 //! Contract: everything follows from the seed. A seed first draws which kinds of faults it has at
 //! all (a swarm: most have few, so that rare mixes come up), then when each of them strikes. Disks
 //! are damaged on one node alone, which is a minority of every shard. Seeds that 3 does not divide
-//! also have spare machines, and events that change the membership.
+//! also have spare machines, and events that change the membership. One seed in six loses a majority for good.
 
 use crate::event::{self, PlannedEvent};
 use crate::fault::{Cut, Fault, Planned, Whom};
@@ -106,6 +106,12 @@ impl Plan {
         (plan.faults, plan.rest_ms) = plan.draw_faults(&mut random);
         if has_events {
             plan.events = event::draw(&mut random, FIRST_FAULT_MS, heal_at_ms);
+        }
+        if seed % 6 == 1 {
+            plan.events.extend(event::draw_disasters(&mut random, FIRST_FAULT_MS, heal_at_ms));
+            plan.events.sort_by_key(|event| event.at_ms);
+            // Only the oracle judges after a recovery, and it hears only these.
+            (plan.callers, plan.think_ms) = (4, 200);
         }
         plan
     }

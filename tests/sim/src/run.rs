@@ -5,6 +5,9 @@
 //! rests, and every acknowledged result be found. The history of the recorded load is judged by the history checker, all tiers. A fault
 //! that was not shown to have had an effect makes the seed void. A panic anywhere is a failure. Within 60 s of the heal every
 //! group must be as its row, and the loads even.
+//!
+//! After a lost majority the operator gets time for the recovery first. The oracle and the invariants judge such a seed; the
+//! checker does not, since a recovery marks running claims and restarts log time, which its model lacks.
 
 use crate::load::{Load, Phase};
 use crate::plan::Plan;
@@ -22,6 +25,8 @@ use std::time::Instant;
 
 /// How soon after the faults' end every shard must serve, ms.
 const SERVE_WITHIN_MS: u64 = 10_000;
+/// How much longer that may take after a lost majority, ms: one attempt to recover that began under faults, and another.
+const RECOVER_WITHIN_MS: u64 = 60_000;
 /// How much longer than the others a fault may stay that has shown no effect, ms.
 const PROVE_WITHIN_MS: u64 = 15_000;
 /// How soon after the load's end all replicas must agree, ms.
@@ -191,7 +196,9 @@ impl Run {
         self.load.served.borrow_mut().clear();
         self.load.phase.set(Phase::Probe);
         let shards = usize::try_from(self.plan.shards).unwrap_or(usize::MAX);
-        let served = self.wait(SERVE_WITHIN_MS, |run| run.load.served.borrow().len() == shards)?;
+        let recover_ms = if self.site.has_lost_majority { RECOVER_WITHIN_MS } else { 0 };
+        let served =
+            self.wait(SERVE_WITHIN_MS + recover_ms, |run| run.load.served.borrow().len() == shards)?;
         match served {
             Some(ms) => self.verdict.served_after_ms = ms,
             None => self.not_served(),
@@ -201,7 +208,7 @@ impl Run {
         while self.site.now_ms() < self.plan.end_ms + longer_ms {
             self.site.step()?;
         }
-        self.converge(self.plan.heal_at_ms + longer_ms)?;
+        self.converge(self.plan.heal_at_ms + longer_ms + recover_ms)?;
         self.scan()
     }
 
@@ -341,11 +348,14 @@ impl Run {
                 history
             })
         });
+        let is_for_checker = !site.has_lost_majority;
         drop(site);
         verdict.hash = trace::hash();
         verdict.events = trace::events();
         if let Ok(Some(history)) = history {
-            judge::judge(&history, &mut verdict);
+            if is_for_checker {
+                judge::judge(&history, &mut verdict);
+            }
             verdict.history = Some(history);
         } else {
             verdict.failures.push("there is no history".to_owned());

@@ -38,6 +38,8 @@ mod tests;
 mod token;
 mod verify_data;
 
+pub use recover::recover_all;
+
 use crate::server::World;
 use crate::values;
 use args::Globals;

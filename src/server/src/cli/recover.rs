@@ -93,17 +93,40 @@ pub(super) struct RecoverArgs {
     yes: bool,
 }
 
+/// Shows a text to the operator.
+type Tell<'a> = &'a dyn Fn(&str) -> std::io::Result<()>;
+
+/// Does what `hapax shard recover all --lost … --yes` does, through a given client; returns the recovered shards.
+///
+/// # Errors
+/// What the command would print. It may be called again.
+pub async fn recover_all(
+    client: &Client,
+    lost: Vec<String>,
+    tell: Tell<'_>,
+) -> anyhow::Result<BTreeSet<u32>> {
+    RecoverArgs { shard: Shards::All, lost, from: None, empty: false, yes: true }.recover(client, tell).await
+}
+
 impl RecoverArgs {
-    /// Recovers the shards, and waits until they serve.
+    /// Runs the command.
     pub(super) async fn run(&self, client: &Client, screen: Screen) -> anyhow::Result<Exit> {
+        let recovered = self.recover(client, &|text| screen.err(text)).await?;
+        report(screen, "recovered", recovered.into_iter())?;
+        screen.err(&format!("{LOST_WORK}\n{NEXT}"))?;
+        Ok(Exit::Ok)
+    }
+
+    /// Recovers the shards, and waits until they serve.
+    async fn recover(&self, client: &Client, tell: Tell<'_>) -> anyhow::Result<BTreeSet<u32>> {
         ensure!(self.from.is_none() || self.shard != Shards::All, "--from is for one shard");
-        screen.err(DESTROY_FIRST)?;
+        tell(DESTROY_FIRST)?;
         Survey::take(client).await?.lost(&self.lost)?;
         sleep(ELECTION).await;
         let shown = Survey::take(client).await?;
-        let sources = self.choose(&shown, Some(screen))?;
-        screen.err(&assumptions(&shown)?)?;
-        self.confirm(screen)?;
+        let sources = self.choose(&shown, Some(tell))?;
+        tell(&assumptions(&shown)?)?;
+        self.confirm(tell)?;
         // The operator may have taken hours.
         let mut survey = Survey::take(client).await?;
         let lost = survey.lost(&self.lost)?;
@@ -111,7 +134,7 @@ impl RecoverArgs {
         let (node, survivor) = survey.newest()?;
         if sources.contains_key(&META_SHARD) {
             client.admin(&survivor.client_addr, AdminRequest::RecoverMeta(survey.map.version)).await?;
-            survey = wait(client, screen, &BTreeSet::from([META_SHARD])).await?;
+            survey = wait(client, tell, &BTreeSet::from([META_SHARD])).await?;
         }
         let mut changes: Vec<Change> = lost.into_iter().map(|id| Change::Lost { id }).collect();
         for row in survey.map.rows.iter().filter(|row| row.shard != META_SHARD) {
@@ -122,14 +145,13 @@ impl RecoverArgs {
             changes.push(Change::Recover { shard: row.shard, seed });
         }
         order(client, &changes).await?;
-        wait(client, screen, &sources.keys().copied().collect()).await?;
-        report(screen, "recovered", sources.into_keys())?;
-        screen.err(&format!("{LOST_WORK}\n{NEXT}"))?;
-        Ok(Exit::Ok)
+        let recovered = sources.into_keys().collect();
+        wait(client, tell, &recovered).await?;
+        Ok(recovered)
     }
 
-    /// The shards that need a recovery, and their sources; shows what is left of them on `screen`.
-    fn choose(&self, survey: &Survey, screen: Option<Screen>) -> anyhow::Result<Sources> {
+    /// The shards that need a recovery, and their sources; shows what is left of them through `tell`.
+    fn choose(&self, survey: &Survey, tell: Option<Tell<'_>>) -> anyhow::Result<Sources> {
         let mut rows = self.shard.rows(&survey.map)?;
         rows.retain(|row| !survey.is_led(row) && (self.shard != Shards::All || !survey.has_quorum(row)));
         match self.shard {
@@ -145,8 +167,8 @@ impl RecoverArgs {
         let mut sources = Sources::new();
         for row in rows {
             let source = self.source(survey, row);
-            if let Some(screen) = screen {
-                screen.err(&describe(survey, row, source.as_ref().ok().copied().flatten()))?;
+            if let Some(tell) = tell {
+                tell(&describe(survey, row, source.as_ref().ok().copied().flatten()))?;
             }
             sources.insert(row.shard, source?);
         }
@@ -178,12 +200,12 @@ impl RecoverArgs {
         }
     }
 
-    fn confirm(&self, screen: Screen) -> anyhow::Result<()> {
+    fn confirm(&self, tell: Tell<'_>) -> anyhow::Result<()> {
         if self.yes {
             return Ok(());
         }
         let (name, mut answer) = (self.shard.name(), String::new());
-        screen.err(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
+        tell(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
         std::io::stdin().read_line(&mut answer)?;
         ensure!(answer.trim() == name, "not confirmed, so nothing was changed; scripts use --yes");
         Ok(())
@@ -226,7 +248,7 @@ fn describe(survey: &Survey, row: &Row, source: Option<ReplicaId>) -> String {
 }
 
 /// Waits until these shards have leaders.
-async fn wait(client: &Client, screen: Screen, shards: &BTreeSet<u32>) -> anyhow::Result<Survey> {
+async fn wait(client: &Client, tell: Tell<'_>, shards: &BTreeSet<u32>) -> anyhow::Result<Survey> {
     let mut reported = Instant::now();
     loop {
         sleep(POLL).await;
@@ -238,7 +260,7 @@ async fn wait(client: &Client, screen: Screen, shards: &BTreeSet<u32>) -> anyhow
         }
         if reported.elapsed() >= REPORT {
             reported = Instant::now();
-            screen.err(&format!(
+            tell(&format!(
                 "{left} shards are still being copied; /readyz of their nodes reports any error\n"
             ))?;
         }

@@ -7,9 +7,11 @@
 //! | `links` | who reaches whom, how fast and how surely |
 //! | `operator` | the events that change the membership |
 //! | `copies` | disks that are set back or cloned |
+//! | `disaster` | majorities that are lost for good |
 //! | `outage` | when processes did not run, and when log time may jump for it |
 
 mod copies;
+mod disaster;
 mod effect;
 mod links;
 mod operator;
@@ -81,7 +83,10 @@ pub struct Site<'a> {
     pub invariants: Invariants,
     /// The events that took effect, by kind.
     pub events: BTreeMap<&'static str, usize>,
+    /// Whether two nodes of one row were destroyed.
+    pub has_lost_majority: bool,
     operator: Operator,
+    load: Rc<Load>,
     plan: Rc<Plan>,
     random: Random,
     wires: BTreeMap<(usize, usize), Wire>,
@@ -124,6 +129,8 @@ impl<'a> Site<'a> {
             sim,
             invariants: Invariants::default(),
             events: BTreeMap::new(),
+            has_lost_majority: false,
+            load: Rc::clone(load),
             operator: Operator { uses, events: plan.events.clone(), ..Operator::default() },
             struck: struck.collect(),
             fatals: vec![0; plan.nodes],

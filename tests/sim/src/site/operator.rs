@@ -1,10 +1,12 @@
 //! The operator: carries out the plan's events, and keeps three nodes in service.
 //!
 //! Contract: an event waits until there is a node that it fits. Orders go to any running node, again and again until the map
-//! shows or refuses them. A disk is lost or damaged only if it shares no row with another such disk, so no quorum is destroyed.
+//! shows or refuses them. A disk is lost or damaged only if it shares no row with another such disk, so no quorum is destroyed
+//! except in a [`super::disaster`].
 
 use super::Site;
 use super::copies::DiskCopy;
+use super::disaster::is_regrowing;
 use crate::event::{Event, PlannedEvent};
 use crate::host::Role;
 use crate::invariants::differs_from;
@@ -74,6 +76,7 @@ impl Site<'_> {
         self.tend_copy(&map);
         if now.is_multiple_of(ORDER_MS) {
             self.tend_nodes(&map);
+            self.tend_recovery(&map);
             self.keep_enough_nodes(&map);
             self.send_orders(&map);
         }
@@ -114,6 +117,7 @@ impl Site<'_> {
                 self.happened("wipe", i);
                 self.start_empty(i, now + for_ms);
             }),
+            Event::Disaster => self.lose_majority(map),
             Event::SetBack | Event::Clone => self.take_copy(i, event, for_ms),
         }
     }
@@ -159,7 +163,7 @@ impl Site<'_> {
     }
 
     /// Queues an order; none if the map refuses it or has it already.
-    fn order(&mut self, kind: &'static str, change: Change, map: &Map) -> Option<()> {
+    pub(super) fn order(&mut self, kind: &'static str, change: Change, map: &Map) -> Option<()> {
         map.with(std::slice::from_ref(&change)).ok()??;
         let order = (kind, change);
         (!self.operator.orders.contains(&order)).then(|| self.operator.orders.push(order))
@@ -186,7 +190,8 @@ impl Site<'_> {
             return false;
         };
         let is_other = |node: NodeId| node != id && self.operator.affected.contains(&node);
-        let is_weak = |row: &Row| row.members.iter().any(|member| is_other(member.replica.node()));
+        let is_weak =
+            |row: &Row| is_regrowing(row) || row.members.iter().any(|member| is_other(member.replica.node()));
         let is_safe = !map.replicas_on(id).any(|(row, _)| is_weak(row));
         self.operator.affected.extend(is_safe.then_some(id));
         is_safe
