@@ -16,9 +16,11 @@ use hapax_server::server::{Ended, Stop, Tuning, World, Writers};
 use hapax_store::disk::SimDisk;
 use hapax_store::log::LogWriter;
 use hapax_store::records::{EngineKind, MemoryEngine, RecordWriter};
+use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 /// How a process came to its end.
@@ -65,6 +67,7 @@ struct State {
     life: u64,
     stop: Stop,
     node: Option<Weak<Node>>,
+    runtime: Option<Handle>,
     end: Option<End>,
 }
 
@@ -105,6 +108,7 @@ impl Machine {
                 life: 0,
                 stop: Stop::new(),
                 node: None,
+                runtime: None,
                 end: None,
             }),
         })
@@ -141,7 +145,17 @@ impl Machine {
     pub fn serves(&self, node: &Arc<Node>) -> mpsc::UnboundedReceiver<Change> {
         let (mut state, (sender, orders)) = (self.state.lock(), mpsc::unbounded_channel());
         (state.node, state.orders) = (Some(Arc::downgrade(node)), Some(sender));
+        state.runtime = Some(Handle::current());
         orders
+    }
+
+    /// The status of its node, if that serves. It is read in the node's runtime: outside, ages follow the real clock.
+    #[must_use]
+    pub fn status(&self) -> Option<NodeStatus> {
+        let node = self.node()?;
+        let runtime = self.state.lock().runtime.clone()?;
+        let _entered = runtime.enter();
+        Some(node.status())
     }
 
     /// Orders a change of the map. The order is lost if no process serves.

@@ -258,8 +258,8 @@ impl<'a> Site<'a> {
     #[must_use]
     pub fn replicas(&self) -> Vec<(usize, ShardStatus)> {
         let nodes = self.machines.iter().enumerate();
-        let nodes = nodes.filter_map(|(i, machine)| Some((i, machine.node()?)));
-        nodes.flat_map(|(i, node)| node.status().shards.into_iter().map(move |shard| (i, shard))).collect()
+        let nodes = nodes.filter_map(|(i, machine)| Some((i, machine.status()?)));
+        nodes.flat_map(|(i, status)| status.shards.into_iter().map(move |shard| (i, shard))).collect()
     }
 }
 
