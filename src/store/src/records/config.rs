@@ -106,12 +106,15 @@ impl RecordConfig {
         self
     }
 
-    /// The size of the batches in which a snapshot is stored, bytes. With fjall each becomes a table: the rows are written
-    /// once, and in syncs so small that the log on the same disk hardly waits.
-    pub(crate) fn snapshot_batch_bytes(&self) -> usize {
+    /// The size of the next batch of a snapshot of which `received` bytes have come. With fjall each becomes a table: the rows
+    /// are written once, and in syncs so small that the log on the same disk hardly waits. Batches grow, so that a large shard
+    /// does not get too many tables. They take the memory of the memtable that they bypass, and no more.
+    pub(crate) fn snapshot_batch_bytes(&self, received: usize) -> usize {
+        let (min, max) =
+            (self.engine.table_bytes_min, usize::try_from(self.engine.memtable_bytes).unwrap_or(usize::MAX));
         match self.kind {
-            EngineKind::Fjall => self.engine.table_bytes_min.min(self.batch_bytes),
-            EngineKind::Sled | EngineKind::Memory(_) => 0,
+            EngineKind::Fjall if min <= max => (received / 128).clamp(min, max),
+            _ => 0,
         }
     }
 

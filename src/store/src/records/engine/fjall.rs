@@ -378,7 +378,8 @@ impl FjallSpace {
     /// the written data is what allows space to be freed.
     fn becomes_table(&self, bytes: usize) -> fjall::Result<bool> {
         loop {
-            let waiting = self.keyspace.l0_table_count();
+            // Tables that do not overlap, such as those of a snapshot, count as one: a read checks only one of them.
+            let waiting = self.keyspace.tree.l0_run_count();
             if waiting < WAITING_TABLES_MAX {
                 return Ok(bytes >= self.table_bytes_min);
             }

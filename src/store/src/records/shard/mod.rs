@@ -415,11 +415,7 @@ impl ShardRecords {
     /// Any error of the engine; [`StoreError::NoRoom`] if disk space is low.
     pub fn install(self: &Arc<Self>) -> Result<SnapshotSink, StoreError> {
         self.check_room(0)?;
-        Ok(SnapshotSink::new(
-            Arc::clone(self),
-            self.shared.fresh(self.id)?,
-            self.shared.config.snapshot_batch_bytes(),
-        ))
+        Ok(SnapshotSink::new(Arc::clone(self), self.shared.fresh(self.id)?, self.shared.config.clone()))
     }
 
     /// Refuses a snapshot that would use space reserved for writes that cannot be refused, or needed by merges,

@@ -4,6 +4,7 @@ use super::reader::SnapshotReader;
 use crate::codec::meta::{AppliedMeta, encode_meta};
 use crate::codec::record::encode_record;
 use crate::log::LogPosition;
+use crate::records::config::RecordConfig;
 use crate::records::doubt;
 use crate::records::engine::{BatchRow, EngineSpace};
 use crate::records::error::StoreError;
@@ -23,8 +24,8 @@ pub struct SnapshotSink {
     fresh: Option<Fresh>,
     reader: SnapshotReader,
     tally: Tally,
-    /// The size at which buffered rows are written, bytes.
-    batch_bytes: usize,
+    config: RecordConfig,
+    received_bytes: usize,
     records: Buffer,
     /// Apart from the records, so that the batches of those do not overlap and need no merge.
     doubtful: Buffer,
@@ -51,10 +52,10 @@ impl std::fmt::Debug for SnapshotSink {
 }
 
 impl SnapshotSink {
-    pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh, batch_bytes: usize) -> Self {
+    pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh, config: RecordConfig) -> Self {
         let reader = SnapshotReader::new(shard.id().shard);
         let (tally, records, doubtful) = Default::default();
-        Self { shard, fresh: Some(fresh), reader, tally, batch_bytes, records, doubtful }
+        Self { shard, fresh: Some(fresh), reader, tally, config, received_bytes: 0, records, doubtful }
     }
 
     /// Adds the next chunk. Blocks on the engine.
@@ -91,7 +92,8 @@ impl SnapshotSink {
             self.records
                 .push(Bytes::copy_from_slice(address.canonical()), encode_record(address, record).into());
         }
-        self.write_buffers(self.batch_bytes)
+        self.received_bytes = self.received_bytes.saturating_add(chunk.len());
+        self.write_buffers(self.config.snapshot_batch_bytes(self.received_bytes))
     }
 
     fn write_buffers(&mut self, bytes_min: usize) -> Result<(), StoreError> {
