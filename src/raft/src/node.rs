@@ -4,8 +4,8 @@ use crate::call::{Call, Caller};
 use crate::config::NodeConfig;
 use crate::context::Context;
 use crate::env::Env;
-use crate::health::disk::Disk as DiskHealth;
-use crate::health::{Health, watch as health_watch};
+pub use crate::health::readiness::Readiness;
+use crate::health::{Health, readiness, watch as health_watch};
 use crate::lives::exchange;
 use crate::log_time::{clock_file, clock_file::ClockFile, poll};
 use crate::map::current::CurrentMap;
@@ -24,7 +24,7 @@ use crate::serve::disk_loads;
 use crate::serve::payloads::Payloads;
 use crate::status;
 use crate::stop::StopFlag;
-use hapax_core::{Access, META_SHARD};
+use hapax_core::Access;
 use hapax_store::disk::Disk;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
@@ -46,18 +46,6 @@ pub enum StartError {
     /// The disk cannot read at the moment which replicas must not serve.
     #[error("cannot read which replicas were stopped: {0}")]
     Halts(std::io::Error),
-}
-
-/// Whether a node serves.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Readiness {
-    /// Every replica runs and knows a leader.
-    Ready,
-    /// Not yet, or no longer.
-    NotReady {
-        /// The reasons, for operators.
-        reasons: Vec<String>,
-    },
 }
 
 /// The open storage of a node.
@@ -241,43 +229,7 @@ impl Node {
         if self.stop.is_up() {
             return Readiness::NotReady { reasons: vec!["the node is stopping".to_owned()] };
         }
-        if let Some(why) = self.context().lives.refusal() {
-            return Readiness::NotReady { reasons: vec![why] };
-        }
-        if self.map().node(self.context().config.node).is_none() {
-            return Readiness::NotReady {
-                reasons: vec!["this node was removed from the cluster".to_owned()],
-            };
-        }
-        let mut reasons = Vec::new();
-        let disk = self.context().health.disk();
-        if disk != DiskHealth::Writes {
-            reasons.push(disk.to_string());
-        }
-        for supervisor in self.replicas().supervisors() {
-            let name = match supervisor.placement.shard {
-                // During an upgrade from a version without it, it has no quorum yet.
-                META_SHARD if self.context().links.has_old_node() => continue,
-                META_SHARD => "the meta shard".to_owned(),
-                shard => format!("shard {shard}"),
-            };
-            let running = supervisor.running.read().clone();
-            let trouble = match running {
-                None => {
-                    Some(supervisor.trouble.lock().clone().unwrap_or_else(|| "it is starting".to_owned()))
-                }
-                Some(replica) if replica.has_no_vote() => None,
-                Some(replica) => health_watch::of_group(self.context(), &replica)
-                    .trouble
-                    .map(|trouble| trouble.to_string()),
-            };
-            reasons.extend(trouble.map(|trouble| format!("{name}: {trouble}")));
-        }
-        // If everything is served, a peer has merely not noticed yet that an earlier process has ended.
-        if let (Some(why), false) = (self.context().lives.displacement(), reasons.is_empty()) {
-            reasons.insert(0, why.to_owned());
-        }
-        if reasons.is_empty() { Readiness::Ready } else { Readiness::NotReady { reasons } }
+        readiness::of(self.replicas())
     }
 
     /// Hands over leadership of all shards that this node leads, each to a replica that has the whole log, preferably

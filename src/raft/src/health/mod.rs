@@ -2,7 +2,8 @@
 //!
 //! | part | does |
 //! |---|---|
-//! | [`readiness`] | decides whether this node can serve a shard now |
+//! | [`readiness`] | whether the whole node is ready, and if not, why |
+//! | [`serving`] | decides whether this node can serve a shard now |
 //! | [`disk`] | the state of the disk |
 //! | `watch` | keeps both up to date, and asks the peers |
 //!
@@ -13,6 +14,7 @@
 
 pub mod disk;
 pub mod readiness;
+pub mod serving;
 pub(crate) mod watch;
 
 use crate::ids::{NodeId, ReplicaId};

@@ -2,7 +2,7 @@
 
 use super::disk::{Disk, Reading};
 use super::patience;
-use super::readiness::{Facts, Serving, serving};
+use super::serving::{Facts, Serving, serving};
 use crate::context::Context;
 use crate::ids::{NodeId, ReplicaId};
 use crate::peer::link::PeerLink;

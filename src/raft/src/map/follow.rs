@@ -168,8 +168,10 @@ async fn fetch_announced(context: &Context) {
     let mut ahead = context.map.peers_ahead();
     while ahead.changed().await.is_ok() {
         let link = ahead.borrow_and_update().and_then(|peer| context.links.get(peer));
-        if let Some(link) = link {
-            ask(context, &link).await;
+        match link {
+            Some(link) if ask(context, &link).await => {}
+            // Others may have fetched it before that peer went away.
+            _ => context.map.spread(),
         }
     }
 }
@@ -180,13 +182,15 @@ async fn take(context: &Context, map: Map) {
     }
 }
 
-async fn ask(context: &Context, link: &PeerLink) {
+/// Takes a peer's map if it is newer; returns whether the peer answered.
+async fn ask(context: &Context, link: &PeerLink) -> bool {
     let ask = MapAsk { version: context.map.now().version };
-    let Ok(PeerBody::MapReply(reply)) = link.ask(ask, 16, EVERY).await else { return };
-    let Some(bytes) = reply.map else { return };
+    let Ok(PeerBody::MapReply(reply)) = link.ask(ask, 16, EVERY).await else { return false };
+    let Some(bytes) = reply.map else { return true };
     match Map::from_bytes(bytes.as_slice()) {
         Ok(map) if map.cluster == context.config.cluster => take(context, map).await,
         Ok(_) => tracing::error!(peer = %link.peer(), "a peer sent the map of another cluster"),
         Err(error) => tracing::error!(peer = %link.peer(), %error, "a peer sent a map that cannot be used"),
     }
+    true
 }

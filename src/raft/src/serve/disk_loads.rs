@@ -6,8 +6,8 @@
 use crate::env;
 use crate::replica::state::ReplicaState;
 use crate::serve::list;
-use crate::serve::scheduler::calls::{CallId, Stage};
 use crate::serve::scheduler::decide::Seen;
+use crate::serve::scheduler::waiting::{CallId, Stage};
 use crate::serve::scheduler::{Event, Loaded, refusals};
 use hapax_core::Address;
 use hapax_core::request::ListAsk;

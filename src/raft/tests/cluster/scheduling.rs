@@ -18,8 +18,8 @@ use hapax_core::{
 use hapax_raft::call::{Caller, ReplySink};
 use hapax_raft::replica::leadership::Unconfirmed;
 use hapax_raft::serve::call::{QueuedCall, Work};
-use hapax_raft::serve::scheduler::calls::CallId;
 use hapax_raft::serve::scheduler::decide::Seen;
+use hapax_raft::serve::scheduler::waiting::CallId;
 use hapax_raft::serve::scheduler::{
     Action, AppliedEntry, EntryError, Event, Limits, Now, ReplicaView, Scheduler,
 };

@@ -1,6 +1,6 @@
 //! Decides what a call needs, from the record that it finds.
 
-use super::calls::Waiting;
+use super::waiting::Waiting;
 use crate::serve::call::Work;
 use hapax_core::prevented::event;
 use hapax_core::{Event, LogTime, ReadAt, Record, Reply, State, StateKind, Token};

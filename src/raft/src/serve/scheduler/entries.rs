@@ -1,6 +1,6 @@
 //! The way of commands through the log: queued in a lane, proposed in an entry, answered with a reply.
 
-use super::calls::{CallId, Stage};
+use super::waiting::{CallId, Stage};
 use super::{Action, AppliedEntry, EntryError, Now, Scheduler, refusals};
 use crate::serve::call::{QueuedCall, Work};
 use crate::serve::window::places_of;

@@ -7,8 +7,8 @@
 //!   follow one another into the log without waiting.
 //! - Calls that wait for the holder of a claim block no others. They are kept in order of arrival.
 
-use super::calls::CallId;
 use super::decide::Holder;
+use super::waiting::CallId;
 use hapax_core::{Address, LogTime};
 use hapax_store::address_map::AddressMap;
 use std::collections::{BTreeSet, VecDeque};

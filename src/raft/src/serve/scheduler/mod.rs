@@ -18,12 +18,12 @@
 //! - A reply without an entry is sent only once leadership is confirmed (`reads`).
 //! - When leadership ends, or its term changes, all calls that are not in an entry are refused.
 
-pub mod calls;
 pub mod decide;
 mod entries;
 pub mod lines;
 mod reads;
 pub mod refusals;
+pub mod waiting;
 
 use crate::replica::leadership::Unconfirmed;
 use crate::serve::call::{QueuedCall, Work};
@@ -31,7 +31,6 @@ use crate::serve::group_commit::GroupCommit;
 use crate::serve::lanes::Lanes;
 use crate::serve::window::Window;
 use crate::types::{Applied, Proposal};
-use calls::{CallId, Calls, Stage};
 use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
 use hapax_core::quota::QuotaLimits;
@@ -49,6 +48,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 use tokio::time::Instant;
+use waiting::{CallId, Calls, Stage};
 
 /// How far the stamp may lag behind the clock that is used to wait for the end of a lease.
 const STAMP_LAG: Duration = Duration::from_millis(5);
@@ -558,7 +558,7 @@ impl Scheduler {
 
     /// Refuses all calls that are in no entry, and forgets what they waited for.
     fn refuse_unproposed(&mut self, refusal: impl Fn(&Stage) -> Refusal) {
-        let is_proposed = |waiting: &calls::Waiting| matches!(waiting.stage(), Stage::Proposed(_));
+        let is_proposed = |waiting: &waiting::Waiting| matches!(waiting.stage(), Stage::Proposed(_));
         let mut refused: Vec<CallId> =
             self.calls.iter().filter(|(_, waiting)| !is_proposed(waiting)).map(|(id, _)| id).collect();
         // In order of arrival: a node that forwarded calls sends them to the next leader in the order of the refusals.

@@ -9,7 +9,7 @@
 //! proposed, so everything that was acknowledged before the call arrived is in the state that the call saw. That this
 //! state has nothing of a later leader is checked at the end, by this replica's own vote.
 
-use super::calls::{CallId, Stage};
+use super::waiting::{CallId, Stage};
 use super::{Action, Now, Scheduler, refusals};
 use crate::replica::leadership::Unconfirmed;
 use hapax_core::{Answer, Event, Refusal, Reply, Witness};
@@ -36,7 +36,7 @@ pub(super) struct Confirmations {
     /// The replies that wait, and when the first of them began to.
     replies: Vec<CallId>,
     since: Option<Instant>,
-    /// The highest [`super::calls::Waiting::came_after`] among them.
+    /// The highest [`super::waiting::Waiting::came_after`] among them.
     newest: u64,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Contract: a refusal is definite if and only if the call was not proposed, or was proposed and changed nothing.
 
-use super::calls::Stage;
+use super::waiting::Stage;
 use hapax_core::{ErrorCode, LeaderHint, Refusal};
 
 /// This node does not lead the shard; the call was not proposed.
