@@ -3,7 +3,7 @@
 use crate::plan::Plan;
 use crate::run::Verdict;
 use crate::site::{Site, Struck};
-use hapax_checker::history::{Fault, Header, History, Phase, PlannedFault};
+use hapax_checker::history::{Fault, Header, History, Phase, PlannedFault, Reply};
 use hapax_checker::{Options, check};
 use hapax_tests::workload::recorder::policies;
 
@@ -45,6 +45,19 @@ pub fn complete(history: &mut History, site: &Site<'_>) {
         history.faults.push(fault(&planned, struck));
         history.header.planned.push(planned);
     }
+    if let Some(ms) = site.disaster_ms {
+        cut(history, ms * 1000);
+    }
+}
+
+/// Ends a history at a time: calls that are under way then have no answer.
+fn cut(history: &mut History, at_us: u64) {
+    history.header.expect.successes.retain(|phase, _| *phase == Phase::WarmUp);
+    history.operations.retain(|operation| operation.invoke_us <= at_us);
+    for operation in history.operations.iter_mut().filter(|operation| operation.return_us > Some(at_us)) {
+        (operation.return_us, operation.witness) = (None, None);
+        operation.reply = Reply::None;
+    }
 }
 
 fn planned(id: u32, struck: &Struck) -> PlannedFault {
@@ -66,9 +79,9 @@ fn fault(planned: &PlannedFault, struck: &Struck) -> Fault {
 }
 
 /// What the checker says of the history.
-pub fn judge(history: &History, verdict: &mut Verdict) {
+pub fn judge(history: &History, final_scan: bool, verdict: &mut Verdict) {
     let began = cpu_ms();
-    let judged = check(history, &Options::default());
+    let judged = check(history, &Options { final_scan, ..Options::default() });
     verdict.checked_ms = cpu_ms() - began;
     verdict.operations = judged.operations;
     verdict.addresses = judged.addresses;

@@ -254,6 +254,9 @@ impl Caller {
         match claimed.reply {
             ClaimReply::Granted(granted) => {
                 self.load.oracle.borrow_mut().granted(key, granted.token, sent);
+                if let Some(witness) = claimed.witness {
+                    self.load.oracle.borrow_mut().granted_by(witness.shard, granted.token, sent);
+                }
                 self.hold(client, key, address, granted.token).await;
             }
             ClaimReply::Replayed(replayed) => {

@@ -29,6 +29,8 @@ struct Key {
 pub struct Oracle {
     now: Moment,
     keys: BTreeMap<String, Key>,
+    /// The highest token of each shard, from each moment on.
+    tokens: BTreeMap<u32, BTreeMap<Moment, Token>>,
     /// What cannot be true.
     pub violations: Vec<String>,
     /// Acknowledged completions.
@@ -75,6 +77,18 @@ impl Oracle {
             known.granted = Some((token, now));
         }
         wrong.into_iter().for_each(|text| self.violated(text));
+    }
+
+    /// A shard granted a claim sent at `sent`: its tokens rise over all keys, also through a recovery.
+    pub fn granted_by(&mut self, shard: u32, token: Token, sent: Moment) {
+        let now = self.moment();
+        let highest = self.tokens.entry(shard).or_default();
+        if highest.values().next_back() < Some(&token) {
+            highest.insert(now, token);
+        }
+        if let Some((_, &last)) = highest.range(..sent).next_back().filter(|(_, last)| token <= **last) {
+            self.violated(format!("S1 shard {shard}: token {token} was granted after {last}"));
+        }
     }
 
     /// A completion is about to be sent.

@@ -110,8 +110,8 @@ impl Plan {
         if seed % 6 == 1 {
             plan.events.extend(event::draw_disasters(&mut random, FIRST_FAULT_MS, heal_at_ms));
             plan.events.sort_by_key(|event| event.at_ms);
-            // Only the oracle judges after a recovery, and it hears only these.
-            (plan.callers, plan.think_ms) = (4, 200);
+            // Only the oracle judges after a recovery, and it hears only these. They must keep writing.
+            (plan.callers, plan.think_ms, plan.keys) = (4, 200, 4_000);
         }
         plan
     }

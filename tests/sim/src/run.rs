@@ -7,7 +7,7 @@
 //! group must be as its row, and the loads even.
 //!
 //! After a lost majority the operator gets time for the recovery first. The oracle and the invariants judge such a seed; the
-//! checker does not, since a recovery marks running claims and restarts log time, which its model lacks.
+//! checker only up to the loss, since a recovery marks running claims and restarts log time, which its model lacks.
 
 use crate::load::{Load, Phase};
 use crate::plan::Plan;
@@ -192,23 +192,24 @@ impl Run {
             self.wait(PROVE_WITHIN_MS, |run| !run.site.is_struck())?;
         }
         self.site.heal();
-        let longer_ms = self.site.now_ms() - self.plan.heal_at_ms;
+        let mut longer_ms = self.site.now_ms() - self.plan.heal_at_ms;
         self.load.served.borrow_mut().clear();
         self.load.phase.set(Phase::Probe);
         let shards = usize::try_from(self.plan.shards).unwrap_or(usize::MAX);
-        let recover_ms = if self.site.has_lost_majority { RECOVER_WITHIN_MS } else { 0 };
+        let recover_ms = if self.site.disaster_ms.is_some() { RECOVER_WITHIN_MS } else { 0 };
         let served =
             self.wait(SERVE_WITHIN_MS + recover_ms, |run| run.load.served.borrow().len() == shards)?;
         match served {
             Some(ms) => self.verdict.served_after_ms = ms,
             None => self.not_served(),
         }
+        longer_ms += self.verdict.served_after_ms.min(recover_ms);
         self.load.phase.set(Phase::Work);
         self.load.recorder.set_phase(history::Phase::Healed);
         while self.site.now_ms() < self.plan.end_ms + longer_ms {
             self.site.step()?;
         }
-        self.converge(self.plan.heal_at_ms + longer_ms + recover_ms)?;
+        self.converge(self.plan.heal_at_ms + longer_ms)?;
         self.scan()
     }
 
@@ -279,11 +280,7 @@ impl Run {
             .filter(|machine| machine.node().is_none())
             .map(|machine| format!("{} does not serve ({:?})", machine.name, machine.end()))
             .collect();
-        self.fail(&format!(
-            "not served within {SERVE_WITHIN_MS} ms: {}; {}",
-            shown.join("; "),
-            starting.join(", ")
-        ));
+        self.fail(&format!("not served in time: {}; {}", shown.join("; "), starting.join(", ")));
     }
 
     /// Why the replicas do not all agree, if they do not.
@@ -348,14 +345,12 @@ impl Run {
                 history
             })
         });
-        let is_for_checker = !site.has_lost_majority;
+        let is_whole = site.disaster_ms.is_none();
         drop(site);
         verdict.hash = trace::hash();
         verdict.events = trace::events();
         if let Ok(Some(history)) = history {
-            if is_for_checker {
-                judge::judge(&history, &mut verdict);
-            }
+            judge::judge(&history, is_whole, &mut verdict);
             verdict.history = Some(history);
         } else {
             verdict.failures.push("there is no history".to_owned());

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use clap::Parser;
 use hapax_tests::load::{Caller, Load};
+use hapax_tests::rng::Rng;
 use hapax_tests::{Hapax, Spec, TestCluster, note, until};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -32,17 +33,23 @@ struct Arguments {
     /// The newer one; by default `hapax-under-test`, beside this program
     #[arg(long, value_name = "PROGRAM")]
     to: Option<PathBuf>,
+    /// How often a random node is killed beforehand, and started with either program
+    #[arg(long, default_value_t = 60)]
+    kills: u32,
+    /// Decides the nodes, programs and moments of those kills
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
 }
 
 fn main() -> Result<ExitCode> {
     let arguments = Arguments::parse();
     let beside = std::env::current_exe()?.with_file_name("hapax-under-test");
-    let to = arguments.to.unwrap_or(beside);
+    let to = arguments.to.clone().unwrap_or(beside);
     for program in [&arguments.from, &to] {
         ensure!(program.exists(), "{} is not there", program.display());
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    Ok(match runtime.block_on(run(&arguments.from, &to)) {
+    Ok(match runtime.block_on(run(&arguments, &to)) {
         Ok(keys) => {
             note!(
                 "All nodes were upgraded. {keys} keys were completed under load, each once, and read back from every node."
@@ -56,10 +63,12 @@ fn main() -> Result<ExitCode> {
     })
 }
 
-async fn run(from: &Path, to: &Path) -> Result<u32> {
+async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
+    let from = arguments.from.as_path();
     let mut cluster = TestCluster::start(from, Spec { is_older: true, ..Spec::nodes(3).shards(4) }).await?;
     let (old, new) = (cluster.command(), Hapax::new(to, &cluster.client_addr(0)));
     let load = LOAD.begin(Caller::of(&cluster).await?);
+    switch_at_random(&mut cluster, arguments, to).await?;
     for (step, (i, program)) in [(0, to), (1, to), (1, from), (1, to)].into_iter().enumerate() {
         cluster.stop(i).await?;
         launch(&mut cluster, i, program)?;
@@ -91,6 +100,22 @@ async fn run(from: &Path, to: &Path) -> Result<u32> {
     ledger.is_everywhere(&cluster).await?;
     cluster.finish()?;
     Ok(ledger.keys())
+}
+
+/// Kills nodes at any moment, also while they or others start, and starts them with either program. Ends with the older one.
+async fn switch_at_random(cluster: &mut TestCluster, arguments: &Arguments, to: &Path) -> Result<()> {
+    let mut rng = Rng::new(arguments.seed);
+    for _ in 0..arguments.kills {
+        tokio::time::sleep(rng.span(0, 2_000)).await;
+        let i = rng.index(cluster.len());
+        cluster.kill(i)?;
+        launch(cluster, i, [&arguments.from, to][rng.index(2)])?;
+    }
+    for i in 0..cluster.len() {
+        cluster.kill(i)?;
+        launch(cluster, i, &arguments.from)?;
+    }
+    cluster.all_ready().await
 }
 
 fn launch(cluster: &mut TestCluster, i: usize, program: &Path) -> Result<()> {

@@ -25,7 +25,7 @@ impl Site<'_> {
             return None;
         }
         self.happened("majority lost", format!("{machines:?}"));
-        self.has_lost_majority = true;
+        self.disaster_ms = self.disaster_ms.or(Some(self.now_ms()));
         for (i, id) in machines {
             self.operator.affected.insert(id);
             self.operator.dead.insert(id, self.now_ms());
@@ -36,7 +36,7 @@ impl Site<'_> {
 
     /// Names the lost nodes to whoever runs the recovery, and drops the old replicas of shards that are whole again.
     pub(super) fn tend_recovery(&mut self, map: &Map) {
-        if !self.has_lost_majority {
+        if self.disaster_ms.is_none() {
             return;
         }
         // The operator cannot know of a map that only lost nodes had.

@@ -83,8 +83,8 @@ pub struct Site<'a> {
     pub invariants: Invariants,
     /// The events that took effect, by kind.
     pub events: BTreeMap<&'static str, usize>,
-    /// Whether two nodes of one row were destroyed.
-    pub has_lost_majority: bool,
+    /// When two nodes of one row were first destroyed, ms.
+    pub disaster_ms: Option<u64>,
     operator: Operator,
     load: Rc<Load>,
     plan: Rc<Plan>,
@@ -129,7 +129,7 @@ impl<'a> Site<'a> {
             sim,
             invariants: Invariants::default(),
             events: BTreeMap::new(),
-            has_lost_majority: false,
+            disaster_ms: None,
             load: Rc::clone(load),
             operator: Operator { uses, events: plan.events.clone(), ..Operator::default() },
             struck: struck.collect(),
