@@ -27,6 +27,9 @@ async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
     // The other two lose their disks, one after the other.
     for founder in [1, 2] {
         cluster.kill(founder)?;
+        let listed = cluster.command().run(&["node", "list"]).await?.text();
+        let is_silent = |line: &str| line.contains(&format!("node-{}", founder + 1)) && line.contains(" NO ");
+        ensure!(listed.lines().any(is_silent) && listed.contains(" yes "), "{listed}");
         std::fs::remove_dir_all(cluster.data_dir(founder))?;
         cluster.launch(founder)?;
         cluster.ready(founder).await?;

@@ -103,7 +103,7 @@ impl NodeArgs {
         let session = Session::open(globals, screen).await?;
         let map = session.client().map(Vec::new()).await?;
         let (name, standing, no_wait) = match &self.command {
-            NodeCommand::List => return show(screen, nodes_as_json(&map), nodes_as_text(&map)),
+            NodeCommand::List => return show_nodes(&session, screen, &map).await,
             NodeCommand::Drain { node, undo: true, .. } => (node, Standing::Serves, true),
             NodeCommand::Drain { node, undo: false, no_wait } => (node, Standing::Drains, *no_wait),
             NodeCommand::Remove { node, no_wait } => (node, Standing::Leaves, *no_wait),
@@ -111,7 +111,7 @@ impl NodeArgs {
         let id = find(&map, name)?.id;
         let changed = session.client().map(vec![Change::Stand { id, standing }]).await?;
         if no_wait {
-            return show(screen, nodes_as_json(&changed), nodes_as_text(&changed));
+            return show_nodes(&session, screen, &changed).await;
         }
         let is_done = |map: &Map| match standing {
             Standing::Leaves => map.node(id).is_none(),
@@ -124,7 +124,7 @@ impl NodeArgs {
         };
         let map = wait(&session, screen, changed, is_done, left).await?;
         screen.err(&format!("{name} has no replicas, and may be stopped\n"))?;
-        show(screen, nodes_as_json(&map), nodes_as_text(&map))
+        show_nodes(&session, screen, &map).await
     }
 }
 
@@ -209,8 +209,13 @@ fn table(titles: &[&str]) -> Table {
     table
 }
 
-fn nodes_as_text(map: &Map) -> String {
-    let mut out = table(&["NODE", "ID", "ZONE", "STANDING", "REPLICAS", "PEERS"]);
+async fn show_nodes(session: &Session, screen: Screen, map: &Map) -> anyhow::Result<Exit> {
+    let groups = Groups::ask(session.client()).await;
+    show(screen, nodes_as_json(map, &groups), nodes_as_text(map, &groups))
+}
+
+fn nodes_as_text(map: &Map, groups: &Groups) -> String {
+    let mut out = table(&["NODE", "ID", "ZONE", "STANDING", "ANSWERS", "REPLICAS", "PEERS"]);
     for node in &map.nodes {
         let site = |part: fn(&hapax_client::map::Site) -> &String| {
             node.site.as_ref().map_or_else(|| "as configured".to_owned(), |site| part(site).clone())
@@ -220,6 +225,7 @@ fn nodes_as_text(map: &Map) -> String {
             node.id.to_string(),
             site(|site| &site.zone),
             node.standing.name().to_owned(),
+            groups.has_answered(node.id).map_or("?", |has| if has { "yes" } else { "NO" }).to_owned(),
             map.replicas_on(node.id).count().to_string(),
             site(|site| &site.peer_addr),
         ]);
@@ -227,12 +233,13 @@ fn nodes_as_text(map: &Map) -> String {
     format!("{out}\n")
 }
 
-fn nodes_as_json(map: &Map) -> Value {
+fn nodes_as_json(map: &Map, groups: &Groups) -> Value {
     let node = |node: &MapNode| {
         json!({
             "name": node.name,
             "id": node.id.to_string(),
             "standing": node.standing.name(),
+            "answers": groups.has_answered(node.id),
             "replicas": map.replicas_on(node.id).count(),
             "zone": node.site.as_ref().map(|site| &site.zone),
             "peer_addr": node.site.as_ref().map(|site| &site.peer_addr),

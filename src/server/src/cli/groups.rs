@@ -3,7 +3,7 @@
 use hapax_client::Client;
 use hapax_client::map::{Map, Row};
 use hapax_client::status::{NodeStatus, ShardRole, ShardStatus};
-use hapax_raft::ids::ReplicaId;
+use hapax_raft::ids::{NodeId, ReplicaId};
 use hapax_raft::status::SNAPSHOT_RECEIVED;
 use serde::Serialize;
 use std::time::Duration;
@@ -31,6 +31,11 @@ impl Groups {
     pub(super) async fn ask(client: &Client) -> Self {
         let reports = client.within(ANSWER).status().await;
         Self(reports.into_iter().filter_map(|report| report.status.ok()).collect())
+    }
+
+    /// Whether a node has sent its status; unknown if none has, as to a client without the role monitor.
+    pub(super) fn has_answered(&self, node: NodeId) -> Option<bool> {
+        (!self.0.is_empty()).then(|| self.0.iter().any(|it| it.node == node.as_u64()))
     }
 
     /// Each replica of a row.
