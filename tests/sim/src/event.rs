@@ -68,8 +68,8 @@ pub fn draw(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> 
     events
 }
 
-/// Draws one or two disasters.
-pub fn draw_disasters(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> {
+/// Draws two disasters. The first one is early, since each waits for a moment that fits.
+pub fn draw_disasters(random: &mut Random, from_ms: u64, to_ms: u64) -> [PlannedEvent; 2] {
     let at = |at_ms| PlannedEvent { at_ms, for_ms: 0, event: Event::Disaster };
-    (0..=random.below(2)).map(|_| at(random.between(from_ms, to_ms))).collect()
+    [to_ms / 2, to_ms].map(|by_ms| at(random.between(from_ms, by_ms.max(from_ms + 1))))
 }

@@ -13,7 +13,8 @@
 //! - A node that knows of something that a peer lacks gives it no vote and no entry, and accepts none. The peer learns
 //!   why, stops all of its replicas, and stays stopped across restarts.
 //!
-//! **Not covered**: a cluster of one node; a virtual machine that is set back together with its running processes; what
+//! **Not covered**: the only voter of a shard, while no peer has answered it, and so a cluster of one node;
+//! a virtual machine that is set back together with its running processes; what
 //! was written less than [`exchange::EVERY`] before a node ended; and an older directory while every node that knows of
 //! the newer one is down. The remaining nodes could not tell that from a cluster in which one node has not come back
 //! yet, and which must go on.
@@ -32,6 +33,7 @@ use parking_lot::Mutex;
 use record::{Addresses, Findings, Record, RecordError};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use tokio::sync::watch;
 
 /// The group under which the record is stored in the log; no shard has this number.
 const SHARD: u32 = u32::MAX;
@@ -65,6 +67,8 @@ pub struct Lives {
     /// Held while the record is written, so that the last write has the newest record.
     saving: tokio::sync::Mutex<()>,
     refused: StopFlag,
+    /// The peers to which another process of this node is connected.
+    displaced_at: watch::Sender<BTreeSet<NodeId>>,
 }
 
 struct State {
@@ -76,8 +80,6 @@ struct State {
     connected: HashMap<NodeId, u64>,
     /// The life in which each peer was last found to lack something: each is logged once.
     lacking: HashMap<NodeId, u64>,
-    /// The peers to which another process of this node is connected.
-    displaced_at: BTreeSet<NodeId>,
 }
 
 impl Lives {
@@ -104,10 +106,10 @@ impl Lives {
                 nodes: Vec::new(),
                 connected: HashMap::new(),
                 lacking: HashMap::new(),
-                displaced_at: BTreeSet::new(),
             }),
             saving: tokio::sync::Mutex::default(),
             refused: StopFlag::new(),
+            displaced_at: watch::Sender::default(),
         };
         if lacks.is_some() {
             lives.refuse();
@@ -120,7 +122,7 @@ impl Lives {
         let nodes: Vec<NodeId> = nodes.collect();
         let mut state = self.state.lock();
         state.now.make_room(self.me, &nodes);
-        state.displaced_at.retain(|node| nodes.contains(node));
+        self.displaced_at.send_modify(|peers| peers.retain(|peer| nodes.contains(peer)));
         state.nodes = nodes;
     }
 
@@ -226,13 +228,9 @@ impl Lives {
 
     /// Notes whether a peer refuses this process because another one of this node is connected to it.
     pub fn set_displaced(&self, peer: NodeId, is_displaced: bool) {
-        let displaced_at = &mut self.state.lock().displaced_at;
-        let was_displaced = !displaced_at.is_empty();
-        if is_displaced {
-            displaced_at.insert(peer);
-        } else {
-            displaced_at.remove(&peer);
-        }
+        let was_displaced = self.displacement().is_some();
+        self.displaced_at
+            .send_if_modified(|peers| if is_displaced { peers.insert(peer) } else { peers.remove(&peer) });
         if !was_displaced && is_displaced {
             tracing::warn!(%peer, "{DISPLACED}");
         }
@@ -241,7 +239,13 @@ impl Lives {
     /// The reason why this process has to wait, if it has to: another one of the same node is connected to peers.
     #[must_use]
     pub fn displacement(&self) -> Option<&'static str> {
-        (!self.state.lock().displaced_at.is_empty()).then_some(DISPLACED)
+        (!self.displaced_at.borrow().is_empty()).then_some(DISPLACED)
+    }
+
+    /// Waits until a condition holds. It is checked when the displacement changes, and gets whether there is one.
+    pub async fn wait_for_displacement(&self, holds: impl Fn(bool) -> bool) {
+        let mut changes = self.displaced_at.subscribe();
+        let _sender_lives = changes.wait_for(|peers| holds(!peers.is_empty())).await;
     }
 
     /// Notes the life of a connected peer, or that its connection has ended.

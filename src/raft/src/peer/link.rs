@@ -412,6 +412,7 @@ impl LinkTask {
             dialled.inspect_err(|_| self.lives.set_displaced(self.peer, false))?;
         let found = NodeId::from_u64(welcome.node);
         if found != self.peer {
+            self.lives.set_displaced(self.peer, false);
             self.tell(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }

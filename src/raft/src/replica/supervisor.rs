@@ -32,6 +32,9 @@ const OUTVOTED: &str =
 const UNDECIDED: &str =
     "replicas differ and no majority agrees: see \"Digests differ\" in docs/operations.md";
 
+/// The trouble of a replica that is a quorum by itself: peers cannot keep a copy of it from granting keys.
+const DISPLACED: &str = "it is the only voter, and waits until the other process of this node has ended";
+
 /// The place of a replica on this node, whether it is running, starting or out of service.
 pub(crate) struct ReplicaSupervisor {
     /// The replica's shard and id.
@@ -98,9 +101,11 @@ pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupe
                 context.uncounted.notify_one();
                 bootstrap(&context, &replica);
                 let began = Instant::now();
+                let is_alone = || replica.voters().is_quorum(|voter| voter == supervisor.placement.replica);
                 let died = tokio::select! {
                     why = watch_group(&context, &replica) => Some(why),
                     () = refused.wait() => Some(String::new()),
+                    () = context.lives.wait_for_displacement(|is| is && is_alone()) => Some(DISPLACED.to_owned()),
                     () = stop.wait() => None,
                 };
                 if began.elapsed() > RESTART_LONGEST {
@@ -116,6 +121,13 @@ pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupe
                 }
                 if context.lives.is_refused() {
                     continue;
+                }
+                if died == DISPLACED {
+                    *supervisor.trouble.lock() = Some(died);
+                    tokio::select! {
+                        () = context.lives.wait_for_displacement(|is| !is) => continue,
+                        () = stop.wait() => return,
+                    }
                 }
                 if replica.state().differs.is_up() {
                     tracing::error!(shard = supervisor.placement.shard, "the replica stays stopped");

@@ -5,8 +5,10 @@ use crate::harness::{Cluster, Setup};
 use crate::node::{Home, Storage, TestNode};
 use hapax_core::Reply;
 use hapax_raft::config::Timing;
+use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
 use std::sync::Arc;
+use std::time::Duration;
 
 const KEYS: usize = 9;
 
@@ -129,6 +131,31 @@ async fn a_copy_of_a_directory_in_use_takes_no_part_beside_it() {
     cluster.nodes[1] = Some(twin);
     cluster.wait("the copy is refused", |cluster| is_refused(cluster, 1)).await;
     replays_all(&cluster, 2, "charge").await;
+}
+
+/// As after a recovery: it needs no peer to grant keys.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_the_only_voter_stops_its_replica() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    let node = &cluster.node(0).node;
+    let set =
+        Change::Set(SettingsUpdate { replication: Some(1), paused: Some(true), ..SettingsUpdate::default() });
+    for i in [2, 1] {
+        let leave = Change::Move { shard: 0, from: Some(cluster.homes[i].id.replica(0)), to: None };
+        node.edit(&[set.clone(), leave], Duration::from_secs(20)).await.unwrap();
+        cluster.wait("the replica has left", |_| node.map().row(0).unwrap().members.len() == i).await;
+    }
+
+    let home = &cluster.homes[0];
+    let twin =
+        Home { id: home.id, storage: copy(home), clock: Arc::clone(&home.clock), observer: Arc::default() };
+    let twin =
+        TestNode::start(&twin, cluster.plan(0), std::net::TcpListener::bind("127.0.0.1:0").unwrap()).await;
+    let waits = |_: &Cluster| twin.node.troubles().iter().any(|(_, why)| why.contains("only voter"));
+    cluster.wait("the copy has stopped its replica", waits).await;
+    complete_all(&cluster, 0, "charge").await;
+    let reply = ask_node(&twin, claim("charge-0", 2, 0), 500).await.reply;
+    assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
 }
 
 /// A node that was away meets the copy first, which dials it, and takes it for the one that it knew.

@@ -24,6 +24,10 @@ impl Site<'_> {
         if !map.rows.iter().all(|row| row.shard == META_SHARD || survives(row, &replicas, &lost)) {
             return None;
         }
+        // Such moments are short, and the hardest for a recovery.
+        if !map.rows.iter().any(|row| is_only_logged(row, &replicas, &lost)) && !self.random.permille(5) {
+            return None;
+        }
         self.happened("majority lost", format!("{machines:?}"));
         self.disaster_ms = self.disaster_ms.or(Some(self.now_ms()));
         for (i, id) in machines {
@@ -31,6 +35,7 @@ impl Site<'_> {
             self.operator.dead.insert(id, self.now_ms());
             self.switch_off(i);
         }
+        self.tend_recovery(map);
         Some(())
     }
 
@@ -67,4 +72,13 @@ fn survives(row: &Row, replicas: &[ShardStatus], lost: &[NodeId]) -> bool {
         let mut whole = leader.matches.iter().filter(|it| it.index >= leader.committed_index);
         whole.any(|it| !lost.contains(&ReplicaId::from_u64(it.replica).node()))
     })
+}
+
+/// Whether a lost node has applied an entry of a data shard that no survivor has applied.
+fn is_only_logged(row: &Row, replicas: &[ShardStatus], lost: &[NodeId]) -> bool {
+    let applied = |is_lost: bool| {
+        let side = |it: &&ShardStatus| lost.contains(&ReplicaId::from_u64(it.replica).node()) == is_lost;
+        replicas.iter().filter(|it| it.shard == row.shard).filter(side).map(|it| it.applied_index).max()
+    };
+    row.shard != META_SHARD && applied(true) > applied(false)
 }

@@ -118,6 +118,12 @@ impl Site<'_> {
                 self.start_empty(i, now + for_ms);
             }),
             Event::Disaster => self.lose_majority(map),
+            // A copy of a shard's only voter serves until a peer answers it: Hapax promises nothing then.
+            Event::SetBack | Event::Clone
+                if !self.load.lost.borrow().is_empty() || map.rows.iter().any(is_regrowing) =>
+            {
+                None
+            }
             Event::SetBack | Event::Clone => self.take_copy(i, event, for_ms),
         }
     }
