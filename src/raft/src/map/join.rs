@@ -4,7 +4,7 @@
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
 //! the old one had.
 
-use super::edit::{edit_by, edit_version};
+use super::edit::{edit_by, edit_version, read_newest};
 use super::{Change, Map, Site};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ids::NodeId;
@@ -64,7 +64,14 @@ pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let join = Change::Join { id: NodeId::from_u64(ask.node), name: ask.name, site };
     // The site of a founder that only an older map has would add it again.
     let changes = |map: &Map| known_sites(router, map).into_iter().chain([join.clone()]).collect();
-    match edit_by(router, &changes, EDIT).await.map(|map| map.to_bytes()) {
+    // The first reply may have been lost. The second one needs no quorum: a recovery waits for every node of the map.
+    let has_joined = |map: &Arc<Map>| matches!(map.with(std::slice::from_ref(&join)), Ok(None));
+    let known = if has_joined(&router.context().map.now()) { Some(read_newest(router).await) } else { None };
+    let joined = match known.filter(has_joined) {
+        Some(map) => Ok(map),
+        None => edit_by(router, &changes, EDIT).await,
+    };
+    match joined.map(|map| map.to_bytes()) {
         Ok(Ok(bytes)) => MapReply { map: Some(bytes.into()) }.into(),
         Ok(Err(error)) => refused(error.to_string()),
         Err(error) => refused(error.to_string()),

@@ -4,9 +4,10 @@ use crate::asks::{claim, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_raft::ids::ReplicaId;
 use hapax_raft::map::moves::Decision;
-use hapax_raft::map::{Change, Row};
+use hapax_raft::map::{Change, Row, join};
 use hapax_raft::replica::Replica;
 use hapax_raft::replica::mover::{Step, Waiting};
+use hapax_wire::peer::{JoinAsk, PeerBody};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,4 +140,23 @@ async fn a_node_at_another_address_corrects_the_map() {
     cluster
         .wait("the map has the address", |it| site(it).is_some_and(|site| site.peer_addr == it.peer_addr(1)))
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_missed_the_reply_to_its_join_gets_the_map_without_a_quorum() {
+    let mut cluster = four_nodes().await;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = silent.local_addr().unwrap().to_string();
+    let ask = JoinAsk {
+        node: 77 << 16,
+        name: "late".into(),
+        zone: String::new(),
+        peer_addr: addr.clone(),
+        client_addr: addr,
+    };
+    let router = Arc::clone(cluster.node(0).node.router());
+    assert!(matches!(join::answer(&router, ask.clone()).await, PeerBody::MapReply(_)));
+    cluster.stop(1).await;
+    cluster.stop(2).await;
+    assert!(matches!(join::answer(&router, ask).await, PeerBody::MapReply(_)));
 }

@@ -120,6 +120,8 @@ impl Site<'_> {
             "a process was down"
         } else if nodes().any(|i| self.has_no_replica(i)) {
             "no replica ran"
+        } else if !self.load.lost.borrow().is_empty() {
+            "a majority was lost, so that nothing may have been written"
         } else {
             return;
         };
