@@ -2,7 +2,7 @@
 //!
 //! Readiness, metrics, status, routing and the placement of leadership all follow [`serving`]. A leader counts as one
 //! only while a quorum confirms it, and a follower has a leader only while it hears from it: after a crash of the other
-//! nodes, both would otherwise believe in it for ever.
+//! nodes, both would otherwise keep believing in it.
 
 use super::disk::Disk;
 use crate::ids::ReplicaId;

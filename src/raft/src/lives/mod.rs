@@ -140,8 +140,8 @@ impl Lives {
         Some(format!(
             "this data directory is older than what node {} has acknowledged, or another process ran on a copy \
              of it: other nodes know of start {} with {} writes, here is start {} with {}. Taking part would \
-             run again what was completed. Put the newest data directory back; if it is lost, leave this node \
-             stopped and the others running (see \"A data directory from the past\" in docs/operations.md)",
+             run again what was completed. Put the newest data directory back; if it is lost, wipe this one \
+             and start the node again (see \"A data directory from the past\" in docs/operations.md)",
             self.me, seen.start, seen.written, here.start, here.written
         ))
     }

@@ -59,106 +59,151 @@ impl ReplicaSupervisor {
     }
 }
 
+/// The reason why a running replica was stopped.
+enum Ended {
+    /// Peers have refused the data directory.
+    Refused,
+    /// It is the only voter, and another process of this node is connected to peers.
+    Displaced,
+    /// Its consensus or its records failed.
+    Failed(String),
+}
+
+/// The step after an attempt to run the replica.
+enum Next {
+    Retry,
+    RetryAfterBackoff,
+    StayStopped,
+}
+
 /// Keeps one replica running: starts it, and restarts it from disk when its consensus dies.
-pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupervisor>, mut stop: Stopping) {
-    let mut pause = RESTART_FIRST;
-    let mut damaged = false;
+pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupervisor>, stop: Stopping) {
     forget_predecessor(&context, &supervisor.placement);
+    let mut task = Supervision { context, supervisor, stop, backoff: RESTART_FIRST, is_damaged: false };
     loop {
-        // Permanently: this node has forgotten what it acknowledged.
-        let mut refused = context.lives.refused();
-        if context.lives.is_refused() {
-            *supervisor.trouble.lock() = Some("the data directory is not the newest".to_owned());
-            return;
+        match task.attempt().await {
+            Next::Retry => {}
+            Next::RetryAfterBackoff => tokio::select! {
+                () = sleep(task.backoff) => task.backoff = (task.backoff * 2).min(RESTART_LONGEST),
+                () = task.stop.wait() => return,
+            },
+            Next::StayStopped => return,
         }
-        if let Some(halted) = context.halts.get(supervisor.placement.shard) {
-            let why = if halted.majority.is_empty() { UNDECIDED } else { OUTVOTED };
-            *supervisor.trouble.lock() = Some(why.to_owned());
+    }
+}
+
+/// The state that lasts from one attempt to the next.
+struct Supervision {
+    context: Arc<Context>,
+    supervisor: Arc<ReplicaSupervisor>,
+    stop: Stopping,
+    backoff: Duration,
+    /// Whether the next start must rebuild the records.
+    is_damaged: bool,
+}
+
+impl Supervision {
+    /// Starts the replica, and runs it until it ends.
+    async fn attempt(&mut self) -> Next {
+        let placement = &self.supervisor.placement;
+        let mut refused = self.context.lives.refused();
+        // Permanently: this node has forgotten what it acknowledged.
+        if self.context.lives.is_refused() {
+            self.report("the data directory is not the newest");
+            return Next::StayStopped;
+        }
+        if let Some(halted) = self.context.halts.get(placement.shard) {
+            self.report(if halted.majority.is_empty() { UNDECIDED } else { OUTVOTED });
             let healed = tokio::select! {
-                healed = heal(&context, &supervisor.placement, &halted) => healed,
-                () = refused.wait() => continue,
-                () = stop.wait() => return,
+                healed = heal(&self.context, placement, &halted) => healed,
+                () = refused.wait() => return Next::Retry,
+                () = self.stop.wait() => return Next::StayStopped,
             };
             if let Err(error) = healed {
-                tracing::error!(shard = supervisor.placement.shard, %error, "could not replace the replica's records yet");
-                *supervisor.trouble.lock() = Some(error.to_string());
-                tokio::select! {
-                    () = sleep(pause) => pause = (pause * 2).min(RESTART_LONGEST),
-                    () = stop.wait() => return,
-                }
-                continue;
+                tracing::error!(shard = placement.shard, %error, "could not replace the replica's records yet");
+                self.report(error);
+                return Next::RetryAfterBackoff;
             }
         }
         let started = tokio::select! {
-            started = Replica::start(&context, &supervisor.placement, damaged) => started,
-            () = refused.wait() => continue,
-            () = stop.wait() => return,
+            started = Replica::start(&self.context, placement, self.is_damaged) => started,
+            () = refused.wait() => return Next::Retry,
+            () = self.stop.wait() => return Next::StayStopped,
         };
         match started {
-            Ok(replica) => {
-                *supervisor.trouble.lock() = None;
-                *supervisor.running.write() = Some(Arc::clone(&replica));
-                context.uncounted.notify_one();
-                bootstrap(&context, &replica);
-                let began = Instant::now();
-                let is_alone = || replica.voters().is_quorum(|voter| voter == supervisor.placement.replica);
-                let died = tokio::select! {
-                    why = watch_group(&context, &replica) => Some(why),
-                    () = refused.wait() => Some(String::new()),
-                    () = context.lives.wait_for_displacement(|is| is && is_alone()) => Some(DISPLACED.to_owned()),
-                    () = stop.wait() => None,
-                };
-                if began.elapsed() > RESTART_LONGEST {
-                    pause = RESTART_FIRST;
-                }
-                damaged = replica.state().damaged.is_up();
-                supervisor.running.write().take();
-                replica.stop().await;
-                let Some(died) = died else { return };
-                tokio::select! {
-                    () = replica.released() => {}
-                    () = stop.wait() => return,
-                }
-                if context.lives.is_refused() {
-                    continue;
-                }
-                if died == DISPLACED {
-                    *supervisor.trouble.lock() = Some(died);
-                    tokio::select! {
-                        () = context.lives.wait_for_displacement(|is| !is) => continue,
-                        () = stop.wait() => return,
-                    }
-                }
-                if replica.state().differs.is_up() {
-                    tracing::error!(shard = supervisor.placement.shard, "the replica stays stopped");
-                    // If a majority has decided, the others need this replica's digests no more.
-                    if context.halts.get(supervisor.placement.shard).is_none_or(|it| it.majority.is_empty()) {
-                        *supervisor.halted.lock() = Some(Arc::clone(replica.state()));
-                    }
-                    *supervisor.trouble.lock() = Some(died);
-                    return;
-                }
-                context.observer.anomaly(supervisor.placement.shard, Anomaly::GroupRebuilt);
-                tracing::error!(
-                    shard = supervisor.placement.shard,
-                    why = died,
-                    "the replica failed and is restarted"
-                );
-                *supervisor.trouble.lock() = Some(died);
-            }
+            Ok(replica) => match self.run(&replica, refused).await {
+                Some(ended) => self.handle_end(&replica, ended).await,
+                None => Next::StayStopped,
+            },
             Err(error) => {
-                tracing::error!(shard = supervisor.placement.shard, %error, "the replica failed to start");
-                *supervisor.trouble.lock() = Some(error.to_string());
-                damaged |= matches!(error, OpenError::Damaged(_));
-                if !is_worth_retrying(&error) {
-                    return;
-                }
+                tracing::error!(shard = placement.shard, %error, "the replica failed to start");
+                self.report(&error);
+                self.is_damaged |= matches!(error, OpenError::Damaged(_));
+                if is_worth_retrying(&error) { Next::RetryAfterBackoff } else { Next::StayStopped }
             }
         }
-        tokio::select! {
-            () = sleep(pause) => pause = (pause * 2).min(RESTART_LONGEST),
-            () = stop.wait() => return,
+    }
+
+    /// Runs a replica until it has ended and released its files; `None` if the supervisor is stopped.
+    async fn run(&mut self, replica: &Arc<Replica>, mut refused: Stopping) -> Option<Ended> {
+        let Self { context, supervisor, stop, .. } = self;
+        *supervisor.trouble.lock() = None;
+        *supervisor.running.write() = Some(Arc::clone(replica));
+        context.uncounted.notify_one();
+        bootstrap(context, replica);
+        let began = Instant::now();
+        let is_alone = || replica.voters().is_quorum(|voter| voter == supervisor.placement.replica);
+        let ended = tokio::select! {
+            why = watch_group(context, replica) => Some(Ended::Failed(why)),
+            () = refused.wait() => Some(Ended::Refused),
+            () = context.lives.wait_for_displacement(|is| is && is_alone()) => Some(Ended::Displaced),
+            () = stop.wait() => None,
+        };
+        if began.elapsed() > RESTART_LONGEST {
+            self.backoff = RESTART_FIRST;
         }
+        self.is_damaged = replica.state().damaged.is_up();
+        supervisor.running.write().take();
+        replica.stop().await;
+        let ended = ended?;
+        tokio::select! {
+            () = replica.released() => Some(if context.lives.is_refused() { Ended::Refused } else { ended }),
+            () = stop.wait() => None,
+        }
+    }
+
+    async fn handle_end(&mut self, replica: &Replica, ended: Ended) -> Next {
+        let shard = self.supervisor.placement.shard;
+        match ended {
+            // The next attempt reports it.
+            Ended::Refused => Next::Retry,
+            Ended::Displaced => {
+                self.report(DISPLACED);
+                tokio::select! {
+                    () = self.context.lives.wait_for_displacement(|is| !is) => Next::Retry,
+                    () = self.stop.wait() => Next::StayStopped,
+                }
+            }
+            Ended::Failed(why) if replica.state().differs.is_up() => {
+                tracing::error!(shard, "the replica stays stopped");
+                // If a majority has decided, the others need this replica's digests no more.
+                if self.context.halts.get(shard).is_none_or(|it| it.majority.is_empty()) {
+                    *self.supervisor.halted.lock() = Some(Arc::clone(replica.state()));
+                }
+                self.report(why);
+                Next::StayStopped
+            }
+            Ended::Failed(why) => {
+                self.context.observer.anomaly(shard, Anomaly::GroupRebuilt);
+                tracing::error!(shard, why, "the replica failed and is restarted");
+                self.report(why);
+                Next::RetryAfterBackoff
+            }
+        }
+    }
+
+    fn report(&self, trouble: impl std::fmt::Display) {
+        *self.supervisor.trouble.lock() = Some(trouble.to_string());
     }
 }
 
