@@ -17,10 +17,10 @@ use crate::record::ViewLevel;
 use crate::reply::Reply;
 use crate::request::Ask;
 use crate::text::Principal;
+use foldhash::fast::FixedState;
 use indexmap::IndexMap;
-use siphasher::sip::SipHasher13;
+use smol_str::SmolStr;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::BuildHasherDefault;
 
 /// The roles that a client can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -100,10 +100,8 @@ impl Permit {
 /// One client's roles, each with its scopes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Client {
-    caller: Vec<Scope>,
-    reader: Vec<Scope>,
-    operator: Vec<Scope>,
-    admin: Vec<Scope>,
+    /// One allocation, because a check among thousands of clients mostly waits for memory.
+    scopes: Box<[(Role, Scope)]>,
     monitor: bool,
     rate: Option<u32>,
 }
@@ -123,7 +121,7 @@ pub enum Grants<'a> {
 
 /// Looked up for every frame, possibly among thousands of clients. The hash key can be fixed: the names are the
 /// company's own.
-type Clients = IndexMap<Principal, Client, BuildHasherDefault<SipHasher13>>;
+type Clients = IndexMap<SmolStr, Client, FixedState>;
 
 /// A checked access table, indexed for lookup on every call.
 #[derive(Clone, Debug, Default)]
@@ -177,7 +175,7 @@ impl Access {
         match &self.clients {
             _ if principal.is_cluster() => Grants::Node,
             None => Grants::All,
-            Some(clients) => clients.get(principal).map_or(Grants::Unlisted, Grants::Of),
+            Some(clients) => clients.get(principal.as_str()).map_or(Grants::Unlisted, Grants::Of),
         }
     }
 
@@ -204,7 +202,7 @@ impl Access {
     /// As for [`Access::check`].
     pub fn check_monitor(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
-        match clients.get(principal) {
+        match clients.get(principal.as_str()) {
             Some(client) if client.monitor => Ok(()),
             Some(_) => Err(forbidden("verb", "this needs the role monitor")),
             None => Err(unlisted()),
@@ -217,8 +215,8 @@ impl Access {
     /// As [`Access::check`].
     pub fn check_cluster(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
-        let client = clients.get(principal).ok_or_else(unlisted)?;
-        needs(Role::Admin, &client.admin, &Place { tenant: RESERVED_TENANT, operation: None })
+        let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
+        client.needs(Role::Admin, &Place { tenant: RESERVED_TENANT, operation: None })
     }
 
     /// Whether a client may export whole shards: it needs the role reader for every tenant and operation.
@@ -227,8 +225,8 @@ impl Access {
     /// As [`Access::check`].
     pub fn check_export(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
-        let client = clients.get(principal).ok_or_else(unlisted)?;
-        if client.reader.iter().any(Scope::covers_everything) {
+        let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
+        if client.scopes_of(Role::Reader).any(Scope::covers_everything) {
             return Ok(());
         }
         Err(forbidden("tenant", "a backup needs the role reader for `*`"))
@@ -240,7 +238,7 @@ impl Access {
     /// `unauthenticated`, definite.
     pub fn check_listed(&self, principal: &Principal) -> Result<(), Refusal> {
         match &self.clients {
-            Some(clients) if !clients.contains_key(principal) => Err(unlisted()),
+            Some(clients) if !clients.contains_key(principal.as_str()) => Err(unlisted()),
             _ => Ok(()),
         }
     }
@@ -248,7 +246,7 @@ impl Access {
     /// The client's limit on calls per second to one node; `None` for no limit.
     #[must_use]
     pub fn rate(&self, principal: &Principal) -> Option<u32> {
-        self.clients.as_ref()?.get(principal)?.rate
+        self.clients.as_ref()?.get(principal.as_str())?.rate
     }
 
     /// The client that owns the token with this SHA-256.
@@ -270,7 +268,7 @@ impl Access {
     #[must_use]
     pub fn keeps(&self, before: &Self, principal: &Principal) -> bool {
         let of = |access: &Self| match &access.clients {
-            Some(clients) => clients.get(principal).cloned(),
+            Some(clients) => clients.get(principal.as_str()).cloned(),
             None => None,
         };
         match (of(before), of(self)) {
@@ -298,26 +296,24 @@ impl Grants<'_> {
             Self::All => return Ok(Permit::OPEN),
             Self::Of(client) => client,
         };
-        let needs = |role, scopes: &[Scope], address| {
-            needs(role, scopes, &Place::of(address)).map(|()| Permit::role(role))
-        };
+        let needs = |role, address| client.needs(role, &Place::of(address)).map(|()| Permit::role(role));
         match ask {
-            Ask::Claim(ask) => needs(Role::Caller, &client.caller, &ask.address),
-            Ask::Renew(ask) => needs(Role::Caller, &client.caller, &ask.address),
-            Ask::Complete(ask) => needs(Role::Caller, &client.caller, &ask.address),
-            Ask::Release(ask) | Ask::ReleaseUnknown(ask) => needs(Role::Caller, &client.caller, &ask.address),
-            Ask::Resolve(ask) => needs(Role::Operator, &client.operator, &ask.address),
-            Ask::Correct(ask) => needs(Role::Operator, &client.operator, &ask.address),
+            Ask::Claim(ask) => needs(Role::Caller, &ask.address),
+            Ask::Renew(ask) => needs(Role::Caller, &ask.address),
+            Ask::Complete(ask) => needs(Role::Caller, &ask.address),
+            Ask::Release(ask) | Ask::ReleaseUnknown(ask) => needs(Role::Caller, &ask.address),
+            Ask::Resolve(ask) => needs(Role::Operator, &ask.address),
+            Ask::Correct(ask) => needs(Role::Operator, &ask.address),
             Ask::Forget(ask) if ask.mode == ForgetMode::Erase && !ask.force => {
-                needs(Role::Operator, &client.operator, &ask.address)
+                needs(Role::Operator, &ask.address)
             }
-            Ask::Forget(ask) => needs(Role::Admin, &client.admin, &ask.address),
+            Ask::Forget(ask) => needs(Role::Admin, &ask.address),
             Ask::Get(ask) => client.reads(
                 &Place::of(&ask.address),
                 &[
-                    (Role::Caller, &client.caller, ReadRights::CALLER),
-                    (Role::Reader, &client.reader, ReadRights::READER),
-                    (Role::Operator, &client.operator, ReadRights::OPERATOR),
+                    (Role::Caller, ReadRights::CALLER),
+                    (Role::Reader, ReadRights::READER),
+                    (Role::Operator, ReadRights::OPERATOR),
                 ],
             ),
             Ask::List(ask) => {
@@ -327,10 +323,7 @@ impl Grants<'_> {
                 };
                 client.reads(
                     &place,
-                    &[
-                        (Role::Reader, &client.reader, ReadRights::READER),
-                        (Role::Operator, &client.operator, ReadRights::OPERATOR),
-                    ],
+                    &[(Role::Reader, ReadRights::READER), (Role::Operator, ReadRights::OPERATOR)],
                 )
             }
         }
@@ -338,47 +331,43 @@ impl Grants<'_> {
 }
 
 impl Client {
+    fn scopes_of(&self, role: Role) -> impl Iterator<Item = &Scope> {
+        self.scopes.iter().filter(move |(own, _)| *own == role).map(|(_, scope)| scope)
+    }
+
+    fn has(&self, role: Role, place: &Place<'_>) -> bool {
+        self.scopes_of(role).any(|scope| scope.covers(place.tenant, place.operation))
+    }
+
+    fn needs(&self, role: Role, place: &Place<'_>) -> Result<(), Refusal> {
+        if self.has(role, place) { Ok(()) } else { Err(uncovered(role, self.scopes_of(role), place)) }
+    }
+
     /// The combined read rights of all roles that cover the place.
-    fn reads(&self, place: &Place<'_>, roles: &[(Role, &Vec<Scope>, ReadRights)]) -> Result<Permit, Refusal> {
+    fn reads(&self, place: &Place<'_>, roles: &[(Role, ReadRights)]) -> Result<Permit, Refusal> {
         let mut found: Option<Permit> = None;
-        for (role, scopes, reads) in roles {
-            if scopes.iter().any(|scope| scope.covers(place.tenant, place.operation)) {
-                let reads = found.map_or(*reads, |found| found.reads.and(*reads));
-                found = Some(Permit { role: *role, reads });
-            }
+        for (role, reads) in roles.iter().filter(|(role, _)| self.has(*role, place)) {
+            let reads = found.map_or(*reads, |found| found.reads.and(*reads));
+            found = Some(Permit { role: *role, reads });
         }
         found.ok_or_else(|| {
-            let scopes: Vec<Scope> = roles.iter().flat_map(|(_, scopes, _)| (*scopes).clone()).collect();
-            let role = roles.first().map_or(Role::Reader, |(role, ..)| *role);
-            uncovered(role, &scopes, place)
+            let role = roles.first().map_or(Role::Reader, |(role, _)| *role);
+            uncovered(role, roles.iter().flat_map(|(role, _)| self.scopes_of(*role)), place)
         })
     }
 
     fn has_all_of(&self, before: &Self) -> bool {
-        let all = |now: &[Scope], before: &[Scope]| {
-            before.iter().all(|scope| now.iter().any(|now| now.contains(scope)))
-        };
-        all(&self.caller, &before.caller)
-            && all(&self.reader, &before.reader)
-            && all(&self.operator, &before.operator)
-            && all(&self.admin, &before.admin)
+        before.scopes.iter().all(|(role, scope)| self.scopes_of(*role).any(|own| own.contains(scope)))
             && (self.monitor || !before.monitor)
     }
 }
 
-fn needs(role: Role, scopes: &[Scope], place: &Place<'_>) -> Result<(), Refusal> {
-    if scopes.iter().any(|scope| scope.covers(place.tenant, place.operation)) {
-        return Ok(());
-    }
-    Err(uncovered(role, scopes, place))
-}
-
 /// The refusal for a place that no scope covers, naming the field at fault.
-fn uncovered(role: Role, scopes: &[Scope], place: &Place<'_>) -> Refusal {
-    let role = role.name();
-    if scopes.is_empty() {
+fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, place: &Place<'_>) -> Refusal {
+    let (role, mut scopes) = (role.name(), scopes.peekable());
+    if scopes.peek().is_none() {
         forbidden("verb", &format!("this needs the role {role}"))
-    } else if !scopes.iter().any(|scope| scope.covers_tenant(place.tenant)) {
+    } else if !scopes.any(|scope| scope.covers_tenant(place.tenant)) {
         forbidden("tenant", &format!("the role {role} is not granted for the tenant {}", place.tenant))
     } else if place.operation.is_none() {
         forbidden("operation", &format!("the role {role} is not granted for all operations: name one"))

@@ -87,8 +87,13 @@ impl Tenant {
     /// Whether `path` is this tenant or one below it, by whole segments: `acme` covers `acme/eu`, not `acme2`.
     #[must_use]
     pub fn covers(&self, path: &str) -> bool {
-        path.strip_prefix(&*self.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        tenant_covers(&self.0, path)
     }
+}
+
+/// As [`Tenant::covers`], for a tenant that is stored as text.
+pub(crate) fn tenant_covers(tenant: &str, path: &str) -> bool {
+    path.strip_prefix(tenant).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The name of an operation: 1–128 name bytes (`a-z 0-9 . _ -`).

@@ -46,8 +46,18 @@ const ARROWS: [(&str, &str, &[&str]); 12] = [
 ];
 
 /// Crates that the core may know: bytes, errors, hashes with a fixed key.
-const CORE_KNOWS: [&str; 8] =
-    ["bincode", "bytes", "indexmap", "serde", "sha2", "siphasher", "thiserror", "xxhash-rust"];
+const CORE_KNOWS: [&str; 10] = [
+    "bincode",
+    "bytes",
+    "foldhash",
+    "indexmap",
+    "serde",
+    "sha2",
+    "siphasher",
+    "smol_str",
+    "thiserror",
+    "xxhash-rust",
+];
 
 fn manifest(folder: &str) -> Table {
     let path = root().join(folder).join("Cargo.toml");

@@ -1,22 +1,23 @@
 //! The scope in which a role holds: `TENANT[:OPERATION]`.
 
-use crate::address::{Operation, Tenant};
+use crate::address::{Operation, Tenant, tenant_covers};
 use crate::error::Invalid;
+use smol_str::SmolStr;
 
-/// A tenant with all tenants below it, and one, some or all operations.
+/// A tenant with all tenants below it, and one, some or all operations. Short names are stored inline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scope {
     /// `None` for every tenant.
-    tenant: Option<Tenant>,
+    tenant: Option<SmolStr>,
     operations: Operations,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Operations {
     All,
-    One(Operation),
+    One(SmolStr),
     /// All operations whose names start with this prefix.
-    From(String),
+    From(SmolStr),
 }
 
 impl Scope {
@@ -26,11 +27,11 @@ impl Scope {
     /// [`Invalid`] names `tenant` or `operation`.
     pub fn new(text: &str) -> Result<Self, Invalid> {
         let (tenant, operation) = text.split_once(':').map_or((text, "*"), |(tenant, rest)| (tenant, rest));
-        let tenant = if tenant == "*" { None } else { Some(Tenant::new(tenant)?) };
+        let tenant = if tenant == "*" { None } else { Some(Tenant::new(tenant)?.as_str().into()) };
         let operations = match operation.strip_suffix('*') {
             Some("") => Operations::All,
-            Some(start) => Operations::From(Operation::new(start)?.as_str().to_owned()),
-            None => Operations::One(Operation::new(operation)?),
+            Some(start) => Operations::From(Operation::new(start)?.as_str().into()),
+            None => Operations::One(Operation::new(operation)?.as_str().into()),
         };
         Ok(Self { tenant, operations })
     }
@@ -38,13 +39,13 @@ impl Scope {
     /// Whether the scope includes an operation of a tenant; `None` asks for all its operations.
     #[must_use]
     pub fn covers(&self, tenant: &str, operation: Option<&str>) -> bool {
-        let covers_operation = match (&self.operations, operation) {
+        let covers_operation = || match (&self.operations, operation) {
             (Operations::All, _) => true,
             (Operations::One(own), Some(operation)) => own.as_str() == operation,
             (Operations::From(start), Some(operation)) => operation.starts_with(start.as_str()),
             (Operations::One(_) | Operations::From(_), None) => false,
         };
-        covers_operation && self.covers_tenant(tenant)
+        self.covers_tenant(tenant) && covers_operation()
     }
 
     /// Whether the scope is `*`.
@@ -64,7 +65,7 @@ impl Scope {
         };
         let has_tenant = match (&self.tenant, &other.tenant) {
             (None, _) => true,
-            (Some(own), Some(other)) => own.covers(other.as_str()),
+            (Some(own), Some(other)) => tenant_covers(own, other),
             (Some(_), None) => false,
         };
         has_operations && has_tenant
@@ -73,6 +74,6 @@ impl Scope {
     /// Whether the scope includes a tenant, for at least some operations.
     #[must_use]
     pub fn covers_tenant(&self, tenant: &str) -> bool {
-        self.tenant.as_ref().is_none_or(|own| own.covers(tenant))
+        self.tenant.as_ref().is_none_or(|own| tenant_covers(own, tenant))
     }
 }

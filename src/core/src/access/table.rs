@@ -1,6 +1,6 @@
 //! The contents of `access.toml`, and the rules for them.
 
-use super::{Access, Client, Clients, Scope};
+use super::{Access, Client, Clients, Role, Scope};
 use crate::error::Invalid;
 use crate::text::Principal;
 use serde::{Deserialize, Serialize};
@@ -100,7 +100,7 @@ impl Access {
                     return Err(AccessError { field: field(), why: "is given twice" });
                 }
             }
-            clients.insert(principal, client.check(&path)?);
+            clients.insert(name.into(), client.check(&path)?);
         }
         access.clients = Some(clients);
         Ok(access)
@@ -109,22 +109,21 @@ impl Access {
 
 impl ClientTable {
     fn check(&self, path: &str) -> Result<Client, AccessError> {
-        let scopes = |role: &str, texts: &[String]| {
-            let scope = |(i, text): (usize, &String)| {
+        let roles = [
+            (Role::Caller, &self.caller),
+            (Role::Reader, &self.reader),
+            (Role::Operator, &self.operator),
+            (Role::Admin, &self.admin),
+        ];
+        let mut scopes = Vec::with_capacity(roles.iter().map(|(_, texts)| texts.len()).sum());
+        for (role, texts) in roles {
+            for (i, text) in texts.iter().enumerate() {
                 let at =
-                    |invalid: Invalid| AccessError { field: format!("{path}.{role}[{i}]"), why: invalid.why };
-                Scope::new(text).map_err(at)
-            };
-            texts.iter().enumerate().map(scope).collect::<Result<Vec<_>, _>>()
-        };
-        Ok(Client {
-            caller: scopes("caller", &self.caller)?,
-            reader: scopes("reader", &self.reader)?,
-            operator: scopes("operator", &self.operator)?,
-            admin: scopes("admin", &self.admin)?,
-            monitor: self.monitor,
-            rate: self.rate,
-        })
+                    |Invalid { why, .. }| AccessError { field: format!("{path}.{}[{i}]", role.name()), why };
+                scopes.push((role, Scope::new(text).map_err(at)?));
+            }
+        }
+        Ok(Client { scopes: scopes.into(), monitor: self.monitor, rate: self.rate })
     }
 }
 
