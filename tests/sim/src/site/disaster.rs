@@ -39,7 +39,7 @@ impl Site<'_> {
         Some(())
     }
 
-    /// Names the lost nodes to whoever runs the recovery, and drops the old replicas of shards that are whole again.
+    /// Names the lost nodes to the host that runs the recovery, and drops the old replicas of shards that are whole again.
     pub(super) fn tend_recovery(&mut self, map: &Map) {
         if self.disaster_ms.is_none() {
             return;

@@ -46,6 +46,8 @@ pub(super) struct Operator {
     pub(super) copy: Option<DiskCopy>,
     /// Nodes whose disk was lost or damaged.
     pub(super) affected: BTreeSet<NodeId>,
+    /// Those of them whose log was damaged.
+    pub(super) damaged_logs: BTreeSet<NodeId>,
     /// Nodes that are gone for good, and when the operator notices, ms.
     pub(super) dead: BTreeMap<NodeId, u64>,
     pub(super) orders: Vec<(&'static str, Change)>,
@@ -136,7 +138,7 @@ impl Site<'_> {
                 self.happened("left the map", i);
                 self.switch_off(i);
             } else if now >= self.plan.heal_at_ms
-                && self.machines[i].node().is_some_and(|node| is_damaged_again(&node))
+                && self.machines[i].node().is_some_and(|node| self.needs_wipe(id, &node))
                 && self.try_lose(i, now)
             {
                 self.happened("wipe after damage", i);
@@ -154,6 +156,12 @@ impl Site<'_> {
                 );
             }
         }
+    }
+
+    fn needs_wipe(&self, id: NodeId, node: &Node) -> bool {
+        // Damage to the last write looks like a torn write. If peers knew of that write, they refuse the node.
+        let lost_last_write = self.operator.damaged_logs.contains(&id) && node.context().lives.is_refused();
+        lost_last_write || is_damaged_again(node)
     }
 
     fn keep_enough_nodes(&mut self, map: &Map) {

@@ -3,6 +3,7 @@
 //! Contract: a fault waits while nothing is there for it to strike, or another one is in its way. It
 //! stays for its time, and longer until it had an effect: a little beyond all others if it must be.
 
+use super::operator::Use;
 use super::{AGAIN_MS, Active, RESERVE_BYTES, Site};
 use crate::fault::Fault::{PowerAtOp, Restart, SyncError, WriteError};
 use crate::fault::{Fault, Planned, Whom};
@@ -133,7 +134,13 @@ impl Site<'_> {
                 had
             }
             Fault::RecordsRot(_) => machine.engine().rot(self.random.next_u64()),
-            _ => damage_log(machine, self.random.next_u64()),
+            _ => {
+                let is_damaged = damage_log(machine, self.random.next_u64());
+                if is_damaged && let Use::Member(id) = self.operator.uses[i] {
+                    self.operator.damaged_logs.insert(id);
+                }
+                is_damaged
+            }
         }
     }
 
