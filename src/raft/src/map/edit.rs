@@ -54,8 +54,15 @@ pub enum EditError {
 
 /// The newest map; if the meta shard does not answer soon, the newest that this node has.
 pub async fn read_newest(router: &Arc<Router>) -> Arc<Map> {
-    let map = router.context().map.now();
-    let _newer_is_taken = timeout(READ, prove(router, map.version)).await;
+    let version = || router.context().map.now().version;
+    // A proof that finds the next version takes it, and that one need not be the newest either.
+    let catch_up = async {
+        while let known = version()
+            && prove(router, known).await.is_err()
+            && version() > known
+        {}
+    };
+    let _newer_is_taken = timeout(READ, catch_up).await;
     router.context().map.now()
 }
 
