@@ -236,16 +236,25 @@ impl Lives {
         }
     }
 
+    /// Notes that a peer could not be greeted. That does not show that the other process has ended: a refusal by this peer
+    /// stands unless another peer accepts this process.
+    pub fn set_unreachable(&self, peer: NodeId) {
+        let is_accepted = !self.state.lock().connected.is_empty();
+        if is_accepted {
+            self.set_displaced(peer, false);
+        }
+    }
+
     /// The reason why this process has to wait, if it has to: another one of the same node is connected to peers.
     #[must_use]
     pub fn displacement(&self) -> Option<&'static str> {
         (!self.displaced_at.borrow().is_empty()).then_some(DISPLACED)
     }
 
-    /// Waits until a condition holds. It is checked when the displacement changes, and gets whether there is one.
-    pub async fn wait_for_displacement(&self, holds: impl Fn(bool) -> bool) {
+    /// Waits until this process is displaced, or until it is not.
+    pub async fn wait_for_displacement(&self, is_displaced: bool) {
         let mut changes = self.displaced_at.subscribe();
-        let _sender_lives = changes.wait_for(|peers| holds(!peers.is_empty())).await;
+        let _sender_lives = changes.wait_for(|peers| peers.is_empty() != is_displaced).await;
     }
 
     /// Notes the life of a connected peer, or that its connection has ended.

@@ -409,10 +409,10 @@ impl LinkTask {
     async fn connect(&self, addr: &str) -> Result<(Stream, Decoder, Option<u64>), ConnectError> {
         let dialled = dial(addr, &self.me, Channel::Control, self.connect).await;
         let (mut stream, mut decoder, welcome) =
-            dialled.inspect_err(|_| self.lives.set_displaced(self.peer, false))?;
+            dialled.inspect_err(|_| self.lives.set_unreachable(self.peer))?;
         let found = NodeId::from_u64(welcome.node);
         if found != self.peer {
-            self.lives.set_displaced(self.peer, false);
+            self.lives.set_unreachable(self.peer);
             self.tell(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
@@ -421,7 +421,14 @@ impl LinkTask {
             .agree(Versions { min: welcome.version, max: welcome.version })
             .map_err(HandshakeError::Stranger)?;
         let greeted = timeout(self.connect, greet(&self.lives, self.peer, &mut stream, &mut decoder)).await;
-        self.lives.set_displaced(self.peer, matches!(greeted, Ok(Err(GreetError::Displaced))));
+        match greeted {
+            Ok(Err(GreetError::Displaced)) => self.lives.set_displaced(self.peer, true),
+            // The peer has accepted this process, whatever this one makes of the peer.
+            Ok(Ok(_) | Err(GreetError::Taken | GreetError::Lacks)) => {
+                self.lives.set_displaced(self.peer, false)
+            }
+            Ok(Err(_)) | Err(_) => self.lives.set_unreachable(self.peer),
+        }
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
         if self.map.read().as_ref().is_some_and(|map| map.version > 1) {

@@ -33,7 +33,8 @@ const UNDECIDED: &str =
     "replicas differ and no majority agrees: see \"Digests differ\" in docs/operations.md";
 
 /// The trouble of a replica that is a quorum by itself: peers cannot keep a copy of it from granting keys.
-const DISPLACED: &str = "it is the only voter, and waits until the other process of this node has ended";
+const DISPLACED: &str = "it is the only voter, and waits until the other process of this node has ended; \
+    if there is none and no peer answers, restart this node";
 
 /// The place of a replica on this node, whether it is running, starting or out of service.
 pub(crate) struct ReplicaSupervisor {
@@ -152,11 +153,10 @@ impl Supervision {
         context.uncounted.notify_one();
         bootstrap(context, replica);
         let began = Instant::now();
-        let is_alone = || replica.voters().is_quorum(|voter| voter == supervisor.placement.replica);
         let ended = tokio::select! {
             why = watch_group(context, replica) => Some(Ended::Failed(why)),
             () = refused.wait() => Some(Ended::Refused),
-            () = context.lives.wait_for_displacement(|is| is && is_alone()) => Some(Ended::Displaced),
+            () = wait_until_displaced_alone(context, replica) => Some(Ended::Displaced),
             () = stop.wait() => None,
         };
         if began.elapsed() > RESTART_LONGEST {
@@ -180,7 +180,7 @@ impl Supervision {
             Ended::Displaced => {
                 self.report(DISPLACED);
                 tokio::select! {
-                    () = self.context.lives.wait_for_displacement(|is| !is) => Next::Retry,
+                    () = self.context.lives.wait_for_displacement(false) => Next::Retry,
                     () = self.stop.wait() => Next::StayStopped,
                 }
             }
@@ -204,6 +204,22 @@ impl Supervision {
 
     fn report(&self, trouble: impl std::fmt::Display) {
         *self.supervisor.trouble.lock() = Some(trouble.to_string());
+    }
+}
+
+/// Waits until this process is displaced while the replica is a quorum by itself. Either may happen first: a replica that
+/// has just started does not know its voters yet.
+async fn wait_until_displaced_alone(context: &Context, replica: &Replica) {
+    let mut metrics = replica.raft().server_metrics();
+    loop {
+        context.lives.wait_for_displacement(true).await;
+        if replica.voters().is_quorum(|voter| voter == replica.placement().replica) {
+            return;
+        }
+        if metrics.changed().await.is_err() {
+            // The consensus has ended, which `watch_group` reports.
+            return std::future::pending().await;
+        }
     }
 }
 

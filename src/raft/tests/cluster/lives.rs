@@ -5,6 +5,7 @@ use crate::harness::{Cluster, Setup};
 use crate::node::{Home, Storage, TestNode};
 use hapax_core::Reply;
 use hapax_raft::config::Timing;
+use hapax_raft::ids::NodeId;
 use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
 use std::sync::Arc;
@@ -156,6 +157,26 @@ async fn a_copy_of_the_only_voter_stops_its_replica() {
     complete_all(&cluster, 0, "charge").await;
     let reply = ask_node(&twin, claim("charge-0", 2, 0), 500).await.reply;
     assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
+}
+
+/// On one thread, so that the refusal comes before the replica has opened.
+#[tokio::test]
+async fn the_only_voter_stays_stopped_from_an_early_refusal_until_a_peer_accepts_it() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
+    cluster.stop(0).await;
+    cluster.start(0).await;
+    let node = &cluster.node(0).node;
+    let (lives, refusing, accepting) = (&node.context().lives, NodeId::from_u64(77), NodeId::from_u64(78));
+    lives.set_displaced(refusing, true);
+    let stopped = || node.troubles().iter().filter(|(_, why)| why.contains("only voter")).count();
+    cluster.wait("the data shard and the meta shard have stopped", |_| stopped() == 2).await;
+
+    lives.set_unreachable(refusing);
+    assert!(lives.displacement().is_some(), "a partition must not restart a copy");
+
+    lives.set_connected(accepting, Some(1));
+    lives.set_unreachable(refusing);
+    complete_all(&cluster, 0, "charge").await;
 }
 
 /// A node that was away meets the copy first, which dials it, and takes it for the one that it knew.
