@@ -28,7 +28,7 @@ use hapax_store::disk::Disk;
 use hapax_store::log::{Log, LogError};
 use hapax_wire::Decoder;
 use hapax_wire::peer::{
-    Channel, MapAsk, MeetAsk, MeetReply, PeerBody, PeerFrame, Roster, RosterAsk, RosterNode,
+    Channel, LivesAsk, MapAsk, MeetAsk, MeetReply, PeerBody, PeerFrame, Roster, RosterAsk, RosterNode,
 };
 use hapax_wire::version::VERSION_OF_MAPS;
 use meeting::Meeting;
@@ -73,8 +73,8 @@ pub enum FormationError {
     Log(#[from] LogError),
     /// The log is empty although the cluster was formed.
     #[error(
-        "the log is empty although this node was in the cluster: a part of the data directory was wiped; wipe all of \
-         it to let the node join as a new one"
+        "the log is empty although this node was in the cluster: a part of the data directory was wiped. If the other \
+         nodes serve, wipe all of it to let this one join as a new one; otherwise keep it, and see docs/backup.md"
     )]
     LogWiped,
     /// There are replicas, but nothing says where they belong.
@@ -227,6 +227,10 @@ async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option
 async fn changed_map(host: &Host, addr: &str) -> Option<Blob> {
     let dialled = dial(addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
     let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
+    // First, so that a copy finds out what it is and keeps its map to itself.
+    exchange(&mut stream, &mut decoder, LivesAsk { lives: host.lives().report_of_others() }.into())
+        .await
+        .ok()?;
     match exchange(&mut stream, &mut decoder, MapAsk { version: 1 }.into()).await {
         Ok(PeerBody::MapReply(reply)) => reply.map,
         _ => None,

@@ -37,8 +37,8 @@ pub async fn last_round(context: &Context) {
 async fn round(context: &Context, entries: &mut u64) {
     let (lives, links) = (&context.lives, &context.links);
     let written = context.log.stats().entries;
-    if std::mem::replace(entries, written) != written {
-        lives.grew();
+    if *entries != written && lives.count_growth() {
+        *entries = written;
     }
     // Peers learn only what is durable, so that they never know more of this node than its next process will.
     match lives.save().await {

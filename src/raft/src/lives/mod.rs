@@ -8,6 +8,8 @@
 //!   the log grows. Both are stored in the log itself, whose order lets one number stand for all replicas: a directory
 //!   that has it has everything from before it. Peers learn neither before it is durable, so an honest node is never
 //!   refused, whichever node loses power at any time.
+//! - The count rises by one step for each time that a peer has accepted the life. A copy that writes alone, as the only
+//!   voter of a shard can, thus never overtakes the node that it was made from.
 //! - Two nodes compare their lives before a vote or an entry passes between them, so that no quorum forms without that;
 //!   then twice a second. Each keeps the newest life that it knows of every node, and passes it on.
 //! - A node that knows of something that a peer lacks gives it no vote and no entry, and accepts none. The peer learns
@@ -80,6 +82,8 @@ struct State {
     connected: HashMap<NodeId, u64>,
     /// The life in which each peer was last found to lack something: each is logged once.
     lacking: HashMap<NodeId, u64>,
+    /// Whether a peer has accepted this life since its count last rose.
+    is_witnessed: bool,
 }
 
 impl Lives {
@@ -106,6 +110,7 @@ impl Lives {
                 nodes: Vec::new(),
                 connected: HashMap::new(),
                 lacking: HashMap::new(),
+                is_witnessed: false,
             }),
             saving: tokio::sync::Mutex::default(),
             refused: StopFlag::new(),
@@ -152,6 +157,13 @@ impl Lives {
         self.refused.is_up()
     }
 
+    /// Whether a peer takes this process for a copy. Its map may then have versions that the cluster never published, and
+    /// must not reach other nodes.
+    #[must_use]
+    pub fn may_be_copy(&self) -> bool {
+        self.is_refused() || self.displacement().is_some()
+    }
+
     /// Waits until this node must not take part any more.
     #[must_use]
     pub fn refused(&self) -> Stopping {
@@ -181,16 +193,24 @@ impl Lives {
         Ok(state.now.report(&state.durable, &self.addresses))
     }
 
+    /// A report without this node's own lives. It needs no write, and no peer accepts this node by it.
+    #[must_use]
+    pub fn report_of_others(&self) -> Report {
+        self.state.lock().now.report(&Record::default(), &self.addresses)
+    }
+
     /// Handles a peer's report; returns how the peer's directory compares.
     pub async fn receive(&self, from: NodeId, report: &Report) -> Standing {
         let here = report.own.first().copied().unwrap_or_default();
         let Findings { peer_lacks, own_lacks, is_new } = {
             let mut state = self.state.lock();
-            let State { now, nodes, connected, .. } = &mut *state;
+            let State { now, nodes, connected, is_witnessed, .. } = &mut *state;
             // It may run on a copy of a directory that is in use: it waits until that process has ended.
             if connected.get(&from).is_some_and(|connected| *connected != here.id) {
                 return Standing::Taken;
             }
+            let me = (self.me.as_u64(), now.now().id);
+            *is_witnessed |= report.known.iter().any(|known| (known.node, known.life.id) == me);
             now.merge(self.me, from, report, nodes)
         };
         if own_lacks.is_some() {
@@ -290,9 +310,14 @@ impl Lives {
         Ok(())
     }
 
-    /// Notes that the log has grown since this was last called.
-    fn grew(&self) {
-        self.state.lock().now.grew();
+    /// Counts that the log has grown; returns false if that has to wait until a peer accepts this life again.
+    fn count_growth(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_witnessed = std::mem::take(&mut state.is_witnessed);
+        if is_witnessed {
+            state.now.grew();
+        }
+        is_witnessed
     }
 }
 

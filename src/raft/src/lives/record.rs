@@ -23,8 +23,7 @@ const BYTES_MAX: usize = 1 << 20;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<BYTES_MAX>> =
     bincode::config::standard().with_limit::<BYTES_MAX>();
 
-/// How much a log may grow, as lives count it, without any peer taking part: replicas that start for the first time
-/// write their membership.
+/// How much the log of a copy may grow, as lives count it, while a peer briefly takes it for the node.
 const ALONE: u64 = 4;
 
 /// The bytes that earlier versions stored instead.
@@ -237,7 +236,7 @@ fn continues(own: &[Life], seen: &Life) -> bool {
     if now.start == 0 || (now.start, now.id) == (seen.start, seen.id) {
         return true;
     }
-    // An older directory has not written more than the newest: it would have had to take part for that.
+    // An older directory has not written more than the newest: peers would have had to accept it for that.
     let went_on = now.written > seen.written + ALONE;
     went_on
         || match own.iter().find(|life| life.start == seen.start) {

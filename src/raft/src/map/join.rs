@@ -85,10 +85,9 @@ pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
     let correct = async {
         loop {
             sleep(COMPARE).await;
-            let is_in_doubt = context.lives.is_refused() || context.lives.displacement().is_some();
             let map = context.map.now();
             // On this version only: on a later one, the change could add a node again that was removed.
-            if let Some(change) = correction(&map, &context.config).filter(|_| !is_in_doubt)
+            if let Some(change) = correction(&map, &context.config).filter(|_| !context.lives.may_be_copy())
                 && matches!(edit_version(&router, &map, &[change]).await, Ok(true))
             {
                 return;

@@ -431,7 +431,7 @@ impl LinkTask {
         }
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
-        if self.map.read().as_ref().is_some_and(|map| map.version > 1) {
+        if !self.lives.may_be_copy() && self.map.read().as_ref().is_some_and(|map| map.version > 1) {
             self.tell(&mut stream, welcome.version).await;
         }
         self.version.store(welcome.version, Ordering::Relaxed);

@@ -23,9 +23,9 @@ use crate::types::Types;
 use bytes::BytesMut;
 use hapax_core::{Answer, ErrorCode, Refusal, Reply};
 use hapax_wire::peer::{
-    AppendOutcome, AppendReply, Ballot, ClockReply, Forward, ForwardReplies, ForwardedAnswer, MapReply,
-    MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, Refused, RosterReply, SnapshotAsk, SnapshotReply,
-    Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
+    AppendOutcome, AppendReply, Ballot, ClockReply, Forward, ForwardReplies, ForwardedAnswer, MapAsk,
+    MapReply, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, Refused, RosterReply, SnapshotAsk,
+    SnapshotReply, Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::{Decoder, Frame, MessageFault};
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
@@ -162,9 +162,7 @@ async fn take_request(
             };
         }
         PeerBody::MapAsk(ask) if host.router().is_none() => {
-            let newer =
-                host.heard().filter(|map| map.version > ask.version).and_then(|map| map.to_bytes().ok());
-            return replies.send(rpc, MapReply { map: newer.map(Into::into) });
+            return replies.send(rpc, newer_map(host, host.heard().as_ref(), ask));
         }
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
@@ -214,9 +212,7 @@ async fn take_request(
         PeerBody::MapAsk(ask) => {
             let map = &replicas.context().map;
             map.note(guest.node, ask.version);
-            let now = map.now();
-            let newer = (now.version > ask.version).then(|| now.to_bytes().ok()).flatten();
-            replies.send(rpc, MapReply { map: newer.map(Into::into) });
+            replies.send(rpc, newer_map(host, Some(&map.now()), &ask));
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
         other => {
@@ -225,6 +221,12 @@ async fn take_request(
             replies.send(rpc, Refused { refusal });
         }
     }
+}
+
+/// This node's map, if it is newer than the peer's and not that of a copy.
+fn newer_map(host: &Host, own: Option<&Map>, ask: &MapAsk) -> MapReply {
+    let newer = own.filter(|map| map.version > ask.version && !host.lives().may_be_copy());
+    MapReply { map: newer.and_then(|map| map.to_bytes().ok()).map(Into::into) }
 }
 
 fn refuse_malformed(fault: &MessageFault, replies: &Replies) {

@@ -3,13 +3,15 @@
 use crate::asks::{ask_node, claim, complete, token_of};
 use crate::harness::{Cluster, Setup};
 use crate::node::{Home, Storage, TestNode};
-use hapax_core::Reply;
+use crate::planning::set;
+use hapax_core::{META_SHARD, Reply};
 use hapax_raft::config::Timing;
-use hapax_raft::ids::NodeId;
+use hapax_raft::lives::exchange;
 use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 const KEYS: usize = 9;
 
@@ -134,26 +136,36 @@ async fn a_copy_of_a_directory_in_use_takes_no_part_beside_it() {
     replays_all(&cluster, 2, "charge").await;
 }
 
+/// Three nodes, of which the first is the only voter of these shards.
+async fn cluster_with_one_voter(shards: &[u32]) -> Cluster {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    set(&cluster, 0, SettingsUpdate { replication: Some(1), paused: Some(true), ..Default::default() }).await;
+    let node = &cluster.node(0).node;
+    for &shard in shards {
+        for i in [2, 1] {
+            let leave = Change::Move { shard, from: Some(cluster.homes[i].id.replica(0)), to: None };
+            node.edit(&[leave], Duration::from_secs(20)).await.unwrap();
+            cluster.wait("the replica has left", |_| node.map().row(shard).unwrap().members.len() == i).await;
+        }
+    }
+    cluster
+}
+
+/// Whether a node has stopped a replica because another process of the same node may serve it.
+fn is_displaced(node: &TestNode) -> bool {
+    node.node.troubles().iter().any(|(_, why)| why.contains("only voter"))
+}
+
 /// As after a recovery: it needs no peer to grant keys.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_of_the_only_voter_stops_its_replica() {
-    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
-    let node = &cluster.node(0).node;
-    let set =
-        Change::Set(SettingsUpdate { replication: Some(1), paused: Some(true), ..SettingsUpdate::default() });
-    for i in [2, 1] {
-        let leave = Change::Move { shard: 0, from: Some(cluster.homes[i].id.replica(0)), to: None };
-        node.edit(&[set.clone(), leave], Duration::from_secs(20)).await.unwrap();
-        cluster.wait("the replica has left", |_| node.map().row(0).unwrap().members.len() == i).await;
-    }
-
+    let cluster = cluster_with_one_voter(&[0]).await;
     let home = &cluster.homes[0];
     let twin =
         Home { id: home.id, storage: copy(home), clock: Arc::clone(&home.clock), observer: Arc::default() };
     let twin =
         TestNode::start(&twin, cluster.plan(0), std::net::TcpListener::bind("127.0.0.1:0").unwrap()).await;
-    let waits = |_: &Cluster| twin.node.troubles().iter().any(|(_, why)| why.contains("only voter"));
-    cluster.wait("the copy has stopped its replica", waits).await;
+    cluster.wait("the copy has stopped its replica", |_| is_displaced(&twin)).await;
     complete_all(&cluster, 0, "charge").await;
     let reply = ask_node(&twin, claim("charge-0", 2, 0), 500).await.reply;
     assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
@@ -162,21 +174,79 @@ async fn a_copy_of_the_only_voter_stops_its_replica() {
 /// On one thread, so that the refusal comes before the replica has opened.
 #[tokio::test]
 async fn the_only_voter_stays_stopped_from_an_early_refusal_until_a_peer_accepts_it() {
-    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
-    cluster.stop(0).await;
+    let mut cluster = cluster_with_one_voter(&[0]).await;
+    for i in 0..3 {
+        cluster.stop(i).await;
+    }
     cluster.start(0).await;
-    let node = &cluster.node(0).node;
-    let (lives, refusing, accepting) = (&node.context().lives, NodeId::from_u64(77), NodeId::from_u64(78));
+    // A node of the map: the refusal of any other is dropped whenever the map is applied.
+    let refusing = cluster.homes[1].id;
+    let lives = Arc::clone(&cluster.node(0).node.context().lives);
     lives.set_displaced(refusing, true);
-    let stopped = || node.troubles().iter().filter(|(_, why)| why.contains("only voter")).count();
-    cluster.wait("the data shard and the meta shard have stopped", |_| stopped() == 2).await;
+    cluster.wait("the replica has stopped", |cluster| is_displaced(cluster.node(0))).await;
 
     lives.set_unreachable(refusing);
     assert!(lives.displacement().is_some(), "a partition must not restart a copy");
 
-    lives.set_connected(accepting, Some(1));
-    lives.set_unreachable(refusing);
+    cluster.start(2).await;
+    cluster.wait("the replica leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
     complete_all(&cluster, 0, "charge").await;
+}
+
+/// Stops all nodes, and starts the first one alone on a copy that lacks the keys `charge`. Returns its newest disk.
+async fn start_copy_alone(cluster: &mut Cluster) -> Storage {
+    let (old, known) = (copy(&cluster.homes[0]), written_by(cluster, 1, 0));
+    cluster.stop(0).await;
+    cluster.start(0).await;
+    cluster.wait_ready().await;
+    complete_all(cluster, 0, "charge").await;
+    cluster.wait("a peer knows of that", |cluster| written_by(cluster, 1, 0) > known).await;
+    for i in 0..3 {
+        cluster.stop(i).await;
+    }
+    let newest = std::mem::replace(&mut cluster.homes[0].storage, old);
+    cluster.start(0).await;
+    newest
+}
+
+/// A load test on a copy, for example.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
+    let mut cluster = cluster_with_one_voter(&[0]).await;
+    let newest = start_copy_alone(&mut cluster).await;
+    // Growth is counted by the half second: this is more than twice what the node has written since the copy.
+    let began = Instant::now();
+    for n in (0..).take_while(|_| began.elapsed() < 20 * exchange::EVERY) {
+        cluster.insist(0, claim(&format!("alone-{n}"), 1, 0)).await;
+        sleep(exchange::EVERY / 4).await;
+    }
+    cluster.start(1).await;
+    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0)).await;
+    cluster.stop(0).await;
+    cluster.homes[0].storage = newest;
+    cluster.start(0).await;
+    replays_all(&cluster, 0, "charge").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_map_of_a_refused_copy_reaches_no_peer() {
+    let mut cluster = cluster_with_one_voter(&[0, META_SHARD]).await;
+    let newest = start_copy_alone(&mut cluster).await;
+    for moves in 5..=9 {
+        set(&cluster, 0, SettingsUpdate { moves: Some(moves), ..Default::default() }).await;
+    }
+    cluster.start(1).await;
+    // The peer has asked for a map at its start, and the copy would send one when it greets the peer.
+    let link = cluster.node(0).node.context().links.get(cluster.homes[1].id).unwrap();
+    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0) && link.knows_lives()).await;
+    cluster.stop(0).await;
+    cluster.homes[0].storage = newest;
+    cluster.start(0).await;
+    replays_all(&cluster, 1, "charge").await;
+    set(&cluster, 0, SettingsUpdate { paused: Some(false), ..Default::default() }).await;
+    let settings = |cluster: &Cluster| cluster.node(1).node.map().settings;
+    cluster.wait("the peer follows the node", |cluster| !settings(cluster).paused).await;
+    assert!(settings(&cluster).moves < 5);
 }
 
 /// A node that was away meets the copy first, which dials it, and takes it for the one that it knew.
