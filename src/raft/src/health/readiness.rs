@@ -1,8 +1,10 @@
-//! Decides whether a node is ready: its peers accept it, its disk accepts everything, and it can serve each shard in which it
-//! has a vote ([`super::serving`]).
+//! Decides whether a node is ready: its peers accept it, its disk accepts everything, it can serve each shard in which it has
+//! a vote ([`super::serving`]), and no shard lacks a voter because this node has lost a disk or a replica.
 
 use super::disk::Disk;
 use super::watch::of_group;
+use crate::context::Context;
+use crate::map::Map;
 use crate::replicas::Replicas;
 use hapax_core::META_SHARD;
 
@@ -24,13 +26,20 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
     if let Some(why) = context.lives.refusal() {
         return Readiness::NotReady { reasons: vec![why] };
     }
-    if context.map.now().node(context.config.node).is_none() {
+    let map = context.map.now();
+    if map.node(context.config.node).is_none() {
         return Readiness::NotReady { reasons: vec!["this node was removed from the cluster".to_owned()] };
     }
     let mut reasons = Vec::new();
     let disk = context.health.disk();
     if disk != Disk::Writes {
         reasons.push(disk.to_string());
+    }
+    let lost = lost_replicas(context, &map);
+    if lost > 0 {
+        reasons.push(format!(
+            "replicas that this node has lost are not rebuilt yet: {lost}; see `hapax shard list`"
+        ));
     }
     for supervisor in replicas.supervisors() {
         let name = match supervisor.placement.shard {
@@ -52,4 +61,15 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
         reasons.insert(0, why.to_owned());
     }
     if reasons.is_empty() { Readiness::Ready } else { Readiness::NotReady { reasons } }
+}
+
+/// How many replicas this node has lost, with an earlier disk or to damage, and no voter has replaced yet. Their shards
+/// are a voter short, so stopping the next node would take their majority.
+fn lost_replicas(context: &Context, map: &Map) -> usize {
+    let (me, name) = (context.config.node, &context.config.name);
+    let earlier =
+        map.nodes.iter().filter(|it| it.name == *name && it.id != me && !context.links.is_up(it.id));
+    let on_lost_disks = earlier.flat_map(|node| map.replicas_on(node.id));
+    let damaged = map.rows.iter().filter(|row| row.members_on(me) > 1);
+    on_lost_disks.count() + damaged.count()
 }

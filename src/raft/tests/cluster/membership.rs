@@ -97,6 +97,9 @@ async fn a_node_that_lost_its_disk_gets_its_replicas_again() {
         cluster.stop(lost).await;
         cluster.replace_disk(lost);
         cluster.start(lost).await;
+        cluster.wait("it is ready", |it| it.node(lost).node.readiness() == Readiness::Ready).await;
+        let left = cluster.node(lost).node.map().replicas_on(old).count();
+        assert_eq!(left, 0, "a rolling update would stop the next node now");
         let wanted: BTreeSet<NodeId> = cluster.homes.iter().map(|home| home.id).collect();
         cluster
             .wait("the new disk has all replicas", |it| {

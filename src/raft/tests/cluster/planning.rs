@@ -4,6 +4,7 @@ use crate::asks::{claim, complete, key_in, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_raft::config::{NodeLimits, Timing};
 use hapax_raft::map::{Change, Row, SettingsUpdate};
+use hapax_raft::node::Readiness;
 use hapax_raft::replica::digests::EVERY;
 use hapax_raft::status::{SNAPSHOT_RECEIVED, missing_replicas};
 use std::time::Duration;
@@ -30,7 +31,10 @@ async fn only_the_damaged_replica_is_replaced_in_a_cluster_that_never_changed() 
         cluster.insist(0, claim(&key_in(0, 2, &format!("key-{n}")), 1, 0)).await;
     }
     let is_replaced = |row: &Row| row.next == 2 && !row.is_moving();
-    cluster.wait("it is replaced", |it| is_replaced(&node.map().rows[0]) && missing(it) == Some(0)).await;
+    cluster.wait("the repair has begun", |_| node.map().rows[0].next == 2).await;
+    cluster.wait("it is ready", |_| node.readiness() == Readiness::Ready).await;
+    assert!(is_replaced(&node.map().rows[0]), "a rolling update would stop the next node now");
+    cluster.wait("the leader misses no replica", |it| missing(it) == Some(0)).await;
     let map = node.map();
     let own = map.replicas_on(cluster.homes[wrong].id).map(|(_, it)| it.replica.incarnation());
     assert_eq!(own.collect::<Vec<_>>(), [1, 0, 0]);
