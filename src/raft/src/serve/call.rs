@@ -75,6 +75,8 @@ impl QueuedCall {
     pub fn purpose(&self) -> Purpose {
         let Work::Command { command, .. } = &self.work else { return Purpose::Begin };
         match &command.verb {
+            // The map must be able to change on full disks: that is how a node with free space joins.
+            Verb::Claim(_) if command.address.is_reserved() => Purpose::End,
             Verb::Claim(_) => Purpose::Begin,
             Verb::Renew(_)
             | Verb::Complete(_)

@@ -4,7 +4,9 @@ use crate::asks::{claim, complete, is_definite, key_in, token_of};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
+use crate::planning::set;
 use hapax_core::{ErrorCode, Reply};
+use hapax_raft::map::SettingsUpdate;
 use hapax_raft::node::Readiness;
 use hapax_wire::status::ShardRole;
 use std::sync::Arc;
@@ -77,6 +79,19 @@ async fn where_no_node_has_room_leaders_stay_and_end_what_was_begun() {
     cluster.cut_power(leader, 7);
     let reply = cluster.insist((leader + 1) % 3, complete("held", token, "paid")).await;
     assert!(matches!(reply, Reply::Completed(_)), "{reply:?}");
+}
+
+/// Otherwise no node with free space could join.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_map_changes_while_all_disks_are_below_their_reserve() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    for home in &cluster.homes {
+        let Storage::Simulated(disk, _) = &home.storage else { unreachable!("a simulated disk") };
+        disk.limit_capacity(Some(disk.used() + (1 << 20)));
+    }
+    cluster.wait("all nodes say so", |cluster| (0..3).all(|i| reasons(cluster, i).contains("disk"))).await;
+    set(&cluster, 0, SettingsUpdate { moves: Some(7), ..SettingsUpdate::default() }).await;
+    cluster.wait("all nodes have it", |it| (0..3).all(|i| it.node(i).node.map().settings.moves == 7)).await;
 }
 
 /// Each node writes down now and then what it knows of log time, which is more often while its clock is being corrected.

@@ -61,7 +61,7 @@ impl Scheduler {
                 return self.refuse(id, refusals::overloaded(text));
             }
             if self.is_short_of_room
-                && let Err(refusal) = now.replica.check_room(Purpose::Begin)
+                && let Err(refusal) = now.replica.check_room(waiting.call.purpose())
             {
                 return self.refuse(id, refusal);
             }
