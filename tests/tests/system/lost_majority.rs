@@ -1,10 +1,13 @@
 //! Two of three nodes are lost for good, and the cluster is recovered from the third.
 
 use crate::charges::{charge, granted};
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
+use hapax_raft::replica::halts::{Halted, Halts};
+use hapax_store::disk::RealDisk;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::load::{Caller, Load};
 use hapax_tests::{Spec, TestCluster, program};
+use std::sync::Arc;
 use std::time::Duration;
 
 const LOAD: Load = Load { keys: 300, copies: 2, workers: 8, within: Duration::from_secs(60) };
@@ -43,5 +46,25 @@ async fn a_cluster_is_recovered_from_its_last_node_and_grows_again() -> Result<(
     cluster.settled(&[0, 1, 2]).await?;
     ensure!(hapax.succeeds(&["shard", "drop-old", "all"]).await?.text() == "dropped: 0 1 meta\n");
     ledger.is_everywhere(&cluster).await?;
+    cluster.finish()
+}
+
+/// Its records would become those of every new replica, whose digests would then agree.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    let hapax = cluster.command();
+    (0..3).try_for_each(|i| cluster.kill(i).map(drop))?;
+    let halts = Halts::open(Arc::new(RealDisk), &cluster.data_dir(0))?;
+    halts.halt(Halted { shard: 0, index: 1, majority: Vec::new() });
+    cluster.launch(0)?;
+
+    let ran = hapax.run_with(b"all\n", &RECOVER).await?;
+    ensure!(ran.status == 1 && ran.stderr.contains("its records may be wrong"), "{ran:?}");
+    let shown = ran.stderr.lines().find(|line| line.ends_with("its digest differs"));
+    let replica =
+        shown.and_then(|line| line.split_whitespace().next()).context("the replica is not shown")?;
+    hapax.succeeds(&["shard", "recover", "0", "--lost", "node-2,node-3", "--from", replica, "--yes"]).await?;
+    granted(&cluster.client().await?, &charge("after")?).await?;
     cluster.finish()
 }

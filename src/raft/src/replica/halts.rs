@@ -61,6 +61,12 @@ impl Halts {
         self.halted.lock().iter().find(|halted| halted.shard == shard).cloned()
     }
 
+    /// The shards whose replica is stopped.
+    #[must_use]
+    pub fn shards(&self) -> Vec<u32> {
+        self.halted.lock().iter().map(|halted| halted.shard).collect()
+    }
+
     /// Saves that a replica is stopped. Durable on return, unless the disk fails.
     pub fn halt(&self, halted: Halted) {
         self.change(halted.shard, Some(halted));

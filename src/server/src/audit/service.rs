@@ -217,6 +217,7 @@ async fn carry_out(
             Err(Refusal::definite(ErrorCode::Unavailable, "this connection has no export"))
         }
         (AdminRequest::Inventory, _) => inventory().map(AdminReply::Inventory),
+        (AdminRequest::Halted, _) => Ok(AdminReply::Halted(node.context().halts.shards())),
         (AdminRequest::RecoverMeta(version), _) => {
             recovery::recover_meta(node.router(), version).await.map_err(|error| refusal_of(&error))?;
             inventory().map(AdminReply::Inventory)

@@ -188,7 +188,13 @@ impl RecoverArgs {
                 let found = usable.into_iter().find(|replica| replica.to_string() == *from);
                 found.map(Some).with_context(|| format!("shard {shard} has no usable replica {from}"))
             }
-            (None, Some(best)) => Ok(Some(best.replica)),
+            (None, Some(best)) => match survey.suspicion(row, best.replica) {
+                None => Ok(Some(best.replica)),
+                Some(why) => bail!(
+                    "the newest replica of shard {shard} {why}, so its records may be wrong: restore a backup, or \
+                     choose a replica with `hapax shard recover {shard} --from REPLICA`"
+                ),
+            },
             (None, None) if self.empty && (self.shard != Shards::All || usable.is_empty()) => Ok(None),
             (None, None) if usable.is_empty() => bail!(
                 "no replica of shard {shard} is left: restore a backup, or give up its records with --empty"
@@ -240,8 +246,14 @@ fn describe(survey: &Survey, row: &Row, source: Option<ReplicaId>) -> String {
             |it| format!("last entry {} of term {}", it.index, it.term),
         );
         let old = if row.is_old(stored.replica) { ", old" } else { "" };
+        let suspicion =
+            survey.suspicion(row, stored.replica).map(|why| format!(", {why}")).unwrap_or_default();
         let chosen = if source == Some(stored.replica) { "  <- begins from here" } else { "" };
-        format!("  {} on {}: {last}{old}{chosen}\n", stored.replica, survey.name(stored.replica.node()))
+        format!(
+            "  {} on {}: {last}{old}{suspicion}{chosen}\n",
+            stored.replica,
+            survey.name(stored.replica.node())
+        )
     });
     let none = if source.is_none() { " NO RECORDS" } else { "" };
     format!("shard {}:{none}\n{}", row.shard, lines.collect::<String>())

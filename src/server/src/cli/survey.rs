@@ -20,6 +20,8 @@ const SKEW_MAX_MS: u64 = 60_000;
 pub(super) struct Survivor {
     pub(super) client_addr: String,
     inventory: Inventory,
+    /// The shards whose replica was stopped because its digest differs.
+    halted: Vec<u32>,
     map: Map,
     /// How far its clock is from this machine's, ms.
     skew_ms: u64,
@@ -113,6 +115,17 @@ impl Survey {
             .max_by_key(|stored| (stored.last, stored.runs))
     }
 
+    /// Why a replica's records may be wrong, if they may: a recovery would copy them to every new replica.
+    pub(super) fn suspicion(&self, row: &Row, replica: ReplicaId) -> Option<&'static str> {
+        let node = replica.node();
+        // Its successor on the same node clears the halt.
+        if row.members_on(node) > 1 && !row.staying().contains(&replica) && !row.is_old(replica) {
+            return Some("was being replaced as damaged");
+        }
+        let is_halted = self.survivors.get(&node).is_some_and(|it| it.halted.contains(&row.shard));
+        is_halted.then_some("was stopped because its digest differs")
+    }
+
     /// Whether a majority of the voters runs, so that the shard may come back by itself.
     pub(super) fn has_quorum(&self, row: &Row) -> bool {
         let runs =
@@ -157,26 +170,26 @@ impl Survey {
 
 /// Asks the nodes at these addresses; those that are silent are left out.
 async fn ask(client: &Client, addrs: impl Iterator<Item = String>) -> anyhow::Result<Vec<Survivor>> {
-    let mut asked = JoinSet::new();
-    for addr in addrs {
-        let client = client.clone();
-        asked.spawn(async move {
-            (client.admin(&addr, AdminRequest::Inventory).await, addr, client.env().wall_ms())
-        });
-    }
-    let mut survivors = Vec::new();
-    for (answer, client_addr, now_ms) in asked.join_all().await {
-        match answer {
-            Ok(AdminReply::Inventory(inventory)) => {
-                let (map, skew_ms) =
-                    (Map::from_bytes(inventory.map.as_slice())?, inventory.now.0.abs_diff(now_ms));
-                survivors.push(Survivor { client_addr, inventory, map, skew_ms });
-            }
-            Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
-                return Err(error.into());
-            }
-            _ => {}
+    let asked: JoinSet<_> = addrs.map(|addr| ask_node(client.clone(), addr)).collect();
+    asked.join_all().await.into_iter().filter_map(Result::transpose).collect()
+}
+
+/// Asks one node; `None` if it is silent.
+async fn ask_node(client: Client, client_addr: String) -> anyhow::Result<Option<Survivor>> {
+    let inventory = match client.admin(&client_addr, AdminRequest::Inventory).await {
+        Ok(AdminReply::Inventory(inventory)) => inventory,
+        Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
+            return Err(error.into());
         }
-    }
-    Ok(survivors)
+        _ => return Ok(None),
+    };
+    let skew_ms = inventory.now.0.abs_diff(client.env().wall_ms());
+    let halted = match client.admin(&client_addr, AdminRequest::Halted).await {
+        Ok(AdminReply::Halted(shards)) => shards,
+        // An earlier version.
+        Err(error) if error.code() == ErrorCode::Invalid => Vec::new(),
+        _ => return Ok(None),
+    };
+    let map = Map::from_bytes(inventory.map.as_slice())?;
+    Ok(Some(Survivor { client_addr, inventory, halted, map, skew_ms }))
 }

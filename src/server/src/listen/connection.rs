@@ -316,7 +316,7 @@ impl<S: Service> Reader<'_, S> {
         // Checked for each part: a role that is withdrawn ends an export.
         let permitted = match request {
             AdminRequest::Export(_) | AdminRequest::NextPart => access.check_export(principal),
-            AdminRequest::Inventory => {
+            AdminRequest::Inventory | AdminRequest::Halted => {
                 access.check_cluster(principal).or_else(|_| access.check_export(principal))
             }
             AdminRequest::RecoverMeta(_) => access.check_cluster(principal),

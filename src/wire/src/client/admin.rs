@@ -41,8 +41,10 @@ pub enum AdminRequest {
     Inventory,
     /// Begins the meta shard again on this node, if its map still has this version. Returns the inventory.
     RecoverMeta(u64),
+    /// Returns the shards whose replica on this node is halted. A node that does not know this request answers `invalid`.
+    Halted,
 }
-tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64) });
+tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64), 5 => Halted });
 
 impl std::fmt::Display for AdminRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -50,6 +52,7 @@ impl std::fmt::Display for AdminRequest {
             Self::Export(shard) => write!(f, "export shard {}", shard_name(*shard)),
             Self::NextPart => f.write_str("continue the export"),
             Self::Inventory => f.write_str("list the replicas"),
+            Self::Halted => f.write_str("list the halted replicas"),
             Self::RecoverMeta(version) => write!(f, "recover the meta shard from map {version}"),
         }
     }
@@ -64,8 +67,10 @@ pub enum AdminReply {
     End,
     /// What the node has.
     Inventory(Inventory),
+    /// The shards whose replica was stopped because its digest differs.
+    Halted(Vec<u32>),
 }
-tagged!(AdminReply { 1 => Part(Blob), 2 => End, 3 => Inventory(Inventory) });
+tagged!(AdminReply { 1 => Part(Blob), 2 => End, 3 => Inventory(Inventory), 4 => Halted(Vec<u32>) });
 
 /// What a node has; it needs no quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
