@@ -136,6 +136,10 @@ impl DiskFile for FaultyFile {
         self.real.preallocate(len)
     }
 
+    fn is_deleted(&self) -> bool {
+        self.real.is_deleted()
+    }
+
     fn has_slow_first_writes(&self) -> bool {
         self.real.has_slow_first_writes()
     }

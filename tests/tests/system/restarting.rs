@@ -6,6 +6,7 @@ use hapax_tests::leaders::spread;
 use hapax_tests::load::{Caller, Load};
 use hapax_tests::{Spec, TestCluster, note, program, until};
 use hapax_wire::status::ShardRole;
+use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -70,5 +71,27 @@ async fn a_stopping_node_hands_its_leaders_over_before_it_goes() -> Result<()> {
     cluster.launch(1)?;
     cluster.ready(1).await?;
     spread(&client, SHARDS).await.context("after the restart")?;
+    cluster.finish()
+}
+
+/// A job that cleans up on every machine. Writes to the open file would go on succeeding.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_log_was_deleted_grants_nothing_more() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+    std::fs::remove_dir_all(cluster.data_dir(0).join("log"))?;
+    let ran = cluster.command().run(&["claim", "o", "k", "--timeout", "2s"]).await?;
+    ensure!(ran.status != 0, "{ran:?}");
+    ensure!(!cluster.stopped(0).await?.success());
+    ensure!(cluster.log(0).contains("its file was deleted"), "{}", cluster.log(0));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_users_cannot_read_what_a_node_stores() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+    for name in ["log", "records"] {
+        let mode = std::fs::metadata(cluster.data_dir(0).join(name))?.mode();
+        ensure!(mode & 0o007 == 0, "{name}: {mode:o}");
+    }
     cluster.finish()
 }

@@ -65,6 +65,7 @@ const EFFECTS: [Effect; 5] = [
             ("src/store/src/records/removal.rs", "removes an engine's folder, which no `Disk` made"),
             ("src/store/src/records/salvage.rs", "copies an engine's folder, and cuts its journals"),
             ("src/server/src/config/", "reads the configuration before a node is made"),
+            ("src/server/src/server/files.rs", "sets the mode of new files for the process"),
             ("src/server/src/dev/", "lays out directories for real processes"),
             ("src/server/src/cli/", "reads what the command line names"),
             ("src/server/src/backup.rs", "writes and reads backups for the command line"),

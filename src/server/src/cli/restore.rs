@@ -56,6 +56,7 @@ impl RestoreArgs {
             Ok(config) => config,
             Err(error) => return refuse(screen, &error),
         };
+        crate::server::hide_new_files();
         let backup = Backup::at(&self.dir);
         let (manifest, map) = backup.open()?;
         let now = LogTime(world.env.clock.wall_ms());

@@ -1,9 +1,17 @@
-//! The limit of open files and sockets.
+//! The settings of the process for files: how many may be open, and who may read new ones.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::fs::Mode;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
 /// The number of files reserved for the node itself: segments, engine files, peers, HTTP.
 const OWN_FILES: u64 = 1024;
+
+/// Denies other users access to the files that this process creates from now on: they hold results. The group keeps what
+/// the process was started with.
+pub(crate) fn hide_new_files() {
+    let inherited = umask(Mode::RWXO);
+    umask(inherited | Mode::RWXO);
+}
 
 /// Raises the soft limit to the hard one, and returns the number of client connections that fit below it, at most
 /// `connections`. Further clients are refused: if they could use up the file descriptors, the node could not write its

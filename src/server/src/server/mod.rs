@@ -22,7 +22,7 @@ mod storage;
 mod tests;
 mod world;
 
-pub(crate) use files::affordable;
+pub(crate) use files::{affordable, hide_new_files};
 pub(crate) use logging::start as start_log;
 pub use ports::Ports;
 pub(crate) use restore::Restore;
@@ -46,6 +46,7 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub fn run(mut config: Config, world: World, end_with_stdin: bool) -> anyhow::Result<()> {
     let _flushed_at_the_end = logging::start(&config.log)?;
     panic::abort_on_panic();
+    hide_new_files();
     if config.security.dir.is_some() {
         // A core dump, or a debugger of the same user, would expose keys and results.
         set_dumpable_behavior(DumpableBehavior::NotDumpable).context("cannot disable core dumps")?;

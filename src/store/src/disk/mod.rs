@@ -137,6 +137,11 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// records which blocks have been written. False if every write allocates new space.
     fn has_slow_first_writes(&self) -> bool;
 
+    /// Whether the file is known to have no name any more. Writes and syncs still succeed, but nothing can read them back.
+    fn is_deleted(&self) -> bool {
+        false
+    }
+
     /// Makes the data, and the length needed to read it back, durable.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::fs::{AtFlags, FallocateFlags, FlockOperation, StatxFlags};
 
 use super::direct::DirectFile;
 use super::{Disk, DiskFile, DiskLock, OpenMode};
@@ -161,6 +161,12 @@ impl DiskFile for RealFile {
 
     fn has_slow_first_writes(&self) -> bool {
         rustix::fs::fstatfs(&self.file).is_ok_and(|stat| EXTENT_FILE_SYSTEMS.contains(&stat.f_type))
+    }
+
+    fn is_deleted(&self) -> bool {
+        // Not `fstat`: once the times of a file were read, the kernel updates them with the next write.
+        let stat = rustix::fs::statx(&self.file, "", AtFlags::EMPTY_PATH, StatxFlags::NLINK);
+        stat.is_ok_and(|stat| stat.stx_mask & StatxFlags::NLINK.bits() != 0 && stat.stx_nlink == 0)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -352,6 +352,10 @@ impl LogWriter {
         let before = (self.shared.config.clock)();
         current.file.sync_data().map_err(LogError::io("sync a segment"))?;
         self.shared.counters.synced((self.shared.config.clock)().saturating_sub(before));
+        // A write is acknowledged only if the next process can find it.
+        if current.file.is_deleted() {
+            return Err(LogError::io("sync a segment")(std::io::Error::other("its file was deleted")));
+        }
         current.offset += len;
         let segment_left = current.bytes.saturating_sub(current.offset);
         self.shared.counters.segment_left.store(segment_left, Ordering::Relaxed);
