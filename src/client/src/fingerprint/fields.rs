@@ -64,7 +64,8 @@ impl From<Fingerprint> for Print {
 ///
 /// # Errors
 /// [`Invalid`] names `body` if it is not JSON within the limits of [`canonical`]; `fields` if there are none or more
-/// than 16, a name is empty, longer than 64 bytes or duplicate, or a pointer is neither empty nor begins with `/`.
+/// than 16, a name is empty, longer than 64 bytes or duplicate, a pointer is neither empty nor begins with `/`, or the
+/// document has none of the fields.
 pub fn json_fields(text: &[u8], chosen: &[(&str, &str)]) -> Result<Print, Invalid> {
     if chosen.is_empty() {
         return Err(Invalid::new("fields", "none is chosen"));
@@ -83,6 +84,10 @@ pub fn json_fields(text: &[u8], chosen: &[(&str, &str)]) -> Result<Print, Invali
         }
     }
     let fields = Fields::new(digests)?;
+    // After a typo or a changed schema, all requests would have one fingerprint and get each other's results.
+    if object.is_empty() {
+        return Err(Invalid::new("fields", "the request has none of them"));
+    }
     let fingerprint = of_canonical(&canonical(&Value::Object(object))?);
     Ok(Print { fingerprint, fields })
 }
@@ -137,8 +142,9 @@ mod tests {
         let names: Vec<String> = (0..17).map(|i| format!("f{i}")).collect();
         let many: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "/a")).collect();
         for chosen in [&[][..], &[("a", "a")], &[("", "/a")], &[("a", "/a"), ("a", "/b")], &many] {
-            assert_eq!(json_fields(b"{}", chosen).map_err(|e| e.field), Err("fields"));
+            assert_eq!(json_fields(br#"{"a":1}"#, chosen).map_err(|e| e.field), Err("fields"));
         }
+        assert_eq!(json_fields(br#"{"payment":{"amount":1}}"#, &CHOSEN).map_err(|e| e.field), Err("fields"));
         assert_eq!(json_fields(b"{", &[("a", "/a")]).map_err(|e| e.field), Err("body"));
     }
 

@@ -38,14 +38,21 @@ const NEVER: [&str; 15] = [
     "www-authenticate",
 ];
 
+/// Appended to the name of a header whose value is not UTF-8, and is stored as one character for each byte. No header
+/// name has a colon.
+const LATIN_1: &str = ":latin-1";
+
 /// The metadata stored with a response body. `more` lists further headers to store.
 pub(super) fn metadata(status: StatusCode, headers: &HeaderMap, more: &[HeaderName]) -> Metadata {
     let text = |value: &HeaderValue| std::str::from_utf8(value.as_bytes()).ok().map(str::to_owned);
-    let kept = headers.iter().filter(|(name, _)| is_kept(name, more));
+    let stored = |(name, value): (&HeaderName, &HeaderValue)| match text(value) {
+        Some(text) => (name.to_string(), text),
+        None => (format!("{name}{LATIN_1}"), value.as_bytes().iter().copied().map(char::from).collect()),
+    };
     Metadata {
         content_type: headers.get(header::CONTENT_TYPE).and_then(text),
         status: Some(status.as_u16()),
-        headers: kept.filter_map(|(name, value)| Some((name.as_str().to_owned(), text(value)?))).collect(),
+        headers: headers.iter().filter(|(name, _)| is_kept(name, more)).map(stored).collect(),
     }
 }
 
@@ -64,15 +71,16 @@ fn is_kept(name: &HeaderName, more: &[HeaderName]) -> bool {
 pub(super) fn restored(metadata: &Metadata) -> HeaderMap {
     let content_type = metadata.content_type.iter().map(|value| (header::CONTENT_TYPE.as_str(), value));
     let others = metadata.headers.iter().map(|(name, value)| (name.as_str(), value));
-    let mut headers = HeaderMap::new();
-    for (name, value) in content_type.chain(others) {
-        // Other clients of the protocol may have stored invalid headers.
-        if let (Ok(name), Ok(value)) = (name.parse::<HeaderName>(), HeaderValue::from_bytes(value.as_bytes()))
-        {
-            headers.append(name, value);
-        }
-    }
-    headers
+    content_type.chain(others).filter_map(|(name, value)| header_of(name, value)).collect()
+}
+
+/// A stored header; `None` if it is invalid, as those of other clients of the protocol may be.
+fn header_of(name: &str, value: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (name, bytes) = match name.strip_suffix(LATIN_1) {
+        Some(name) => (name, value.chars().map(|it| u8::try_from(it).ok()).collect::<Option<_>>()?),
+        None => (name, value.as_bytes().to_vec()),
+    };
+    Some((name.parse().ok()?, HeaderValue::from_bytes(&bytes).ok()?))
 }
 
 #[cfg(test)]
@@ -118,6 +126,13 @@ mod tests {
             assert!(kept(&[(name, "1")], &[name]).is_empty(), "{name}");
         }
         assert!(kept(&[("x-request-id", "1"), ("date", "now"), ("server", "x")], &[]).is_empty());
+    }
+
+    #[test]
+    fn a_value_that_is_not_utf_8_is_kept_byte_for_byte() {
+        let value = HeaderValue::from_bytes(b"/charges/\xe4").expect("a header value");
+        let headers = HeaderMap::from_iter([(header::LOCATION, value)]);
+        assert_eq!(restored(&metadata(StatusCode::CREATED, &headers, &[])), headers);
     }
 
     #[test]
