@@ -193,11 +193,14 @@ async fn a_command_whose_output_cannot_be_written_runs_to_its_end() -> Result<()
     let effects = cluster.path("effects");
     let line = format!("echo begun; sleep 1; echo ran >> {}", effects.display());
     let arguments = ["run", "o", "k", "--", "sh", "-c", &line];
-    let mut run = hapax.command(&arguments);
-    run.stdout(fs::File::options().write(true).open("/dev/full")?);
-    let ended = end(run.spawn()?).await?;
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    ensure!(ended.status.success() && said.contains("can no longer be shown"), "{ended:?}");
+    // The first run, and a replay: neither may pass for a success.
+    for _ in 0..2 {
+        let mut run = hapax.command(&arguments);
+        run.stdout(fs::File::options().write(true).open("/dev/full")?);
+        let ended = end(run.spawn()?).await?;
+        let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+        ensure!(ended.status.code() == Some(125) && said.contains("be shown: No space left"), "{ended:?}");
+    }
     ensure!(fs::read_to_string(&effects)? == "ran\n");
     let again = hapax.run(&arguments).await?;
     ensure!(again.status == 0 && again.text() == "begun\n", "what it wrote is kept: {again:?}");

@@ -82,6 +82,8 @@ fn no_reader(written: io::Result<()>) -> io::Result<()> {
 pub(super) struct Capture {
     kept: Vec<u8>,
     left_out: u64,
+    /// Whether a part could not be passed on, although its reader had not gone.
+    pub(super) is_cut: bool,
 }
 
 impl Capture {
@@ -135,9 +137,11 @@ pub(super) async fn copy(
         };
         if let Err(error) = passed_on {
             to = None;
-            if no_reader(Err(error)).is_err() {
+            if let Err(error) = no_reader(Err(error)) {
+                capture.is_cut = true;
+                let text = format!("hapax: the command's output can no longer be shown: {error}\n");
                 // This may be the very stream that cannot be written.
-                let _unread = Own::Err.write(b"hapax: the command's output can no longer be shown\n");
+                let _unread = Own::Err.write(text.as_bytes());
             }
         }
     }

@@ -63,6 +63,8 @@ pub(super) struct Attended {
     pub(super) end: End,
     pub(super) stdout: Vec<u8>,
     pub(super) stderr: Vec<u8>,
+    /// Whether a part of its output could not be written.
+    pub(super) is_output_cut: bool,
     /// The signal that asked this process to end it.
     pub(super) asked: Option<Signal>,
     /// Whether it was stopped because the lease was lost.
@@ -170,7 +172,8 @@ impl Job {
             }
         };
         group.is_over.set(true);
-        Ok(Attended { end, stdout: stdout.finish(), stderr: stderr.finish(), asked, is_lost })
+        let is_output_cut = stdout.is_cut || stderr.is_cut;
+        Ok(Attended { end, stdout: stdout.finish(), stderr: stderr.finish(), is_output_cut, asked, is_lost })
     }
 }
 

@@ -37,7 +37,7 @@ use hapax_core::request::{CompleteAsk, ReleaseAsk};
 use hapax_core::{Answer, ErrorCode, Money, Outcome, OutcomeClass, Reason, Reply, Token};
 use job::{Attended, Job, Watch};
 use lease::{Lease, Lost, Terms};
-use result::Ran;
+use result::{Ran, with_cut_output};
 use signals::Signals;
 use std::ffi::OsString;
 use std::io;
@@ -91,7 +91,7 @@ ends: it does not run again until it is resolved. The commands for that are prin
 
 Exit status: that of the command, 128+N if signal N ended it; or one of hapax itself
   124 the lease was lost, and the command was stopped
-  125 hapax failed, and the key is not in doubt: for example, no cluster
+  125 hapax failed, and the key is not in doubt: no cluster, or output that cannot be written
   126 the command cannot be executed       127 the command was not found
   11 another run is in progress (--wait)   13 mismatch
   12 in doubt: an earlier run, or this one, whose result could not be stored
@@ -320,6 +320,9 @@ impl Run<'_> {
             patience: self.args.kill_after,
         };
         match job.attend(watch).await {
+            Ok(attended) if attended.is_output_cut => {
+                self.ended(granted, attended, lease, signals).await.map(with_cut_output)
+            }
             Ok(attended) => self.ended(granted, attended, lease, signals).await,
             Err(error) => {
                 let what = "the command could no longer be monitored, and was stopped";

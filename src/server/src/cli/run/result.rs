@@ -98,10 +98,10 @@ impl Ran {
     pub(super) fn show(&self, screen: Screen, reply: &str, attempt: u32) -> anyhow::Result<Exit> {
         if !screen.json {
             let written = Own::Out.write(&self.stdout).and_then(|()| Own::Err.write(&self.stderr));
-            // The command's exit status is returned anyway.
             if let Err(error) = written {
                 let _unread =
                     Own::Err.write(format!("hapax: the result cannot be shown: {error}\n").as_bytes());
+                return Ok(with_cut_output(Exit::Command(self.status)));
             }
         }
         self.ended(screen, reply, attempt)
@@ -121,6 +121,11 @@ impl Ran {
         }
         Ok(Exit::Command(self.status))
     }
+}
+
+/// The exit status if output could not be written. It is never 0, or `hapax run … > dump && rotate` would keep half a dump.
+pub(super) fn with_cut_output(exit: Exit) -> Exit {
+    if exit == Exit::Command(0) { Exit::RunFailed } else { exit }
 }
 
 /// The signal that ended a shell's last command, from the shell's exit status. Lower statuses than that of SIGINT are

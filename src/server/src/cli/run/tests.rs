@@ -190,7 +190,8 @@ fn a_command_was_interrupted_if_it_did_not_end_by_itself() {
         (End::Status(129), None, 129, None),
         (End::Status(255), None, 255, None),
     ] {
-        let attended = Attended { end, stdout: vec![], stderr: vec![], asked, is_lost: false };
+        let attended =
+            Attended { end, stdout: vec![], stderr: vec![], is_output_cut: false, asked, is_lost: false };
         let (ran, interrupted) = Ran::of(attended);
         assert_eq!((ran.status, interrupted.as_deref()), (status, by), "{end:?} {asked:?}");
     }
