@@ -1,6 +1,6 @@
 //! A payment service over HTTP that charges each order once, using the request header `Idempotency-Key`.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --features tower --example axum_payments`, and send the request that it prints twice.
 
 use axum::Router;

@@ -1,7 +1,7 @@
 //! A server that forks its workers: one client, created before the fork, serves the parent and all of its children.
 //! Each process reconnects, and each needs its own tokio runtime.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example forked_workers`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

@@ -2,7 +2,7 @@
 //! and of the fingerprint. A retry of a change gets the original result, even if the stock has changed since. A change
 //! that comes too late is refused; trying it from the new version is a different operation.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example inventory_update`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

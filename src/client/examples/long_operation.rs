@@ -1,7 +1,7 @@
 //! A long operation with recovery points: the worker is killed in the middle, and the next one continues from the last
 //! point instead of the beginning.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example long_operation`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

@@ -1,7 +1,7 @@
 //! A consumer that processes each message once, from a queue that delivers at least once: twice,
 //! out of order, to several consumers at the same time.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example message_consumer`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

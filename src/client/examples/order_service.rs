@@ -1,7 +1,7 @@
 //! An order service with a deterministic key: the same cart is one order, even if the caller sends no key and every
 //! instance formats its JSON differently.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example order_service`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

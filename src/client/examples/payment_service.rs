@@ -1,7 +1,7 @@
 //! A payment service: success, decline, and a worker that dies before or after the point of no
 //! return.
 //!
-//! Run against `cargo run --release -- dev`:
+//! Run against `cargo run --profile quick -- dev`:
 //! `cargo run -p hapax-client --example payment_service`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 

@@ -17,7 +17,7 @@ const read = (directory, name) => (existsSync(join(directory, name)) ? readFileS
 export function check(node, security, open) {
   const { protocol, hostname } = new URL(node);
   if (protocol === "https:") return;
-  if (security) throw new Error(`${node} with a security directory (${security}): its address must begin with https`);
+  if (security) throw new Error(`${node} with a security directory (${security}): its address must begin with https; set HAPAX_NODES`);
   const isHere = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
   if (!isHere && !open) throw new Error(`${node} is not this machine: use https and a security directory, or say open: true`);
 }

@@ -110,7 +110,7 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
         ["cargo test --workspace --no-fail-fast"],
         "the one command that .ci/run takes from here"
     );
-    assert!(text.lines().any(|line| line.starts_with("cargo run --release -- dev")));
+    assert!(text.lines().any(|line| line.starts_with("cargo run --profile quick -- dev")));
 }
 
 #[test]

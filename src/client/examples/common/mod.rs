@@ -10,7 +10,8 @@ const CLUSTER: &str = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
 pub(crate) async fn connect() -> Result<Client> {
     let seeds = std::env::var("HAPAX_CLUSTER").unwrap_or_else(|_| CLUSTER.to_owned());
     let client = Client::connect(ClientConfig::from_list(&seeds)).await;
-    client.with_context(|| format!("no cluster at {seeds}; start one with `cargo run --release -- dev`"))
+    client
+        .with_context(|| format!("no cluster at {seeds}; start one with `cargo run --profile quick -- dev`"))
 }
 
 /// A name that no earlier run has used.

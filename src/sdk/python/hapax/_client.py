@@ -22,6 +22,7 @@ from .errors import (Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch,
 _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spent": Spent, "too_old": Spent,
           "fenced": LostLease, "ended": Unavailable}
 _BODY_BYTES = 1 << 20
+_SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR"
 _IDLE_S, _IDLE_MAX = 60.0, 32  # Nodes close a connection after 75 s without a request.
 _CONNECT_S, _ANSWER_S = 2.0, 5.0  # After these, another node is asked.
 _HOLD_MS = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
@@ -142,7 +143,8 @@ class Client:
                     raise _KINDS.get(answer["reply"], HapaxError)(answer)
                 why = f"{node.netloc}: {answer.get('detail')}"
             except (OSError, ValueError, http.client.HTTPException) as error:
-                why = f"{node.netloc}: {str(error) or type(error).__name__}"
+                is_tls = str(error).startswith("\x15\x03")  # A TLS alert in place of a status line.
+                why = f"{node.netloc}: {_SPEAKS_TLS if is_tls else str(error) or type(error).__name__}"
             self._turn += 1
             # What failed first may have been a connection that the node had closed: no pause then.
             time.sleep(min(pause * random.uniform(0.5, 1.0), max(until - now(), 0.0)))

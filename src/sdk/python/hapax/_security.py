@@ -15,7 +15,7 @@ def check(node: SplitResult, directory: str | None, is_open: bool) -> None:
     except ValueError:
         is_here = node.hostname == "localhost"
     if directory:
-        raise ValueError(f"{node.geturl()} with a security directory ({directory}): its address must begin with https")
+        raise ValueError(f"{node.geturl()} with a security directory ({directory}): its address must begin with https; set HAPAX_NODES")
     if not is_here and not is_open:
         raise ValueError(f"{node.geturl()} is not this machine: use https and a security directory, or say open=True")
 

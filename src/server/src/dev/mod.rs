@@ -38,14 +38,14 @@ pub async fn run(plan: &Plan, reset: bool, ask_within: Duration, say: &dyn Fn(&s
     let mut terms = signal(SignalKind::terminate())?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;
     say(&format!("starting {} nodes in {}", present.len(), plan.dir.display()));
-    let mut cluster = Cluster::start(plan, program, say)?;
+    let mut cluster = Cluster::start(plan, program.clone(), say)?;
     let ready = async {
         let ready = if plan.numbers().eq(present) {
             wait_ready(plan, ask_within).await
         } else {
             resize::resize(plan, ask_within, say).await
         };
-        say(&ready.map_or_else(|error| format!("{error:#}"), |()| plan.welcome()));
+        say(&ready.map_or_else(|error| format!("{error:#}"), |()| plan.welcome(&program)));
         std::future::pending::<()>().await;
     };
     let ended = tokio::select! {

@@ -7,7 +7,7 @@ use crate::config::{
 use anyhow::bail;
 use hapax_core::PolicyTable;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The client with all roles in a secure cluster.
 pub(super) const USER: &str = "dev";
@@ -161,8 +161,9 @@ impl Plan {
         format!("127.0.0.1:{}", clients.join(","))
     }
 
-    /// The message shown when the cluster is ready.
-    pub(super) fn welcome(&self) -> String {
+    /// The message shown when the cluster is ready. `program` is the file of this program.
+    pub(super) fn welcome(&self, program: &Path) -> String {
+        let program = program.display();
         let cluster = match self.base_port {
             7400 if self.nodes == 3 => String::new(),
             _ => format!("  export HAPAX_CLUSTER={}\n", self.cluster_flag()),
@@ -170,7 +171,7 @@ impl Plan {
         let Ports { http, api, .. } = self.ports(1);
         let scheme = if self.secure { "https" } else { "http" };
         let nodes = match self.base_port {
-            7400 => String::new(),
+            7400 if !self.secure => String::new(),
             _ => format!("  export HAPAX_NODES={scheme}://{api}\n"),
         };
         let user = self.user().display().to_string();
@@ -191,7 +192,7 @@ impl Plan {
              or from any language (docs/http.md):\n{nodes}  \
              {curl} {scheme}://{api}/v1/claim --json \
              '{{\"operation\":\"payments.charge\",\"key\":\"order-992\",\"request\":{{\"amount\":1234}}}}'\n\n\
-             (hapax is target/debug/hapax or target/release/hapax, or `cargo run --`)\nCtrl-C ends it; the data stays in {}",
+             (hapax is {program})\nCtrl-C ends it; the data stays in {}",
             self.nodes,
             self.shards,
             self.dir.display()
@@ -245,8 +246,10 @@ mod tests {
 
     #[test]
     fn what_to_try_names_the_cluster_only_where_it_is_not_the_default() {
-        assert!(!plan(7400).welcome().contains("HAPAX_CLUSTER"));
-        assert!(plan(9400).welcome().contains("HAPAX_CLUSTER=127.0.0.1:9401,9402,9403"));
-        assert!(plan(9400).welcome().contains("HAPAX_NODES=http://127.0.0.1:9431"));
+        assert!(!plan(7400).welcome(Path::new("hapax")).contains("HAPAX_CLUSTER"));
+        assert!(plan(9400).welcome(Path::new("hapax")).contains("HAPAX_CLUSTER=127.0.0.1:9401,9402,9403"));
+        assert!(plan(9400).welcome(Path::new("hapax")).contains("HAPAX_NODES=http://127.0.0.1:9431"));
+        let secure = Plan { secure: true, ..plan(7400) };
+        assert!(secure.welcome(Path::new("hapax")).contains("HAPAX_NODES=https://127.0.0.1:7431"));
     }
 }
