@@ -7,6 +7,7 @@ use hapax_store::disk::RealDisk;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::load::{Caller, Load};
 use hapax_tests::{Spec, TestCluster, program};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,4 +68,31 @@ async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Resu
     hapax.succeeds(&["shard", "recover", "0", "--lost", "node-2,node-3", "--from", replica, "--yes"]).await?;
     granted(&cluster.client().await?, &charge("after")?).await?;
     cluster.finish()
+}
+
+/// They know that its directory is not the newest, and must not stop it for that.
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_nodes_that_return_do_not_stop_a_survivor_that_was_set_back() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    let (data, snapshot) = (cluster.data_dir(0), cluster.path("snapshot"));
+    cluster.stop(0).await?;
+    ensure!(Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
+    cluster.launch(0)?;
+    cluster.ready(0).await?;
+    for i in 0..3 {
+        cluster.stop(i).await?;
+    }
+    std::fs::remove_dir_all(&data)?;
+    std::fs::rename(&snapshot, &data)?;
+    cluster.launch(0)?;
+    let ran = cluster.command().run_with(b"all\n", &RECOVER).await?;
+    ensure!(ran.status == 0, "{ran:?}");
+
+    (1..3).try_for_each(|i| cluster.launch(i))?;
+    for i in 1..3 {
+        ensure!(!cluster.stopped(i).await?.success() && cluster.log(i).contains("was removed"));
+    }
+    granted(&cluster.client().await?, &charge("after")?).await?;
+    cluster.end();
+    Ok(())
 }

@@ -207,7 +207,7 @@ async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option
     let configured = config.peers.iter().filter(|peer| peer.name != config.name).cloned();
     let addrs: BTreeSet<String> =
         peers.chain(configured).map(|peer| peer.peer_addr).chain(config.join.clone()).collect();
-    let answers = join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(host, addr)))).await;
+    let answers = join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(host, own, addr)))).await;
     let mut newest: Option<Map> = None;
     for (addr, answer) in addrs.into_iter().zip(answers) {
         let Ok(Some(bytes)) = answer else { continue };
@@ -224,14 +224,23 @@ async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option
 }
 
 /// The map of the node at `addr`, if it answers and its cluster has ever changed.
-async fn changed_map(host: &Host, addr: &str) -> Option<Blob> {
+async fn changed_map(host: &Host, own: &Map, addr: &str) -> Option<Blob> {
     let dialled = dial(addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
     let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
-    // First, so that a copy finds out what it is and keeps its map to itself.
-    exchange(&mut stream, &mut decoder, LivesAsk { lives: host.lives().report_of_others() }.into())
-        .await
-        .ok()?;
-    match exchange(&mut stream, &mut decoder, MapAsk { version: 1 }.into()).await {
+    let bytes = ask_map(&mut stream, &mut decoder).await?;
+    // A node that was removed reports nothing: what it knows must not stop a cluster that was recovered without it.
+    let is_next = |map: Map| map.version > own.version && map.node(host.me().node).is_some();
+    if !Map::from_bytes(bytes.as_slice()).is_ok_and(is_next) {
+        return Some(bytes);
+    }
+    // If the peer is a copy, it learns so from this, and keeps its map to itself.
+    let lives = host.lives().report_of_others();
+    exchange(&mut stream, &mut decoder, LivesAsk { lives }.into()).await.ok()?;
+    ask_map(&mut stream, &mut decoder).await
+}
+
+async fn ask_map(stream: &mut Stream, decoder: &mut Decoder) -> Option<Blob> {
+    match exchange(stream, decoder, MapAsk { version: 1 }.into()).await {
         Ok(PeerBody::MapReply(reply)) => reply.map,
         _ => None,
     }

@@ -15,7 +15,8 @@
 //! - A node that knows of something that a peer lacks gives it no vote and no entry, and accepts none. The peer learns
 //!   why, stops all of its replicas, and stays stopped across restarts.
 //!
-//! **Not covered**: the only voter of a shard, while no peer has answered it, and so a cluster of one node;
+//! **Not covered**: the only voter of a shard, while no peer has answered it, and so a cluster of one node; a copy that
+//! meets the peers before the node does, if the node has written only while it was alone: the node is then refused;
 //! a virtual machine that is set back together with its running processes; what
 //! was written less than [`exchange::EVERY`] before a node ended; and an older directory while every node that knows of
 //! the newer one is down. The remaining nodes could not tell that from a cluster in which one node has not come back
@@ -146,7 +147,8 @@ impl Lives {
             "this data directory is older than what node {} has acknowledged, or another process ran on a copy \
              of it: other nodes know of start {} with {} writes, here is start {} with {}. Taking part would \
              run again what was completed. Put the newest data directory back; if it is lost, wipe this one \
-             and start the node again (see \"A data directory from the past\" in docs/operations.md)",
+             and start the node again, unless it has the only replica of a shard \
+             (see \"A data directory from the past\" in docs/operations.md)",
             self.me, seen.start, seen.written, here.start, here.written
         ))
     }
@@ -158,7 +160,7 @@ impl Lives {
     }
 
     /// Whether a peer takes this process for a copy. Its map may then have versions that the cluster never published, and
-    /// must not reach other nodes.
+    /// must not reach its members.
     #[must_use]
     pub fn may_be_copy(&self) -> bool {
         self.is_refused() || self.displacement().is_some()

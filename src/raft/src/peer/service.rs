@@ -4,7 +4,7 @@
 //! refused. Replies leave through one writer, in any order.
 
 use crate::call::{Call, Caller, Origin, ReplySink};
-use crate::ids::ReplicaId;
+use crate::ids::{NodeId, ReplicaId};
 use crate::lives::greet::Guest;
 use crate::map::{Map, join};
 use crate::peer::append_worker::AppendWorkers;
@@ -162,7 +162,7 @@ async fn take_request(
             };
         }
         PeerBody::MapAsk(ask) if host.router().is_none() => {
-            return replies.send(rpc, newer_map(host, host.heard().as_ref(), ask));
+            return replies.send(rpc, newer_map(host, host.heard().as_ref(), guest.node, ask));
         }
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
@@ -212,7 +212,7 @@ async fn take_request(
         PeerBody::MapAsk(ask) => {
             let map = &replicas.context().map;
             map.note(guest.node, ask.version);
-            replies.send(rpc, newer_map(host, Some(&map.now()), &ask));
+            replies.send(rpc, newer_map(host, Some(&map.now()), guest.node, &ask));
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
         other => {
@@ -223,9 +223,11 @@ async fn take_request(
     }
 }
 
-/// This node's map, if it is newer than the peer's and not that of a copy.
-fn newer_map(host: &Host, own: Option<&Map>, ask: &MapAsk) -> MapReply {
-    let newer = own.filter(|map| map.version > ask.version && !host.lives().may_be_copy());
+/// This node's map, if it is newer than the peer's. No member gets the map of a copy. A removed node does: it ends on it,
+/// and would otherwise start the replicas of a group that was recovered without it.
+fn newer_map(host: &Host, own: Option<&Map>, peer: NodeId, ask: &MapAsk) -> MapReply {
+    let is_withheld = |map: &Map| host.lives().may_be_copy() && map.node(peer).is_some();
+    let newer = own.filter(|map| map.version > ask.version && !is_withheld(map));
     MapReply { map: newer.and_then(|map| map.to_bytes().ok()).map(Into::into) }
 }
 

@@ -20,7 +20,7 @@ const SKEW_MAX_MS: u64 = 60_000;
 pub(super) struct Survivor {
     pub(super) client_addr: String,
     inventory: Inventory,
-    /// The shards whose replica was stopped because its digest differs.
+    /// The shards whose replica was stopped because its digest differs; only after [`Survey::with_halts`].
     halted: Vec<u32>,
     map: Map,
     /// How far its clock is from this machine's, ms.
@@ -62,6 +62,19 @@ impl Survey {
         let by_id = survivors.into_iter().map(|it| (it.inventory.node, it));
         let survivors = by_id.filter(|(id, _)| map.node(*id).is_some()).collect();
         Ok(Self { map, survivors })
+    }
+
+    /// Also asks the nodes which of their replicas are halted. An earlier version closes the connection instead, and counts
+    /// as having none.
+    pub(super) async fn with_halts(mut self, client: &Client) -> Self {
+        for survivor in self.survivors.values_mut() {
+            if let Ok(AdminReply::Halted(shards)) =
+                client.admin(&survivor.client_addr, AdminRequest::Halted).await
+            {
+                survivor.halted = shards;
+            }
+        }
+        self
     }
 
     /// The ids of the nodes that are declared lost. A node that has come back with an empty disk has another id.
@@ -184,12 +197,6 @@ async fn ask_node(client: Client, client_addr: String) -> anyhow::Result<Option<
         _ => return Ok(None),
     };
     let skew_ms = inventory.now.0.abs_diff(client.env().wall_ms());
-    let halted = match client.admin(&client_addr, AdminRequest::Halted).await {
-        Ok(AdminReply::Halted(shards)) => shards,
-        // An earlier version.
-        Err(error) if error.code() == ErrorCode::Invalid => Vec::new(),
-        _ => return Ok(None),
-    };
     let map = Map::from_bytes(inventory.map.as_slice())?;
-    Ok(Some(Survivor { client_addr, inventory, halted, map, skew_ms }))
+    Ok(Some(Survivor { client_addr, inventory, halted: Vec::new(), map, skew_ms }))
 }

@@ -41,7 +41,7 @@ pub enum AdminRequest {
     Inventory,
     /// Begins the meta shard again on this node, if its map still has this version. Returns the inventory.
     RecoverMeta(u64),
-    /// Returns the shards whose replica on this node is halted. A node that does not know this request answers `invalid`.
+    /// Returns the shards whose replica on this node is halted. A node that does not know this request closes the connection.
     Halted,
 }
 tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64), 5 => Halted });
