@@ -6,7 +6,8 @@ use std::process::Command;
 
 fn cost_nothing(nodes: &str, bits: u32) -> Result<()> {
     let bits_text = bits.to_string();
-    let arguments = ["--nodes", nodes, "--bits", &bits_text, "--seed", "1", "--json"];
+    // One job: filling its cluster takes longer than trying these few bits.
+    let arguments = ["--nodes", nodes, "--bits", &bits_text, "--jobs", "1", "--seed", "1", "--json"];
     let output = Command::new(env!("CARGO_BIN_EXE_flipped-bits")).args(arguments).output()?;
     let (said, log) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{said}\n{log}");
