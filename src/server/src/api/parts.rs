@@ -155,6 +155,10 @@ pub(super) fn address(
     operation: &str,
     (key, encoding): (&RawValue, Option<Encoding>),
 ) -> Result<Address, Refusal> {
+    // The text of a JSON value is kept as sent, so a retry that is formatted differently would be a new key.
+    if encoding == Some(Encoding::Json) {
+        return Err(invalid("key_encoding", "is not utf-8 or base64"));
+    }
     let key = encoding.unwrap_or(Encoding::Utf8).decode("key", key)?;
     let (tenant, operation) = (Tenant::new(tenant.unwrap_or(TENANT))?, Operation::new(operation)?);
     Ok(Address::new(&tenant, &operation, &Key::new(key)?))

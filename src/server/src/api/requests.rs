@@ -34,7 +34,7 @@ macro_rules! bodies {
             /// The idempotency key, 1 to 255 bytes.
             #[cfg_attr(test, schema(value_type = String, min_length = 1))]
             key: Given,
-            /// The encoding of `key`; default: `utf-8`.
+            /// The encoding of `key`: `utf-8` (the default) or `base64`.
             key_encoding: Option<Encoding>,
             $($(#[$field_doc])* $field: $type,)*
         }

@@ -114,6 +114,7 @@ fn what_breaks_a_rule_is_named() {
         (Verb::Claim, r#","lease_ms":9223372036854775808"#, "lease_ms"),
         (Verb::Claim, r#","tenant":"SECRET""#, "tenant"),
         (Verb::Claim, r#","key_encoding":"hex""#, "key_encoding"),
+        (Verb::Claim, r#","key_encoding":"json""#, "key_encoding"),
         (Verb::Claim, r#","key_encoding":"base64""#, "key"),
         (Verb::Claim, r#","value":"12.345EUR""#, "value"),
         (Verb::Claim, r#","fields":{"a":"/a"}"#, "fields"),
