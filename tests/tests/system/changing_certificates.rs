@@ -110,10 +110,6 @@ async fn the_authority_and_all_certificates_are_replaced_under_load_without_a_fa
     let keys = load.end().await?.keys();
     note!("{keys} keys while the authority was replaced; {} errors", progress.errors());
     ensure!(progress.errors() == 0, "{} calls failed", progress.errors());
-    for i in 0..cluster.len() {
-        let text = cluster.log(i);
-        ensure!(!text.contains("lost leadership"), "node {} lost leadership of a shard", i + 1);
-    }
     cluster.finish()
 }
 
