@@ -20,7 +20,7 @@ use futures_util::{Stream, TryStreamExt};
 use hapax_core::{Address, Batch, Record, Records};
 use hapax_store::address_map::AddressMap;
 use hapax_store::log::LogPosition;
-use hapax_store::records::{AppliedMeta, Look};
+use hapax_store::records::{AppliedMeta, Change, Look};
 use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot};
 use std::convert::Infallible;
@@ -35,9 +35,6 @@ const GLUTTED: Duration = Duration::from_millis(5);
 
 /// One group's consensus.
 pub type RaftGroup = openraft::Raft<Types, StateMachine>;
-
-/// An address and its new record.
-type Change = (Address, Option<Arc<Record>>);
 
 /// The state machine of one replica.
 pub struct StateMachine {
@@ -117,7 +114,7 @@ impl StateMachine {
         applied: &mut AppliedState,
         at: LogPosition,
         Prepared { batch, mut view }: Prepared,
-    ) -> io::Result<(Applied, Vec<Change>)> {
+    ) -> io::Result<(Applied, Vec<(Address, Change)>)> {
         let leads = self.shard.lead().is_some();
         let AppliedState { state, quotas, format, .. } = applied;
         let replies = hapax_core::apply_batch_with(state, &batch, at.index, &mut view, |step| {
@@ -159,17 +156,22 @@ struct View(AddressMap<Seen>);
 
 struct Seen {
     record: Option<Arc<Record>>,
-    is_changed: bool,
+    /// The record before the entry, once the entry has changed it.
+    replaced: Option<Replaced>,
 }
+
+struct Replaced(Option<Arc<Record>>);
 
 impl View {
     fn see(&mut self, address: &Address, record: Option<Arc<Record>>) {
-        self.0.insert(address.clone(), Seen { record, is_changed: false });
+        self.0.insert(address.clone(), Seen { record, replaced: None });
     }
 
-    fn into_changes(self) -> Vec<Change> {
-        let changed = self.0.into_iter().filter(|(_, seen)| seen.is_changed);
-        changed.map(|(address, seen)| (address, seen.record)).collect()
+    fn into_changes(self) -> Vec<(Address, Change)> {
+        let change = |(address, Seen { record: after, replaced })| {
+            replaced.map(|Replaced(before)| (address, Change { before, after }))
+        };
+        self.0.into_iter().filter_map(change).collect()
     }
 }
 
@@ -185,7 +187,9 @@ impl Records for View {
     }
 
     fn put(&mut self, address: &Address, record: Option<Arc<Record>>) -> Result<(), Unread> {
-        *self.0.get_mut(address).ok_or(Unread)? = Seen { record, is_changed: true };
+        let seen = self.0.get_mut(address).ok_or(Unread)?;
+        let before = std::mem::replace(&mut seen.record, record);
+        seen.replaced.get_or_insert(Replaced(before));
         Ok(())
     }
 }

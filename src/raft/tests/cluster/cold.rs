@@ -1,12 +1,17 @@
 //! Calls whose records only the disk has.
 
 use crate::asks::{
-    Connection, answer, ask_node, claim, complete, get, is_definite, list, release, stale, token_of,
+    Connection, address, answer, ask_all, ask_node, claim, complete, get, is_definite, list, release, stale,
+    token_of,
 };
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
-use hapax_core::{Ask, Basis, ErrorCode, Payload, Reply, StateKind};
+use hapax_core::command::ForgetMode;
+use hapax_core::limits::RESULT_BYTES;
+use hapax_core::request::ForgetAsk;
+use hapax_core::{Ask, Basis, ErrorCode, Payload, Reason, Reply, StateKind};
+use hapax_store::records::RecordConfig;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -179,4 +184,31 @@ async fn a_stale_read_that_waits_for_the_disk_holds_up_nobody() {
     let told = answer(read).await;
     assert!(matches!(&told.reply, Reply::State(view) if view.state == StateKind::Completed), "{told:?}");
     assert_eq!(told.witness.expect("it was read").basis, Basis::Stale);
+}
+
+/// The records that one entry reads are larger than the cache, so the first have left it when the entry is applied.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_record_leaves_the_counts_although_the_cache_has_dropped_it() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
+    let (result, mut forgets) = ("r".repeat(RESULT_BYTES), Vec::new());
+    let keys = 2 * RecordConfig::default().cache_bytes_max / RESULT_BYTES;
+    for key in (0..keys).map(|n| format!("large-{n}")) {
+        let token = token_of(&cluster.ask(0, claim(&key, 1, 0)).await);
+        assert!(matches!(cluster.ask(0, complete(&key, token, &result)).await.reply, Reply::Completed(_)));
+        let (address, reason) = (address(&key), Reason::new("erased").unwrap());
+        forgets.push(Ask::Forget(ForgetAsk {
+            address,
+            token,
+            mode: ForgetMode::Reset,
+            force: false,
+            reason,
+        }));
+    }
+    cluster.stop(0).await;
+    cluster.start(0).await;
+    cluster.wait_ready().await;
+    for answer in ask_all(cluster.node(0), forgets, 30_000).await {
+        assert!(matches!(answer.reply, Reply::Forgotten), "{:?}", answer.reply);
+    }
+    assert_eq!(cluster.replica(0, 0).unwrap().records, 0);
 }

@@ -62,7 +62,7 @@ pub use engine::{EngineConfig, EngineKind, MemoryEngine, is_guarded};
 pub use error::StoreError;
 pub use removal::{SetAside, WholeLog};
 pub use scan::ScanPage;
-pub use shard::{Changes, Expired, Look, ShardRecords, ShardStats};
+pub use shard::{Change, Changes, Expired, Look, ShardRecords, ShardStats};
 pub use snapshot::{SnapshotChunks, SnapshotReader, SnapshotSink, SnapshotSource};
 pub use store::RecordStore;
 pub use tally::Counts;

@@ -336,6 +336,7 @@ mod tests {
     use super::*;
     use crate::codec::meta::AppliedMeta;
     use crate::disk::SimDisk;
+    use crate::records::Change;
     use crate::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
     use hapax_core::{Address, Key, Operation, Tenant};
     use std::path::Path;
@@ -355,7 +356,8 @@ mod tests {
         let shard = store.shard(GroupId { shard: 1, replica: 1 }).expect("opens");
         let (tenant, operation) = (Tenant::new("t").expect("valid"), Operation::new("o").expect("valid"));
         let address = |n| Address::new(&tenant, &operation, &Key::new(format!("k{n}")).expect("valid"));
-        let mut changes = (0..).map(|n| shard.apply([(address(n), None)], AppliedMeta::default()));
+        let mut changes =
+            (0..).map(|n| shard.apply([(address(n), Change::default())], AppliedMeta::default()));
         let at = changes.by_ref().map(|()| shard.pending().changed_bytes).find(|_| writer.hurries());
         assert!(at.is_some_and(|bytes| (50_000..60_000).contains(&bytes)), "{at:?}");
         assert!(!shard.overfull());

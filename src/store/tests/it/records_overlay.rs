@@ -4,7 +4,7 @@ use crate::records_support::{Home, ID, Replica, address, at, batch, claim, compl
 use hapax_core::{Address, Record};
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupId, Purpose};
-use hapax_store::records::{AppliedMeta, MemoryEngine, ShardRecords, StoreError};
+use hapax_store::records::{AppliedMeta, Change, MemoryEngine, ShardRecords, StoreError};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -13,6 +13,11 @@ use std::sync::{Arc, Mutex};
 
 fn memory() -> Home {
     Home::memory(MemoryEngine::new(), SimDisk::new())
+}
+
+/// A change for tests that do not look at the counts.
+fn to(after: Option<Arc<Record>>) -> Change {
+    Change { before: None, after }
 }
 
 /// A record that can be told from others by its number.
@@ -87,7 +92,7 @@ proptest! {
                             None => model.remove(&address),
                         };
                     }
-                    replica.shard.apply(changes, meta(index));
+                    replica.shard.apply(changes.into_iter().map(|(at, record)| (at, to(record))), meta(index));
                 }
                 Op::Write => replica.write(),
                 Op::Scan { after, limit } => {
@@ -129,7 +134,7 @@ proptest! {
         for (index, (changes, writes, last)) in (1..).zip(ops) {
             for (key, put) in changes {
                 let record = put.then(|| Arc::clone(&records[usize::try_from(key % 4).expect("small")]));
-                replica.shard.apply([(address(key), record.clone())], meta(index));
+                replica.shard.apply([(address(key), to(record.clone()))], meta(index));
                 match record {
                     Some(record) => model.insert(key, record),
                     None => model.remove(&key),
@@ -431,8 +436,8 @@ fn shards_are_apart_and_a_removed_one_is_gone() {
         let (store, mut writer) = home.open().expect("opens");
         let other = GroupId { shard: 3, replica: 8 };
         let (one, two) = (store.shard(ID).expect("opens"), store.shard(other).expect("opens"));
-        one.apply([(address(1), Some(record(1)))], meta(5));
-        two.apply([(address(2), Some(record(2)))], meta(9));
+        one.apply([(address(1), to(Some(record(1))))], meta(5));
+        two.apply([(address(2), to(Some(record(2))))], meta(9));
         for step in 1..5 {
             writer.step(step * 20_000).expect("it goes on");
         }
@@ -493,7 +498,7 @@ fn what_waits_for_the_engine_is_bounded_over_all_shards() {
     let (busy, idle) = ((0..8).map(shard).collect::<Vec<_>>(), shard(8));
     let mut rounds = 0;
     while !busy.iter().any(|shard| shard.is_glutted()) {
-        busy.iter().for_each(|shard| shard.apply([(address(rounds), None)], AppliedMeta::default()));
+        busy.iter().for_each(|shard| shard.apply([(address(rounds), to(None))], AppliedMeta::default()));
         rounds += 1;
         assert!(rounds < 10_000, "it is never noticed");
     }

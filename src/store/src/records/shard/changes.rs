@@ -18,11 +18,12 @@ pub struct Changes<'a> {
 }
 
 /// The change of one record.
-#[derive(Debug)]
-pub(super) struct Change {
-    /// The record that is replaced, if it was read. The counts need it, and the cache may have dropped it by the commit.
-    pub(super) before: Option<Arc<Record>>,
-    pub(super) after: Option<Arc<Record>>,
+#[derive(Clone, Debug, Default)]
+pub struct Change {
+    /// The record that is replaced, as it was read. The counts need it, and the cache may have dropped it by the commit.
+    pub before: Option<Arc<Record>>,
+    /// The new record; `None` deletes.
+    pub after: Option<Arc<Record>>,
 }
 
 impl<'a> Changes<'a> {
@@ -32,7 +33,7 @@ impl<'a> Changes<'a> {
 
     /// Makes the changes visible, together with the position after them.
     pub fn commit(self, meta: AppliedMeta) {
-        self.shard.commit(self.changed, meta);
+        self.shard.apply(self.changed, meta);
     }
 }
 

@@ -13,7 +13,7 @@ mod expired;
 mod flow;
 mod learn;
 
-pub use changes::Changes;
+pub use changes::{Change, Changes};
 pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
 
@@ -34,7 +34,6 @@ use crate::codec::meta::{AppliedMeta, decode_meta};
 use crate::codec::record::decode_record;
 use crate::log::{GroupId, LogPosition, Purpose};
 use bytes::Bytes;
-use changes::Change;
 use flow::WriterSide;
 use hapax_core::{Address, LogTime, Record};
 use parking_lot::Mutex;
@@ -242,16 +241,7 @@ impl ShardRecords {
 
     /// Makes changes and the position after them visible together. Never waits for the engine;
     /// [`ShardRecords::has_room`] shows whether more may be proposed.
-    pub fn apply(
-        &self,
-        changes: impl IntoIterator<Item = (Address, Option<Arc<Record>>)>,
-        meta: AppliedMeta,
-    ) {
-        let unread = |(address, after)| (address, Change { before: None, after });
-        self.commit(changes.into_iter().map(unread), meta);
-    }
-
-    fn commit(&self, changes: impl IntoIterator<Item = (Address, Change)>, meta: AppliedMeta) {
+    pub fn apply(&self, changes: impl IntoIterator<Item = (Address, Change)>, meta: AppliedMeta) {
         let mut guard = self.state.lock();
         let state = &mut *guard;
         let was_pending = state.sequence > state.written.sequence;
