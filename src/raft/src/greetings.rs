@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 const AT_ONCE: usize = 256;
 const OF_ONE_ADDRESS: usize = 32;
@@ -63,13 +63,13 @@ impl Greetings {
         let from = source(from);
         let own = self.arrive(from)?;
         let _address = Leaving { greetings: Arc::clone(self), from };
-        let enter = async {
-            let own = if from.is_loopback() { None } else { own.acquire_owned().await.ok() };
-            let turn = self.turn();
-            sleep_until(turn).await;
-            own
+        let deadline = Instant::now() + WAIT;
+        let _place = if from.is_loopback() {
+            None
+        } else {
+            timeout_at(deadline, own.acquire_owned()).await.ok()?.ok()
         };
-        let _place = timeout(WAIT, enter).await.ok()?;
+        sleep_until(self.turn(deadline)?).await;
         let needed = self.take_place();
         tokio::select! {
             biased;
@@ -106,12 +106,13 @@ impl Greetings {
         Some(Arc::clone(&address.places))
     }
 
-    /// When the next greeting may begin.
-    fn turn(&self) -> Instant {
+    /// Takes the time at which the next greeting may begin; `None` if that is after `deadline`. A connection that is
+    /// turned away takes none: otherwise a flood would keep the port shut for long after its end.
+    fn turn(&self, deadline: Instant) -> Option<Instant> {
         let (mut next, now) = (self.next.lock(), Instant::now());
         let earliest = now.checked_sub(BURST).unwrap_or(now);
-        *next = (*next).max(earliest) + PACE;
-        *next
+        *next = Some((*next).max(earliest) + PACE).filter(|turn| *turn <= deadline)?;
+        Some(*next)
     }
 }
 
@@ -205,6 +206,15 @@ mod tests {
         }
         let took = begun.elapsed();
         assert!((Duration::from_millis(250)..Duration::from_millis(520)).contains(&took), "{took:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_leaves_no_debt_behind() {
+        let (greetings, local) = (Greetings::new(), IpAddr::from([127, 0, 0, 1]));
+        let flood: Vec<_> = (0..20_000).map(|_| silent(&greetings, local)).collect();
+        tokio::time::sleep(WAIT).await;
+        assert_eq!(greetings.greet(address(1), async { Some(()) }).await, Some(()));
+        flood.iter().for_each(tokio::task::JoinHandle::abort);
     }
 
     #[test]

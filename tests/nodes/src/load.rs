@@ -66,14 +66,19 @@ impl Caller {
         Self::with(&cluster.client_config()).await
     }
 
-    /// Clients that all have time for every retry: no error may reach a worker.
+    /// Clients that are connected to every node and have time for every retry: no error may reach a worker.
     ///
     /// # Errors
-    /// When no node answers.
+    /// When a node does not answer.
     pub async fn patient(cluster: &TestCluster) -> Result<Vec<Self>> {
         let mut callers = Vec::new();
         for _ in 0..CLIENTS {
-            callers.push(Self { client: cluster.client().await?, wait: WAITS[0] });
+            let client = cluster.client().await?;
+            // A client connects to a node when it first asks it something.
+            for report in client.status().await {
+                report.status.with_context(|| format!("{} does not answer", report.name))?;
+            }
+            callers.push(Self { client, wait: WAITS[0] });
         }
         Ok(callers)
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
-use tokio::time::{interval, timeout};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 const CONNECTIONS: usize = 10_000;
 /// They come from so many addresses of this machine.
@@ -21,12 +21,16 @@ async fn connect(n: usize, port: SocketAddr) -> Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     let host = u8::try_from(n % ADDRESSES)? + 1;
     socket.bind(SocketAddr::from(([127, 0, 1, host], 0)))?;
+    // Closed ones would take the machine's ports from other tests for a minute.
+    socket.set_zero_linger()?;
     Ok(socket.connect(port).await?)
 }
 
 /// Connects, every few seconds again where it was closed; every other one says a byte a second, as if a greeting came.
 async fn bother(n: usize, port: SocketAddr, made: Arc<AtomicUsize>) {
     let mut again = interval(Duration::from_secs(5));
+    // Otherwise the flood grows when the machine is busy.
+    again.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         again.tick().await;
         let Ok(Ok(mut stream)) = timeout(Duration::from_secs(60), connect(n, port)).await else { continue };
