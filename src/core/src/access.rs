@@ -133,11 +133,12 @@ pub struct Access {
     revoked: BTreeSet<[u8; 32]>,
 }
 
-/// The part of the key space that a request addresses.
+/// The part of the key space that a request addresses. Bytes, because validating them as text again would take much of
+/// a check's time.
 struct Place<'a> {
-    tenant: &'a str,
+    tenant: &'a [u8],
     /// `None` for a listing of all operations.
-    operation: Option<&'a str>,
+    operation: Option<&'a [u8]>,
 }
 
 impl<'a> Place<'a> {
@@ -216,7 +217,7 @@ impl Access {
     pub fn check_cluster(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
         let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
-        client.needs(Role::Admin, &Place { tenant: RESERVED_TENANT, operation: None })
+        client.needs(Role::Admin, &Place { tenant: RESERVED_TENANT.as_bytes(), operation: None })
     }
 
     /// Whether a client may export whole shards: it needs the role reader for every tenant and operation.
@@ -318,8 +319,8 @@ impl Grants<'_> {
             ),
             Ask::List(ask) => {
                 let place = Place {
-                    tenant: ask.tenant.as_str(),
-                    operation: ask.operation.as_ref().map(crate::Operation::as_str),
+                    tenant: ask.tenant.as_str().as_bytes(),
+                    operation: ask.operation.as_ref().map(|operation| operation.as_str().as_bytes()),
                 };
                 client.reads(
                     &place,
@@ -368,7 +369,8 @@ fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, place: &Pl
     if scopes.peek().is_none() {
         forbidden("verb", &format!("this needs the role {role}"))
     } else if !scopes.any(|scope| scope.covers_tenant(place.tenant)) {
-        forbidden("tenant", &format!("the role {role} is not granted for the tenant {}", place.tenant))
+        let tenant = String::from_utf8_lossy(place.tenant);
+        forbidden("tenant", &format!("the role {role} is not granted for the tenant {tenant}"))
     } else if place.operation.is_none() {
         forbidden("operation", &format!("the role {role} is not granted for all operations: name one"))
     } else {

@@ -87,13 +87,13 @@ impl Tenant {
     /// Whether `path` is this tenant or one below it, by whole segments: `acme` covers `acme/eu`, not `acme2`.
     #[must_use]
     pub fn covers(&self, path: &str) -> bool {
-        tenant_covers(&self.0, path)
+        tenant_covers(&self.0, path.as_bytes())
     }
 }
 
 /// As [`Tenant::covers`], for a tenant that is stored as text.
-pub(crate) fn tenant_covers(tenant: &str, path: &str) -> bool {
-    path.strip_prefix(tenant).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+pub(crate) fn tenant_covers(tenant: &str, path: &[u8]) -> bool {
+    path.strip_prefix(tenant.as_bytes()).is_some_and(|rest| matches!(rest, [] | [b'/', ..]))
 }
 
 /// The name of an operation: 1–128 name bytes (`a-z 0-9 . _ -`).
@@ -277,8 +277,8 @@ impl Address {
 
     /// The tenant path and the operation's name.
     #[must_use]
-    pub fn tenant_and_operation(&self) -> (&str, &str) {
-        let (tenant, operation, _) = self.parts();
+    pub(crate) fn tenant_and_operation(&self) -> (&[u8], &[u8]) {
+        let (tenant, operation, _) = split(&self.canonical).expect("checked when the address was made");
         (tenant, operation)
     }
 

@@ -38,11 +38,11 @@ impl Scope {
 
     /// Whether the scope includes an operation of a tenant; `None` asks for all its operations.
     #[must_use]
-    pub fn covers(&self, tenant: &str, operation: Option<&str>) -> bool {
+    pub(super) fn covers(&self, tenant: &[u8], operation: Option<&[u8]>) -> bool {
         let covers_operation = || match (&self.operations, operation) {
             (Operations::All, _) => true,
-            (Operations::One(own), Some(operation)) => own.as_str() == operation,
-            (Operations::From(start), Some(operation)) => operation.starts_with(start.as_str()),
+            (Operations::One(own), Some(operation)) => own.as_bytes() == operation,
+            (Operations::From(start), Some(operation)) => operation.starts_with(start.as_bytes()),
             (Operations::One(_) | Operations::From(_), None) => false,
         };
         self.covers_tenant(tenant) && covers_operation()
@@ -65,7 +65,7 @@ impl Scope {
         };
         let has_tenant = match (&self.tenant, &other.tenant) {
             (None, _) => true,
-            (Some(own), Some(other)) => tenant_covers(own, other),
+            (Some(own), Some(other)) => tenant_covers(own, other.as_bytes()),
             (Some(_), None) => false,
         };
         has_operations && has_tenant
@@ -73,7 +73,7 @@ impl Scope {
 
     /// Whether the scope includes a tenant, for at least some operations.
     #[must_use]
-    pub fn covers_tenant(&self, tenant: &str) -> bool {
+    pub(super) fn covers_tenant(&self, tenant: &[u8]) -> bool {
         self.tenant.as_ref().is_none_or(|own| tenant_covers(own, tenant))
     }
 }
