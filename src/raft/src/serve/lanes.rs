@@ -44,6 +44,11 @@ impl<T> Lanes<T> {
         self.turns.iter().map(|name| &**name)
     }
 
+    /// The lengths of those lanes, in the order of their turns.
+    pub fn lengths(&self) -> impl Iterator<Item = usize> {
+        self.names().map(|name| self.len_of(name))
+    }
+
     /// Appends an item to a lane.
     pub fn push(&mut self, lane: &[u8], item: T) {
         self.len += 1;

@@ -92,9 +92,11 @@ pub(crate) async fn ask_all(node: &TestNode, asks: Vec<Ask>, deadline_ms: u32) -
     answers
 }
 
+/// `KEY`, or `KEY@TENANT` for another tenant than acme.
 pub(crate) fn address(key: &str) -> Address {
+    let (key, tenant) = key.split_once('@').unwrap_or((key, "acme"));
     let operation = Operation::new("payments.charge").unwrap();
-    Address::new(&Tenant::new("acme").unwrap(), &operation, &Key::new(key).unwrap())
+    Address::new(&Tenant::new(tenant).unwrap(), &operation, &Key::new(key).unwrap())
 }
 
 /// A key of this shard.

@@ -4,6 +4,7 @@
 //! A story starts at 0 with a leader in term 1. Calls are written `NAME=VERB/KEY`, and with `/MS` if they wait for a
 //! holder; their deadline is 30 s. A lease lasts 5 s. Tokens need not be given. `applied` and
 //! `lost` are about the oldest entry on its way, `confirmed` about the last round. Calls of one command share a frame.
+//! `flood N` sends that many claims of another tenant, all named `noisy`. Equal lines in a row are counted.
 
 use crate::asks::{address, claim_for, complete, get, list, release};
 use goldenscript::{Command as Line, Context, Runner};
@@ -254,8 +255,17 @@ impl Story {
                 }
             };
         }
-        text
+        count_equal_lines(&text)
     }
+}
+
+fn count_equal_lines(text: &str) -> String {
+    let lines: Vec<&str> = text.lines().collect();
+    let counted = |equal: &[&str]| match equal.len() {
+        1 => format!("{}\n", equal[0]),
+        times => format!("{} ({times} times)\n", equal[0]),
+    };
+    lines.chunk_by(|one, next| one == next).map(counted).collect()
 }
 
 impl Runner for Story {
@@ -269,6 +279,12 @@ impl Runner for Story {
                 while let Some((name, what)) = args.next_key() {
                     calls.push(self.call(name, what)?);
                 }
+                self.turn(vec![Event::Arrived(calls)])
+            }
+            "flood" => {
+                let count: usize = args.next_pos().ok_or("how many?")?.parse()?;
+                let calls = (0..count).map(|n| self.call("noisy", &format!("claim/{n}@noisy")));
+                let calls = calls.collect::<Result<_, _>>()?;
                 self.turn(vec![Event::Arrived(calls)])
             }
             "applied" => {

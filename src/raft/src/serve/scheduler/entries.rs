@@ -3,7 +3,7 @@
 use super::waiting::{CallId, Stage};
 use super::{Action, AppliedEntry, EntryError, Now, Scheduler, refusals};
 use crate::serve::call::{QueuedCall, Work};
-use crate::serve::window::places_of;
+use crate::serve::window::NextEntry;
 use crate::types::Proposal;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LogTime, Record, Refusal, Reply, Witness, limits,
@@ -82,32 +82,30 @@ impl Scheduler {
         let Some((term, stamp)) = now.leads else { return };
         self.window.seen(self.ready.names(), now.at);
         loop {
-            let window = self.window.commands(now.at);
-            let commands_max =
-                window.map_or(limits::ENTRY_COMMANDS, |window| window.min(limits::ENTRY_COMMANDS));
-            let next = self.ready.len().min(commands_max);
-            let present = if next == 0 { 0 } else { self.ready.len() + self.confirmations.replies() };
+            let next = NextEntry::new(self.ready.len(), self.ready.lengths(), self.window.share(now.at));
+            let present =
+                if next.commands == 0 { 0 } else { self.ready.len() + self.confirmations.replies() };
             let delayed_until = self.group_commit.delay_until(present, now.at);
             let is_tick_due = self.is_tick_wanted && self.tick_retry_at.is_none_or(|at| now.at >= at);
-            if next == 0 && !is_tick_due {
+            if next.commands == 0 && !is_tick_due {
                 return;
             }
             let taken: usize = self.entries.iter().map(|entry| entry.places).sum();
-            if taken + places_of(next, window, self.limits.entries) > self.limits.entries {
+            if taken + next.places(next.commands, self.limits.entries) > self.limits.entries {
                 return;
             }
-            if delayed_until.is_some() && !is_tick_due && next < commands_max {
+            if delayed_until.is_some() && !is_tick_due && !next.is_full {
                 self.delayed_until = delayed_until;
                 return;
             }
             self.refuse_without_room(now);
             self.group_commit.proposed(present + self.calls.proposed(), now.at);
-            let calls = self.cut(commands_max, now);
+            let calls = self.cut(next.commands, now);
             if calls.is_empty() && !is_tick_due {
                 continue;
             }
             // Large commands fill an entry with fewer of them.
-            let places = places_of(calls.len(), window, self.limits.entries);
+            let places = next.places(calls.len(), self.limits.entries);
             self.propose_entry((term, stamp), calls, places, now);
         }
     }
