@@ -431,7 +431,7 @@ impl LinkTask {
         }
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
-        if !self.lives.may_be_copy() && self.map.read().as_ref().is_some_and(|map| map.version > 1) {
+        if self.map.read().as_ref().is_some_and(|map| map.version > 1) {
             self.tell(&mut stream, welcome.version).await;
         }
         self.version.store(welcome.version, Ordering::Relaxed);
@@ -439,8 +439,11 @@ impl LinkTask {
     }
 
     /// Sends the map unasked. A node that answers in another one's place may have lost its disk, and be about to found a cluster
-    /// beside the one that there is.
+    /// beside the one that there is. A process that may be a copy sends nothing: its map may never have been published.
     async fn tell(&self, stream: &mut Stream, version: u16) {
+        if self.lives.may_be_copy() {
+            return;
+        }
         let map = self.map.read().as_ref().and_then(|map| map.to_bytes().ok());
         let Some(map) = map.filter(|_| version >= VERSION_OF_MAPS) else { return };
         let mut out = BytesMut::new();

@@ -123,12 +123,12 @@ impl RecoverArgs {
         tell(DESTROY_FIRST)?;
         Survey::take(client).await?.lost(&self.lost)?;
         sleep(ELECTION).await;
-        let shown = Survey::take(client).await?.with_halts(client).await;
+        let shown = Survey::take(client).await?.with_halts(client).await?;
         let sources = self.choose(&shown, Some(tell))?;
         tell(&assumptions(&shown)?)?;
         self.confirm(tell)?;
         // The operator may have taken hours.
-        let mut survey = Survey::take(client).await?.with_halts(client).await;
+        let mut survey = Survey::take(client).await?.with_halts(client).await?;
         let lost = survey.lost(&self.lost)?;
         ensure!(self.choose(&survey, None)? == sources, CHANGED);
         let (node, survivor) = survey.newest()?;

@@ -65,16 +65,17 @@ impl Survey {
     }
 
     /// Also asks the nodes which of their replicas are halted. An earlier version closes the connection instead, and counts
-    /// as having none.
-    pub(super) async fn with_halts(mut self, client: &Client) -> Self {
-        for survivor in self.survivors.values_mut() {
-            if let Ok(AdminReply::Halted(shards)) =
-                client.admin(&survivor.client_addr, AdminRequest::Halted).await
-            {
-                survivor.halted = shards;
+    /// as having none. A node that is only slow may have some, so that is an error.
+    pub(super) async fn with_halts(mut self, client: &Client) -> anyhow::Result<Self> {
+        for Survivor { client_addr, halted, .. } in self.survivors.values_mut() {
+            match client.admin(client_addr, AdminRequest::Halted).await {
+                Ok(AdminReply::Halted(shards)) => *halted = shards,
+                Err(error) if error.code() == ErrorCode::Unavailable => {}
+                Err(error) => bail!("{client_addr} did not say which of its replicas are halted: {error}"),
+                Ok(_) => bail!("{client_addr} did not say which of its replicas are halted"),
             }
         }
-        self
+        Ok(self)
     }
 
     /// The ids of the nodes that are declared lost. A node that has come back with an empty disk has another id.
