@@ -63,6 +63,18 @@ impl QueuedCall {
         }
     }
 
+    /// The first segment of its tenant path; empty for a listing.
+    #[must_use]
+    pub fn tenant(&self) -> &[u8] {
+        self.address().map_or(&[], Address::tenant_root)
+    }
+
+    /// How long a queue with the limit `queued_max` may be for it: a quarter more if it ends or extends a claim.
+    #[must_use]
+    pub fn queue_limit(&self, queued_max: usize) -> usize {
+        if self.purpose() == Purpose::Begin { queued_max } else { queued_max + queued_max / 4 }
+    }
+
     /// Whether it claims its key.
     #[must_use]
     pub fn is_claim(&self) -> bool {

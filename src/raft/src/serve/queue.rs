@@ -7,7 +7,6 @@
 use crate::serve::call::QueuedCall;
 use crate::serve::scheduler::{Event, refusals};
 use hapax_core::Refusal;
-use hapax_store::log::Purpose;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::mpsc::UnboundedSender;
@@ -48,8 +47,7 @@ impl CallQueue {
         let mut over = Vec::new();
         if queued + calls.len() > self.queued_max {
             (calls, over) = calls.into_iter().partition(|call| {
-                let beyond = if call.purpose() == Purpose::Begin { 0 } else { self.queued_max / 4 };
-                let fits = queued < self.queued_max + beyond;
+                let fits = queued < call.queue_limit(self.queued_max);
                 queued += usize::from(fits);
                 fits
             });

@@ -4,7 +4,8 @@
 //! A story starts at 0 with a leader in term 1. Calls are written `NAME=VERB/KEY`, and with `/MS` if they wait for a
 //! holder; their deadline is 30 s. A lease lasts 5 s. Tokens need not be given. `applied` and
 //! `lost` are about the oldest entry on its way, `confirmed` about the last round. Calls of one command share a frame.
-//! `flood N` sends that many claims of another tenant, all named `noisy`. Equal lines in a row are counted.
+//! `flood N` sends that many claims of another tenant, all named `noisy`; `flood N VERB/KEY` sends that call as often.
+//! Equal lines in a row are counted.
 
 use crate::asks::{address, claim_for, complete, get, list, release};
 use goldenscript::{Command as Line, Context, Runner};
@@ -283,7 +284,10 @@ impl Runner for Story {
             }
             "flood" => {
                 let count: usize = args.next_pos().ok_or("how many?")?.parse()?;
-                let calls = (0..count).map(|n| self.call("noisy", &format!("claim/{n}@noisy")));
+                let same = args.next_pos();
+                let what =
+                    |n| same.map_or_else(|| format!("claim/{n}@noisy"), |what| format!("{what}@noisy"));
+                let calls = (0..count).map(|n| self.call("noisy", &what(n)));
                 let calls = calls.collect::<Result<_, _>>()?;
                 self.turn(vec![Event::Arrived(calls)])
             }

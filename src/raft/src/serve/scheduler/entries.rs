@@ -48,18 +48,12 @@ impl Scheduler {
         self.is_tick_wanted = true;
     }
 
-    /// Queues a command in its lane, unless a quota or a full queue refuses it.
+    /// Queues a command in its lane, unless a quota or a full disk refuses it.
     pub(super) fn enqueue(&mut self, id: CallId, found: Option<&Record>, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let Work::Command { command, quota } = &waiting.call.work else { return };
         let lane = command.address.tenant_root();
         if waiting.call.is_claim() {
-            // A tenant may not take all the space that is left in the queue: others need it.
-            let room = self.limits.queued.saturating_sub(self.ready.len());
-            if self.ready.len_of(lane) > room {
-                let text = "this tenant has too many calls in the shard's queue";
-                return self.refuse(id, refusals::overloaded(text));
-            }
             if self.is_short_of_room
                 && let Err(refusal) = now.replica.check_room(waiting.call.purpose())
             {

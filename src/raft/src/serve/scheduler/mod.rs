@@ -295,6 +295,9 @@ impl Scheduler {
             let refusal = match self.term {
                 _ if self.is_closed => refusals::stopping(),
                 None => refusals::not_leader(now.replica.leader_hint()),
+                Some(_) if self.has_its_part(&call) => {
+                    refusals::overloaded("this tenant has too many calls in the shard's queue")
+                }
                 Some(_) => {
                     let id = self.calls.insert(call, self.confirmations.begun());
                     self.admit(id, now);
@@ -303,6 +306,13 @@ impl Scheduler {
             };
             self.actions.push(refuse(call, refusal));
         }
+    }
+
+    /// Whether a call's tenant has more calls in the queue, of any verb, than there is space left: others need that.
+    fn has_its_part(&self, call: &QueuedCall) -> bool {
+        let queued = self.calls.queued();
+        let room = call.queue_limit(self.limits.queued).saturating_sub(queued);
+        queued > room && self.calls.queued_of(call.tenant()) > room
     }
 
     /// Finds a call's place among those on its address.

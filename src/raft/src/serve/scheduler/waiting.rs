@@ -5,7 +5,7 @@ use crate::usage::Used;
 use hapax_core::{Answer, Event};
 use slab::Slab;
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::Instant;
@@ -37,6 +37,33 @@ pub enum Stage {
     Leadership(Box<(Answer, Option<Event>)>),
     /// Another caller's claim to end.
     Holder,
+}
+
+impl Stage {
+    /// Whether a call in this stage takes space in the shard's queue.
+    fn is_queued(&self) -> bool {
+        !matches!(self, Self::Proposed(_) | Self::Holder)
+    }
+}
+
+/// How many calls each tenant has in the shard's queue.
+#[derive(Default)]
+struct Tenants(HashMap<Box<[u8]>, usize>);
+
+impl Tenants {
+    fn add(&mut self, tenant: &[u8]) {
+        match self.0.get_mut(tenant) {
+            Some(count) => *count += 1,
+            None => drop(self.0.insert(tenant.into(), 1)),
+        }
+    }
+
+    fn subtract(&mut self, tenant: &[u8]) {
+        match self.0.get_mut(tenant) {
+            Some(count @ 2..) => *count -= 1,
+            _ => drop(self.0.remove(tenant)),
+        }
+    }
 }
 
 /// A call and its stage.
@@ -86,6 +113,7 @@ pub struct Calls {
     serial: u64,
     for_holder: usize,
     proposed: usize,
+    tenants: Tenants,
     /// The calls of this node that wait for a holder, over all shards.
     node_waiters: Arc<AtomicUsize>,
 }
@@ -100,6 +128,7 @@ impl Calls {
             serial: 0,
             for_holder: 0,
             proposed: 0,
+            tenants: Tenants::default(),
             node_waiters,
         }
     }
@@ -108,6 +137,7 @@ impl Calls {
     pub fn insert(&mut self, call: QueuedCall, came_after: u64) -> CallId {
         self.serial += 1;
         let serial = self.serial;
+        self.tenants.add(call.tenant());
         let waiting =
             Waiting { call, stage: Stage::New, came_after, is_ticked: false, client_place: None, serial };
         let ends_at = waiting.ends_at();
@@ -156,11 +186,16 @@ impl Calls {
     /// Moves a call to another stage; returns the previous one.
     pub fn set_stage(&mut self, id: CallId, stage: Stage) -> Option<Stage> {
         self.count(&stage, 1);
-        let Some(waiting) = self.get_mut(id) else {
+        let Some(waiting) = self.calls.get_mut(id.place).filter(|waiting| waiting.serial == id.serial) else {
             self.count(&stage, -1);
             return None;
         };
         let left = std::mem::replace(&mut waiting.stage, stage);
+        match (left.is_queued(), waiting.stage.is_queued()) {
+            (true, false) => self.tenants.subtract(waiting.call.tenant()),
+            (false, true) => self.tenants.add(waiting.call.tenant()),
+            _ => {}
+        }
         let wait_ends_at = matches!(waiting.stage, Stage::Holder).then(|| waiting.ends_at());
         self.count(&left, -1);
         if let Some(ends_at) = wait_ends_at {
@@ -174,6 +209,9 @@ impl Calls {
         self.get(id)?;
         let waiting = self.calls.remove(id.place);
         self.count(&waiting.stage, -1);
+        if waiting.stage.is_queued() {
+            self.tenants.subtract(waiting.call.tenant());
+        }
         Some(waiting)
     }
 
@@ -210,6 +248,12 @@ impl Calls {
     #[must_use]
     pub fn queued(&self) -> usize {
         self.calls.len() - self.for_holder - self.proposed
+    }
+
+    /// Those of one tenant.
+    #[must_use]
+    pub fn queued_of(&self, tenant: &[u8]) -> usize {
+        self.tenants.0.get(tenant).copied().unwrap_or(0)
     }
 
     fn count(&mut self, stage: &Stage, change: isize) {
