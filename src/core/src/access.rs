@@ -142,6 +142,8 @@ struct Place<'a> {
 }
 
 impl<'a> Place<'a> {
+    const CLUSTER: Self = Self { tenant: RESERVED_TENANT.as_bytes(), operation: None };
+
     fn of(address: &'a Address) -> Self {
         let (tenant, operation) = address.tenant_and_operation();
         Self { tenant, operation: Some(operation) }
@@ -217,7 +219,7 @@ impl Access {
     pub fn check_cluster(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
         let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
-        client.needs(Role::Admin, &Place { tenant: RESERVED_TENANT.as_bytes(), operation: None })
+        client.needs(Role::Admin, &Place::CLUSTER)
     }
 
     /// Whether a client may export whole shards: it needs the role reader for every tenant and operation.
@@ -286,15 +288,22 @@ impl Grants<'_> {
     /// # Errors
     /// As for [`Access::check`].
     pub fn check(self, ask: &Ask) -> Result<Permit, Refusal> {
-        let writes_reserved =
-            || ask.address().is_some_and(Address::is_reserved) && !matches!(ask, Ask::Get(_));
+        let is_reserved = match ask {
+            Ask::List(ask) => ask.tenant.is_reserved(),
+            _ => ask.address().is_some_and(Address::is_reserved),
+        };
         let client = match self {
             Self::Node => return Ok(Permit::OPEN),
             Self::Unlisted => return Err(unlisted()),
-            _ if writes_reserved() => {
+            _ if is_reserved && !matches!(ask, Ask::Get(_) | Ask::List(_)) => {
                 return Err(forbidden("tenant", "only the cluster itself writes to the tenant .cluster"));
             }
             Self::All => return Ok(Permit::OPEN),
+            // Its records are the maps, with the policies. They have no fingerprint, so any other role would show them.
+            Self::Of(client) if is_reserved => {
+                client.needs(Role::Admin, &Place::CLUSTER)?;
+                return Ok(Permit { role: Role::Admin, reads: ReadRights::READER });
+            }
             Self::Of(client) => client,
         };
         let needs = |role, address| client.needs(role, &Place::of(address)).map(|()| Permit::role(role));

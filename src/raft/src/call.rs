@@ -58,6 +58,7 @@ pub struct Caller {
 #[derive(Default)]
 struct GivenUp {
     calls: HashSet<u64>,
+    is_all: bool,
     /// Notifies when a caller gives up. Created for the first subscriber, since most calls end before there is one.
     changes: Option<watch::Sender<()>>,
 }
@@ -161,6 +162,13 @@ impl Caller {
         given_up.notify();
     }
 
+    /// Marks all of its calls as given up. Unlike after [`Caller::close`], they are still answered.
+    pub fn cancel_all(&self) {
+        let mut given_up = self.given_up.lock();
+        given_up.is_all = true;
+        given_up.notify();
+    }
+
     /// Notifies whenever [`Caller::wants`] may have changed for a call.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<()> {
@@ -170,7 +178,8 @@ impl Caller {
     /// Whether the caller still waits for the reply to this call.
     #[must_use]
     pub fn wants(&self, id: u64) -> bool {
-        self.open.load(Ordering::Acquire) && !self.given_up.lock().calls.contains(&id)
+        let given_up = self.given_up.lock();
+        self.open.load(Ordering::Acquire) && !given_up.is_all && !given_up.calls.contains(&id)
     }
 
     /// Delivers replies, and removes the marks of their calls.

@@ -25,17 +25,22 @@ impl Export {
     /// Begins to export a shard that this node leads.
     ///
     /// # Errors
-    /// `not_leader`, or `unavailable` if the records cannot be read.
+    /// `not_leader`; `overloaded` if the node runs 16 already; `unavailable` if the records cannot be read.
     pub async fn begin(router: &Router, shard: u32) -> Result<Self, Refusal> {
         let elsewhere = || not_leader(router.leader_hint(shard));
         let replica = router.replicas().of(shard).ok_or_else(elsewhere)?;
         let state = Arc::clone(replica.state());
         let lead = state.lead().ok_or_else(elsewhere)?;
+        let full = |_| Refusal::definite(ErrorCode::Overloaded, "the node runs too many exports");
+        let place = Arc::clone(&router.exports).try_acquire_owned().map_err(full)?;
         replica.leadership().confirm(lead.term).await.map_err(|_| elsewhere())?;
         state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
         let chunks = state.records.view().map_err(|error| unreadable(&state, &error))?.chunks();
         let (parts, export) = mpsc::channel(1);
-        crate::task::spawn(async move { send(state, chunks, parts).await.unwrap_or_default() });
+        crate::task::spawn(async move {
+            send(state, chunks, parts).await;
+            drop(place);
+        });
         Ok(Self(export))
     }
 

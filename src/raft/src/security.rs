@@ -8,6 +8,7 @@
 use crate::call::{Caller, Origin};
 use crate::env::net::{Stream, TcpStream};
 use crate::ids::NodeId;
+use crate::map::Change;
 use crate::usage::Usage;
 use hapax_core::{Access, Ask, ErrorCode, Principal, Refusal};
 use hapax_tls::{Peer, Port, Tls};
@@ -40,17 +41,20 @@ pub struct Denied<'a> {
     pub refusal: &'a Refusal,
 }
 
-/// Receives refusals. Never blocks.
+/// Receives refusals, and the nodes that were let in. Never blocks.
 pub trait Denials: Send + Sync + 'static {
     /// Handles one refusal.
     fn denied(&self, denied: &Denied<'_>);
+    /// Handles a node that was added to the map with this change.
+    fn joined(&self, name: &str, change: &Change);
 }
 
-/// For nodes without security, which refuse nothing.
-struct NoDenials;
+/// For those who keep no audit log.
+pub struct NoDenials;
 
 impl Denials for NoDenials {
     fn denied(&self, _: &Denied<'_>) {}
+    fn joined(&self, _: &str, _: &Change) {}
 }
 
 /// A node's certificates and access table.
@@ -156,6 +160,11 @@ impl Security {
     pub fn denied_call(&self, caller: &Caller, ask: &Ask, refusal: &Refusal) {
         let (client, Origin { from, certificate }) = (caller.principal().as_str(), *caller.origin());
         self.denials.denied(&Denied { client, certificate, from, port: None, ask: Some(ask), refusal });
+    }
+
+    /// Reports a node that was added to the map.
+    pub(crate) fn joined(&self, name: &str, change: &Change) {
+        self.denials.joined(name, change);
     }
 
     /// Sets the names under which the cluster knows its nodes.

@@ -45,7 +45,7 @@ pub enum CredentialsError {
 pub struct Credentials {
     /// The identity in the certificate.
     pub identity: Identity,
-    /// When the certificate expires, seconds since 1970.
+    /// When the certificate expires, or before it an intermediate authority in its file, seconds since 1970.
     pub expires_s: u64,
     /// When the first trusted authority expires, seconds since 1970.
     pub ca_expires_s: u64,
@@ -79,7 +79,7 @@ impl Credentials {
         let certificate = chain.first().ok_or_else(|| wrong("own.crt", "has no certificate"))?;
         let why = "the certificate has no name of the form hapax://CLUSTER/client/NAME or hapax://CLUSTER/node/NAME";
         let identity = Identity::of(certificate).ok_or_else(|| wrong("own.crt", why))?;
-        let (expires_s, digest) = (expires_s(certificate), digest(certificate));
+        let (expires_s, digest) = (chain.iter().map(expires_s_of).min().unwrap_or(0), digest(certificate));
         let key =
             PrivateKeyDer::from_pem_slice(&files.key).map_err(|_| wrong("own.key", "has no private key"))?;
         let own = CertifiedKey::from_der(chain, key, provider)
@@ -106,7 +106,7 @@ pub(crate) fn certificates(
     let wrong = |why: String| CredentialsError::Content { file, why };
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match found {
-        Ok(found) if found.is_empty() => Err(wrong("has no certificate".to_owned())),
+        Ok(found) if found.is_empty() && heads(pem) == 0 => Err(wrong("has no certificate".to_owned())),
         // The parser skips a header that does not start its line: an authority would then be missing silently.
         Ok(found) if found.len() != heads(pem) => {
             let (found, heads) = (found.len(), heads(pem));

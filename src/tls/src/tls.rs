@@ -5,7 +5,7 @@ use crate::directory::Files;
 use crate::identity::{Identity, Kind};
 use crate::stream::{Stream, buffered};
 use crate::verifier::Verifier;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::crypto::CryptoProvider;
@@ -17,7 +17,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::version::TLS13;
 use rustls::{AlertDescription, CertificateError, ClientConfig, ServerConfig};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -65,7 +65,14 @@ pub struct Peer {
     /// When its certificate expires, seconds since 1970.
     pub expires_s: u64,
     chain: Arc<[CertificateDer<'static>]>,
+    verified: Arc<Mutex<Verified>>,
 }
+
+/// The credentials under which a chain was last found valid, and the period of [`VERIFIED_S`] in which that was.
+type Verified = (Weak<Configs>, u64);
+
+/// How long a verified chain is not verified again, seconds: that takes longer than a whole call.
+const VERIFIED_S: u64 = 10;
 
 impl Peer {
     pub(crate) fn new(chain: Option<&[CertificateDer<'static>]>) -> Option<Self> {
@@ -76,6 +83,7 @@ impl Peer {
             digest: digest(own),
             expires_s: expires_s(own),
             chain: chain.into(),
+            verified: Arc::default(),
         })
     }
 }
@@ -174,20 +182,28 @@ impl Tls {
     }
 
     /// Whether an accepted peer would still be accepted now: its certificate has not expired, and its authority is
-    /// still trusted.
+    /// still trusted. Cheap enough for each call; the end of an intermediate authority is noticed up to 10 s late.
     #[must_use]
     pub fn still_trusts(&self, peer: &Peer) -> bool {
         let (Some(now), Some((own, others))) = (self.time.current_time(), peer.chain.split_first()) else {
             return false;
         };
-        let configs = self.configs();
-        match peer.identity.kind {
+        let (configs, period) = (self.configs(), now.as_secs() / VERIFIED_S);
+        let mut verified = peer.verified.lock();
+        if verified.0.as_ptr() == Arc::as_ptr(&configs) && verified.1 == period {
+            return now.as_secs() <= peer.expires_s;
+        }
+        let is_valid = match peer.identity.kind {
             Kind::Client => configs.clients.verify_client_cert(own, others, now).is_ok(),
             Kind::Node => {
                 let any = ServerName::try_from("node.hapax.invalid");
                 any.is_ok_and(|any| configs.nodes.verify_server_cert(own, others, &any, &[], now).is_ok())
             }
+        };
+        if is_valid {
+            *verified = (Arc::downgrade(&configs), period);
         }
+        is_valid
     }
 
     /// Checks that other nodes would accept this node's own certificate now, both as a server and as a client.

@@ -1,13 +1,16 @@
 //! Certificates that come, and are replaced, while people work.
 
 use anyhow::{Context as _, Result, ensure};
-use hapax_tests::certificates::ALL;
+use hapax_tests::certificates::{ALL, tls};
 use hapax_tests::ledger::Ledger;
 use hapax_tests::load::{Caller, Load, Progress};
 use hapax_tests::{Hapax, Spec, TestCluster, note, program, until};
+use hapax_tls::Port;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
 const LOAD: Load = Load { keys: 100_000, copies: 3, workers: 16, within: Duration::from_secs(180) };
 /// How long nodes take at most to use a changed directory; a loaded machine takes longer than the 10 s that are
@@ -57,6 +60,17 @@ fn copy(names: &[&str], from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// The HTTP status of a request that needs a role, on a connection that stays open.
+async fn status_over(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> Result<String> {
+    stream.write_all(b"HEAD /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n").await?;
+    stream.flush().await?;
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(stream.read_u8().await?);
+    }
+    Ok(String::from_utf8(head)?.split(' ').nth(1).context("not HTTP")?.to_owned())
+}
+
 /// Waits until every node has taken over its directory for the `times`th time.
 async fn taken(cluster: &TestCluster, times: usize) -> Result<()> {
     until("all nodes to use what is new", IN_FORCE, async || {
@@ -97,14 +111,19 @@ async fn the_authority_and_all_certificates_are_replaced_under_load_without_a_fa
         std::fs::write(own.join("ca.crt"), &both)?;
     }
     taken(&cluster, 1).await?;
+    let of_before = tls(&old.of(ALL))?;
     for (new, own) in &everybody {
         copy(&["own.crt", "own.key"], new, own)?;
     }
     taken(&cluster, 2).await?;
+    let mut kept_open = of_before.dial(Port::Http, TcpStream::connect(cluster.api_addr(0)).await?).await?;
+    ensure!(status_over(&mut kept_open).await? == "200", "both authorities are trusted");
     for (new, own) in &everybody {
         copy(&["ca.crt"], new, own)?;
     }
     taken(&cluster, 3).await?;
+    let status = status_over(&mut kept_open).await?;
+    ensure!(status == "401", "an open connection outlives its authority: {status}");
     load.goes_on(500).await?;
     let progress = load.progress.clone();
     let keys = load.end().await?.keys();

@@ -3,7 +3,7 @@
 
 use anyhow::{Result, ensure};
 use hapax_tests::load::{Caller, Load};
-use hapax_tests::{Spec, TestCluster, program};
+use hapax_tests::{Spec, TestCluster, program, until};
 use std::time::Duration;
 
 const LOAD: Load = Load { keys: 6_000, copies: 2, workers: 16, within: Duration::from_secs(240) };
@@ -17,6 +17,12 @@ async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
     // A fourth node joins, and takes over from the first one.
     cluster.launch(3)?;
     cluster.ready(3).await?;
+    until("the join to be in an audit log", Duration::from_secs(20), async || {
+        let read = |i| std::fs::read_to_string(cluster.data_dir(i).join("audit/0000000000000001.jsonl"));
+        let has_it = (0..3).flat_map(read).any(|log| log.contains(r#""event":"joined","client":"node-4""#));
+        if has_it { Ok(()) } else { Err("it is in none".to_owned()) }
+    })
+    .await?;
     let drained = cluster.command().run(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
     ensure!(drained.status == 0, "{drained:?}");
     cluster.settled(&[1, 2, 3]).await?;

@@ -28,6 +28,7 @@ mod restarting;
 mod running;
 mod scripted_node;
 mod security;
+mod security_between_nodes;
 mod short_of_room;
 mod silent_connections;
 mod terminal;

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::{Client, ClientConfig, ErrorCode};
 use hapax_core::request::{Ask, GetAsk};
-use hapax_core::{Answer, Blob, Reply};
+use hapax_core::{Answer, Basis, Blob, Reply, StateKind};
 use hapax_tests::certificates::{ALL, tls};
 use hapax_tests::raw::Raw;
 use hapax_tests::{Hapax, Ran, Spec, TestCluster, note, program, until};
@@ -96,11 +96,11 @@ async fn clients(cluster: &TestCluster) -> Result<String> {
 
 /// No TLS, an old one, or none of the port's protocols: closed before a hello is read.
 async fn handshakes(cluster: &TestCluster) -> Result<()> {
-    for address in [cluster.client_addr(0), cluster.peer_addr(0)] {
+    for (address, own) in [(cluster.client_addr(0), ALL), (cluster.peer_addr(0), "node-2")] {
         let mut plain = Raw::over(None, TcpStream::connect(&address).await?).await?;
         plain.send(&hapax_tests::raw::hello()?).await?;
         ensure!(plain.closed(WITHIN).await? < 16, "a plain hello is answered with more than an alert");
-        let (own, pki) = (cluster.certificates()?.of(ALL), cluster.certificates()?.of("ca"));
+        let (own, pki) = (cluster.certificates()?.of(own), cluster.certificates()?.of("ca"));
         let (cert, key, ca) = (own.join("own.crt"), own.join("own.key"), pki.join("ca.crt"));
         let with = ["-cert", text(&cert)?, "-key", text(&key)?, "-CAfile", text(&ca)?];
         for (what, more) in [
@@ -209,6 +209,7 @@ async fn scopes(cluster: &TestCluster) -> Result<()> {
     ensure!(!seen.text().contains("the receipt"), "{seen:?}");
     let seen = said(&service, "get pay.card k1 --tenant acme/eu --stale", 0, "completed").await?;
     ensure!(!seen.text().contains("the receipt"), "a stale read shows what a fresh one does not: {seen:?}");
+    stale_reads(cluster).await?;
     let seen = said(&person, "get pay.card k1 --tenant acme/eu", 0, "completed").await?;
     ensure!(!seen.text().contains("the receipt"), "{seen:?}");
     said(&person, "list --tenant acme/eu pay.card", 0, "k1").await?;
@@ -231,6 +232,29 @@ async fn scopes(cluster: &TestCluster) -> Result<()> {
     ensure!(!lines.contains("the receipt"), "{lines}");
     let whole = cluster.command().run(&["audit", "verify", text(&dir)?]).await?;
     ensure!(whole.status == 0 && whole.text().contains("are intact"), "{whole:?}");
+    Ok(())
+}
+
+/// Followers, too, show no result to a caller without the fingerprint.
+async fn stale_reads(cluster: &TestCluster) -> Result<()> {
+    let tls = tls(&cluster.certificates()?.of("payments"))?;
+    let address = hapax_client::address("acme/eu", "pay.card", "k1")?;
+    let get = [Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: true })];
+    let by_a_follower = async || {
+        for i in 0..cluster.len() {
+            let (mut raw, _) = Raw::greeted_over(Some(&tls), &cluster.client_addr(i)).await?;
+            if let Answer { reply: Reply::State(view), witness: Some(witness) } =
+                raw.ask_all(&get, 10_000).await?.remove(0)
+                && (witness.basis, view.state) == (Basis::Stale, StateKind::Completed)
+            {
+                return Ok(view);
+            }
+        }
+        anyhow::bail!("none has answered")
+    };
+    let view = until("a follower", WITHIN, async || by_a_follower().await.map_err(|error| error.to_string()))
+        .await?;
+    ensure!(view.detail.as_ref().is_none_or(|detail| detail.outcome.is_none()), "{view:?}");
     Ok(())
 }
 
@@ -372,12 +396,8 @@ async fn http(cluster: &TestCluster, token: &str) -> Result<()> {
 /// The ports between nodes: a client's certificate opens none, and a node speaks for itself alone.
 async fn peers(cluster: &TestCluster) -> Result<()> {
     use hapax_raft::peer::connection::{Introduction, dial};
-    use hapax_raft::security::{Denials, Denied, Security};
+    use hapax_raft::security::{NoDenials, Security};
     use hapax_wire::peer::Channel;
-    struct Nobody;
-    impl Denials for Nobody {
-        fn denied(&self, _: &Denied<'_>) {}
-    }
     let made = cluster.certificates()?;
     let id = u128::from_str_radix(cluster.id(), 16)?.to_be_bytes();
     let table = cluster.client().await?.table();
@@ -389,7 +409,7 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
         ("node-1", "node-1", second, "another name"),
     ] {
         let side = std::sync::Arc::new(tls(&made.of(own))?);
-        let security = Security::new(side, hapax_core::Access::open(), std::sync::Arc::new(Nobody));
+        let security = Security::new(side, hapax_core::Access::open(), std::sync::Arc::new(NoDenials));
         let (cluster_id, node) = (hapax_wire::ClusterId(id), hapax_raft::ids::NodeId::from_u64(node));
         let me = Introduction { cluster: cluster_id, node, name: name.to_owned(), security };
         let error = dial(&cluster.peer_addr(2), &me, Channel::Control, WITHIN)
@@ -407,6 +427,8 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
         .await?
         .text();
     ensure!(log.contains("denied node-1"), "{log}");
+    let at_peer_port = log.lines().filter(|line| line.contains("port=\"peer\"")).count();
+    ensure!(at_peer_port == 3, "{log}");
     Ok(())
 }
 

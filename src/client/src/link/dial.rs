@@ -136,8 +136,7 @@ fn stranger() -> Error {
 /// The error for a connection that the node closed during the handshake.
 fn closed(heard: &[u8]) -> Error {
     if heard.starts_with(TLS_ALERT) {
-        let why =
-            "the node requires a certificate: set a security directory (created by `hapax cert client`)";
+        let why = "the node requires a certificate: set a security directory (--security-dir; created by `hapax cert client`)";
         return Error::invalid("security", why.to_owned());
     }
     Error::definite(ErrorCode::Unavailable, "the node closed the connection")

@@ -267,3 +267,16 @@ fn a_reply_of_another_node_shows_what_both_tables_allow() {
         assert_eq!(Access::open().limit(&anna, &ask, full()), full());
     }
 }
+
+#[test]
+fn only_an_admin_of_the_cluster_reads_its_maps() {
+    let access = access(
+        "[clients.all]\ncaller = ['*']\nreader = ['*']\noperator = ['*']\nadmin = ['acme']\n\
+         [clients.root]\nadmin = ['.cluster']",
+    );
+    for ask in [get(at(".cluster", "map")), list(".cluster", None)] {
+        let check = |name| access.check(&Principal::new(name).unwrap(), &ask);
+        assert_eq!(check("all").unwrap_err().code, ErrorCode::Forbidden);
+        assert_eq!(check("root").unwrap().role, Role::Admin);
+    }
+}

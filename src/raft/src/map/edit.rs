@@ -10,15 +10,15 @@ use crate::router::Router;
 use hapax_core::command::ForgetMode;
 use hapax_core::request::{ClaimAsk, CompleteAsk, ForgetAsk, GetAsk};
 use hapax_core::{
-    Address, Answer, Ask, Fields, Key, Metadata, Operation, Outcome, OutcomeClass, Payload, Principal,
-    RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
+    Address, Answer, Ask, ErrorCode, Fields, Key, Metadata, Operation, Outcome, OutcomeClass, Payload,
+    Principal, RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
 };
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// The operation whose keys are the versions.
 const OPERATION: &str = "map";
@@ -64,6 +64,36 @@ pub async fn read_newest(router: &Arc<Router>) -> Arc<Map> {
     };
     let _newer_is_taken = timeout(READ, catch_up).await;
     router.context().map.now()
+}
+
+/// Asks the leader of the meta shard whether a client may change the map. The edit itself is made in the cluster's name,
+/// so without this only the access table of the node that was asked would count.
+///
+/// # Errors
+/// Definite: the leader's refusal, or `unavailable` if none answers by `deadline`.
+pub async fn check_at_leader(
+    router: &Arc<Router>,
+    client: &Principal,
+    deadline: Instant,
+) -> Result<(), Refusal> {
+    // Reading the reserved tenant needs the same role as changing the map.
+    let get = GetAsk { address: address_of("access")?, fingerprint: None, wait_ms: 0, stale: false };
+    loop {
+        let asked = timeout_at(deadline, ask_as(router, client.clone(), Ask::Get(get.clone()))).await;
+        match asked.map(|answer| answer.reply) {
+            Ok(Reply::Error(refusal)) => {
+                if matches!(refusal.code, ErrorCode::Forbidden | ErrorCode::Unauthenticated) {
+                    return Err(refusal);
+                }
+            }
+            Ok(_) => return Ok(()),
+            Err(_) => {}
+        }
+        if Instant::now() >= deadline {
+            return Err(refused("the meta shard does not answer; nothing was changed"));
+        }
+        sleep(PAUSE).await;
+    }
 }
 
 /// Makes these changes to the newest map; returns the first version that has them.
@@ -198,7 +228,7 @@ async fn erase(router: Arc<Router>, version: u64) {
 /// What the meta shard says, or a newer map, which then counts here.
 pub async fn prove(router: &Arc<Router>, version: u64) -> Result<(), EditError> {
     let unavailable = |refusal: Refusal| EditError::Unavailable(refusal.to_string());
-    let address = address_of(version + 1).map_err(unavailable)?;
+    let address = address_of(version.saturating_add(1)).map_err(unavailable)?;
     let get = GetAsk { address, fingerprint: None, wait_ms: 0, stale: false };
     match ask(router, Ask::Get(get)).await.reply {
         Reply::State(view) if view.state == StateKind::Spent => {
@@ -226,16 +256,20 @@ fn read(result: &Payload) -> Result<Map, Refusal> {
 }
 
 fn refused(why: impl ToString) -> Refusal {
-    Refusal::definite(hapax_core::ErrorCode::Unavailable, why.to_string())
+    Refusal::definite(ErrorCode::Unavailable, why.to_string())
 }
 
-fn address_of(version: u64) -> Result<Address, Refusal> {
-    let key = Key::new(version.to_string())?;
+fn address_of(key: impl ToString) -> Result<Address, Refusal> {
+    let key = Key::new(key.to_string())?;
     Ok(Address::new(&Tenant::new(RESERVED_TENANT)?, &Operation::new(OPERATION)?, &key))
 }
 
-/// Hands one call to the router and waits for its answer.
+/// Hands one call of the cluster itself to the router, and waits for its answer.
 async fn ask(router: &Arc<Router>, ask: Ask) -> Answer {
+    ask_as(router, Principal::of_cluster(), ask).await
+}
+
+async fn ask_as(router: &Arc<Router>, principal: Principal, ask: Ask) -> Answer {
     struct One(Mutex<Option<oneshot::Sender<Answer>>>);
     impl ReplySink for One {
         fn deliver(&self, answers: Vec<(u64, Answer)>) {
@@ -248,7 +282,7 @@ async fn ask(router: &Arc<Router>, ask: Ask) -> Answer {
         }
     }
     let (reply, answer) = oneshot::channel();
-    let caller = Caller::new(Principal::of_cluster(), Box::new(One(Mutex::new(Some(reply)))));
+    let caller = Caller::new(principal, Box::new(One(Mutex::new(Some(reply)))));
     let deadline_ms = u32::try_from(CALL.as_millis()).unwrap_or(u32::MAX);
     let call = Call { id: 1, deadline_ms, frame: 0, request: Request { not_after: None, ask } };
     router.submit(vec![call], &caller);

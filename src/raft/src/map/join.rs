@@ -5,15 +5,16 @@
 //! the old one had.
 
 use super::edit::{edit_by, edit_version, read_newest};
-use super::{Change, Map, Site};
+use super::{Change, Map, Site, policies};
 use crate::config::{NodeConfig, PeerConfig};
+use crate::health::differing;
 use crate::ids::NodeId;
 use crate::peer::connection::{Introduction, dial, next_frame, write_out};
 use crate::router::Router;
 use crate::stop::Stopping;
 use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
-use hapax_wire::peer::{Channel, JoinAsk, MapReply, PeerBody, PeerFrame, Refused};
+use hapax_wire::peer::{Channel, HealthAsk, JoinAsk, MapReply, PeerBody, PeerFrame, Refused};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -41,13 +42,25 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
     };
     let (mut stream, mut decoder, _) =
         dial(addr, me, Channel::Control, CONNECT).await.map_err(|error| error.to_string())?;
-    let exchange = async {
+    let mut request = async |rpc, body| {
         let mut out = BytesMut::new();
-        PeerFrame { rpc: 1, body: ask.into() }.put(&mut out).map_err(|fault| fault.to_string())?;
+        PeerFrame { rpc, body }.put(&mut out).map_err(|fault| fault.to_string())?;
         write_out(&mut stream, &out).await.map_err(|error| error.to_string())?;
         let frame = next_frame(&mut stream, &mut decoder).await.map_err(|error| error.to_string())?;
         let frame = frame.ok_or_else(|| "it closed the connection".to_owned())?;
-        match PeerFrame::take(&frame).map_err(|fault| fault.to_string())?.body {
+        PeerFrame::take(&frame).map(|frame| frame.body).map_err(|fault| fault.to_string())
+    };
+    let exchange = async {
+        // Each shard applies its leader's policies: with laxer ones, this node would grant what the others hold back.
+        let theirs = match request(1, HealthAsk.into()).await? {
+            PeerBody::Health(report) => report.settings,
+            PeerBody::Refused(refused) => return Err(refused.refusal.text),
+            _ => return Err("it answered something else".to_owned()),
+        };
+        if differing(&config.settings, &theirs).iter().any(|name| name == policies::SETTING) {
+            return Err("it has other policies: copy its [policies] to this node's configuration".to_owned());
+        }
+        match request(2, ask.into()).await? {
             PeerBody::MapReply(MapReply { map: Some(bytes) }) => {
                 Map::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())
             }
@@ -61,7 +74,7 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
 /// Adds a node to the map, or notes where it is now.
 pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let site = Site { zone: ask.zone, peer_addr: ask.peer_addr, client_addr: ask.client_addr };
-    let join = Change::Join { id: NodeId::from_u64(ask.node), name: ask.name, site };
+    let join = Change::Join { id: NodeId::from_u64(ask.node), name: ask.name.clone(), site };
     // The site of a founder that only an older map has would add it again.
     let changes = |map: &Map| known_sites(router, map).into_iter().chain([join.clone()]).collect();
     // The first reply may have been lost. The second one needs no quorum: a recovery waits for every node of the map.
@@ -69,7 +82,10 @@ pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let known = if has_joined(&router.context().map.now()) { Some(read_newest(router).await) } else { None };
     let joined = match known.filter(has_joined) {
         Some(map) => Ok(map),
-        None => edit_by(router, &changes, EDIT).await,
+        None => {
+            let joined = edit_by(router, &changes, EDIT).await;
+            joined.inspect(|_| router.context().config.security.joined(&ask.name, &join))
+        }
     };
     match joined.map(|map| map.to_bytes()) {
         Ok(Ok(bytes)) => MapReply { map: Some(bytes.into()) }.into(),

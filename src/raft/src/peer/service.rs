@@ -21,7 +21,7 @@ use crate::router::Router;
 use crate::status;
 use crate::types::Types;
 use bytes::BytesMut;
-use hapax_core::{Answer, ErrorCode, Refusal, Reply};
+use hapax_core::{Answer, ErrorCode, Principal, Refusal, Reply};
 use hapax_wire::peer::{
     AppendOutcome, AppendReply, Ballot, ClockReply, Forward, ForwardReplies, ForwardedAnswer, MapAsk,
     MapReply, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, Refused, RosterReply, SnapshotAsk,
@@ -55,8 +55,18 @@ pub async fn serve_control(
     let mut forwarded = Forwarders { open: Arc::clone(&open), callers: HashMap::new(), prune_at: PRUNE };
     let requests = async {
         let (mut guest, mut workers) = (Guest::new(hello), AppendWorkers::new(replies.clone()));
+        let security = &host.me().security;
+        let (mut changes, mut access) = (security.changes(), security.access());
         loop {
-            let frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)).await;
+            let frame = tokio::select! {
+                biased;
+                Ok(()) = changes.changed() => {
+                    let before = std::mem::replace(&mut access, security.access());
+                    forwarded.cancel_all_of(|client| !access.keeps(&before, client));
+                    continue;
+                }
+                frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)) => frame,
+            };
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
             take_request(host, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
         }
@@ -199,6 +209,10 @@ async fn take_request(
         }
         PeerBody::ForwardCancel(cancel) => forwarded.cancel(rpc, &cancel.ids),
         PeerBody::DigestsAsk(ask) => replies.send(rpc, compare::answer(&replicas, &ask)),
+        // A removed node that still runs gets no new grants or revocations, and nobody reads its audit log.
+        PeerBody::Forward(forward) if replicas.context().map.now().node(guest.node).is_none() => {
+            refuse_forward(rpc, &forward, replies);
+        }
         PeerBody::Forward(forward) => take_forward(&router, rpc, forward, replies, forwarded),
         PeerBody::HealthAsk(_) => {
             let has_counted = replicas.running().iter().all(|replica| replica.state().has_counted());
@@ -284,6 +298,15 @@ async fn answer_transfer(replicas: Arc<Replicas>, rpc: u64, ask: Transfer, repli
     }
 }
 
+/// Refuses each call of a node that is not in the map, so that its client knows that the call had no effect.
+fn refuse_forward(rpc: u64, forward: &Forward, replies: &Replies) {
+    let why = "the node that was asked is not a member of the cluster";
+    let refusal = Reply::Error(Refusal::definite(ErrorCode::Unavailable, why));
+    let ids = forward.calls.iter().map(|it| it.call.id).chain(forward.malformed.iter().map(|it| it.id));
+    let answers = ids.map(|id| answer_of(id, Answer { reply: refusal.clone(), witness: None })).collect();
+    replies.send(rpc, ForwardReplies { answers });
+}
+
 /// Serves calls that a peer has forwarded. They are not forwarded again.
 fn take_forward(
     router: &Arc<Router>,
@@ -340,6 +363,12 @@ impl Forwarders {
             self.prune_at = PRUNE.max(2 * self.callers.len());
         }
         self.callers.entry(rpc).or_default().push(Arc::downgrade(caller));
+    }
+
+    /// Gives up the waiting calls of clients that have lost a right. The peer may not know of that yet.
+    fn cancel_all_of(&self, has_lost: impl Fn(&Principal) -> bool) {
+        let callers = self.callers.values().flatten().filter_map(Weak::upgrade);
+        callers.filter(|caller| has_lost(caller.principal())).for_each(|caller| caller.cancel_all());
     }
 
     fn cancel(&self, rpc: u64, ids: &[u64]) {

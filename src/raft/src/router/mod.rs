@@ -26,7 +26,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
+
+/// The most exports that a node runs at once.
+const EXPORTS: usize = 16;
 
 /// Finds the node that answers a call.
 pub struct Router {
@@ -35,6 +39,8 @@ pub struct Router {
     named: Mutex<HashMap<u32, NodeId>>,
     /// Counts how often a node that was asked for a shard did not lead it. Selects the node to ask next.
     turn: AtomicUsize,
+    /// The places for exports of shards.
+    pub(crate) exports: Arc<Semaphore>,
 }
 
 /// The rules for the calls of one frame.
@@ -49,7 +55,8 @@ impl Router {
     /// Routes calls for a node with these replicas.
     #[must_use]
     pub fn new(replicas: Arc<Replicas>) -> Self {
-        Self { replicas, named: Mutex::default(), turn: AtomicUsize::new(0) }
+        let exports = Arc::new(Semaphore::new(EXPORTS));
+        Self { replicas, named: Mutex::default(), turn: AtomicUsize::new(0), exports }
     }
 
     /// The replicas of this node.

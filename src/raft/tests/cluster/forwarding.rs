@@ -8,7 +8,6 @@ use crate::harness::{Cluster, Setup};
 use crate::node::CLUSTER;
 use bytes::BytesMut;
 use hapax_core::{Ask, ErrorCode, Payload, Principal, Reply, Request, StateKind};
-use hapax_raft::ids::NodeId;
 use hapax_raft::peer::connection::{Introduction, dial, next_frame};
 use hapax_raft::security::Security;
 use hapax_wire::peer::{Channel, Forward, ForwardReplies, Forwarded, PeerBody, PeerFrame};
@@ -97,15 +96,15 @@ async fn of_five_nodes_two_dead_ones_stop_only_the_shards_whose_majority_they_we
 }
 
 /// Sends forwarded calls to a node as a peer would, and reads the first answer.
-async fn forward(addr: &str, hops: u32, ask: hapax_core::Ask) -> Reply {
+async fn forward(cluster: &Cluster, to: usize, hops: u32, ask: hapax_core::Ask) -> Reply {
     let me = Introduction {
         cluster: CLUSTER,
-        node: NodeId::from_u64(99 << 20),
+        node: cluster.homes[(to + 1) % cluster.homes.len()].id,
         name: "peer".to_owned(),
         security: Security::open(),
     };
     let (mut stream, mut decoder, _) =
-        dial(addr, &me, Channel::Control, Duration::from_secs(5)).await.unwrap();
+        dial(cluster.peer_addr(to), &me, Channel::Control, Duration::from_secs(5)).await.unwrap();
     let request = Request { not_after: None, ask };
     let call = hapax_wire::client::Call { id: 1, deadline_ms: 5_000, request };
     let calls = vec![Forwarded { call, principal: Principal::default() }];
@@ -126,7 +125,7 @@ async fn what_was_passed_on_once_is_not_passed_on_again() {
     let leader = cluster.leader_of(0).unwrap();
     for i in (0..5).filter(|i| *i != leader) {
         for hops in [0, 1, u32::MAX] {
-            match forward(cluster.peer_addr(i), hops, claim(&key, 1, 0)).await {
+            match forward(&cluster, i, hops, claim(&key, 1, 0)).await {
                 Reply::Error(refusal) => {
                     assert!(refusal.code == ErrorCode::NotLeader && refusal.definite, "{refusal:?}");
                     if cluster.replica(i, 0).is_some() {
@@ -138,7 +137,7 @@ async fn what_was_passed_on_once_is_not_passed_on_again() {
             }
         }
     }
-    assert!(matches!(forward(cluster.peer_addr(leader), 0, claim(&key, 1, 0)).await, Reply::Granted(_)));
+    assert!(matches!(forward(&cluster, leader, 0, claim(&key, 1, 0)).await, Reply::Granted(_)));
 }
 
 /// While a cluster is upgraded: the caller may try again later, which it would not where it was called invalid.

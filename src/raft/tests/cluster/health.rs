@@ -6,8 +6,11 @@ use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
 use crate::planning::set;
 use hapax_core::{ErrorCode, Reply};
+use hapax_raft::ids::NodeId;
 use hapax_raft::map::SettingsUpdate;
+use hapax_raft::map::join;
 use hapax_raft::node::Readiness;
+use hapax_raft::peer::connection::Introduction;
 use hapax_wire::status::ShardRole;
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,6 +158,20 @@ async fn nodes_with_different_policies_know_it_and_serve() {
         })
         .await;
     cluster.wait_ready().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_with_other_policies_does_not_join() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
+    let mut config = cluster.node(0).node.context().config.clone();
+    (config.node, config.name) = (NodeId::from_u64(99 << 20), "new".to_owned());
+    (config.peers[0].name, config.peers[0].peer_addr) = ("new".to_owned(), "127.0.0.1:1".to_owned());
+    config.peers[0].client_addr = "client-of-new".to_owned();
+    let same = config.clone();
+    config.settings[0].digest = [9; 16];
+    let ask = async |config| join::ask(&Introduction::of(config), config, cluster.peer_addr(0)).await;
+    assert!(ask(&config).await.unwrap_err().contains("other policies"));
+    assert_eq!(ask(&same).await.unwrap().nodes.len(), 2);
 }
 
 /// As with a certificate that the peers refuse: they connect to the node, but it cannot connect to them.

@@ -9,6 +9,8 @@ from urllib.parse import SplitResult
 def check(node: SplitResult, directory: str | None, is_open: bool) -> None:
     """A token never travels in plain text, and a plain connection stays on this machine unless it is told otherwise."""
     if node.scheme == "https":
+        if directory and not Path(directory, "ca.crt").is_file():
+            raise ValueError(f"{directory} is no security directory: it has no ca.crt")
         return
     try:
         is_here = ipaddress.ip_address(node.hostname or "").is_loopback

@@ -32,6 +32,8 @@ pub(crate) enum Event {
     Stopping,
     /// Certificates or grants have changed.
     SecurityChanged,
+    /// This node has added another one to the cluster.
+    Joined,
 }
 
 /// A line without its chain. Fields that do not apply are omitted.
@@ -144,6 +146,16 @@ impl Entry {
             reason: Some(text.join("; ")),
             ..Self::new(Event::Asked)
         }
+    }
+
+    /// A node was added to the map at its own request.
+    pub(super) fn joined(name: &str, change: &Change) -> Self {
+        Self { client: name.to_owned(), reason: Some(change.to_string()), ..Self::new(Event::Joined) }
+    }
+
+    /// Whether the process ends after this line.
+    pub(super) fn is_last(&self) -> bool {
+        self.event == Event::Stopping
     }
 
     /// What became of them.

@@ -109,7 +109,8 @@ impl AuditFile {
     /// Checks that there is free space beyond what the node needs for itself.
     pub(super) fn check_room(&mut self) -> Result<(), String> {
         self.settle()?;
-        let free_bytes = self.disk.free_bytes(&self.dir).map_err(|error| error.to_string())?;
+        let named = |error| format!("{}: {error}", self.dir.display());
+        let free_bytes = self.disk.free_bytes(&self.dir).map_err(named)?;
         if free_bytes < self.bounds.free_bytes_min {
             return Err(format!(
                 "less than {} bytes are free (twice storage.reserve_bytes)",
@@ -131,7 +132,7 @@ impl AuditFile {
             text.push_str(&line);
             text.push('\n');
         }
-        let file = self.file().map_err(|error| error.to_string())?;
+        let file = self.file().map_err(|error| format!("{}: {error}", self.dir.display()))?;
         if let Err(error) = write_all_at(&*file, &mut [IoSlice::new(text.as_bytes())], self.length) {
             self.is_in_doubt = file.set_len(self.length).is_err();
             return Err(error.to_string());
@@ -193,6 +194,7 @@ impl AuditFile {
             }
             let file = path.display();
             tracing::error!(%file, "the newest file of the audit log was moved or changed by another program: starting a new one");
+            self.path = None;
         }
         let path = self.dir.join(format!("{:016}{SUFFIX}", self.head.seq + 1));
         let file = self.disk.open(&path, OpenMode::CreateNew)?;

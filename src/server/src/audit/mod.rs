@@ -12,6 +12,7 @@ mod floods;
 mod service;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 pub(crate) use entry::{Entry, Event};
 pub(crate) use file::DAMAGED;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
+use witness::Witness;
 
 /// The maximum number of queued entries. Beyond it, privileged calls wait; other entries are counted and omitted.
 const QUEUE: usize = 8192;
@@ -40,7 +42,7 @@ const BATCH: usize = 1024;
 const WITHIN: Duration = Duration::from_secs(2);
 /// How often a log that could not be written is retried.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
-/// How often the head of the chain is written to the process log, and the number of omitted entries to this one.
+/// How often the number of omitted entries is logged.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// A logged change of the node.
@@ -175,6 +177,10 @@ impl Audit {
 }
 
 impl Denials for Audit {
+    fn joined(&self, name: &str, change: &hapax_wire::map::Change) {
+        self.note(Entry::joined(name, change));
+    }
+
     fn denied(&self, denied: &Denied<'_>) {
         let source = match denied.from {
             Some(from) => from.ip().to_string(),
@@ -196,7 +202,7 @@ async fn write(
     (has_failed, left_out): (Arc<AtomicBool>, Arc<AtomicU64>),
 ) {
     let mut file = Some(file);
-    let (mut batch, mut witnessed) = (Vec::new(), tokio::time::Instant::now());
+    let (mut batch, mut witness) = (Vec::new(), Witness::default());
     loop {
         // While the log cannot be written, it is retried even without new entries, so that the alarm ends when its
         // cause does.
@@ -204,6 +210,10 @@ async fn write(
         let received = tokio::select! {
             received = queued.recv_many(&mut batch, BATCH) => received,
             () = tokio::time::sleep(LOOK_AGAIN), if !is_over => usize::MAX,
+            () = witness.due() => {
+                witness.tell();
+                continue;
+            }
         };
         if received == 0 {
             return;
@@ -232,18 +242,13 @@ async fn write(
         let refusal = wrote.err().map(|why| {
             Refusal::definite(ErrorCode::Unavailable, format!("the audit log cannot be written: {why}"))
         });
+        witness.moved_to(own.head());
+        if batch.iter().any(|queued| queued.entry.is_last()) {
+            witness.tell();
+        }
         for written in batch.into_iter().filter_map(|queued| queued.written) {
             // The caller may have gone.
             let _gone = written.send(refusal.clone().map_or(Ok(()), Err));
-        }
-        if witnessed.elapsed() >= MINUTE {
-            let (seq, chain) = own.head();
-            tracing::info!(
-                seq,
-                chain,
-                "the head of the audit log: store it elsewhere, and compare it with hapax audit verify"
-            );
-            witnessed = tokio::time::Instant::now();
         }
         file = Some(own);
     }

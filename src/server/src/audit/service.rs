@@ -7,10 +7,10 @@ use super::Audit;
 use super::entry::Entry;
 use crate::config::policies::differences;
 use crate::listen::{MapChange, Service};
-use hapax_core::{Answer, Ask, ErrorCode, Grants, Refusal, Reply, Role};
+use hapax_core::{Answer, Ask, ErrorCode, Grants, Principal, Refusal, Reply, Role};
 use hapax_raft::call::{Call, Caller, ReplySink};
 use hapax_raft::export::Export;
-use hapax_raft::map::edit::EditError;
+use hapax_raft::map::edit::{EditError, check_at_leader};
 use hapax_raft::node::Node;
 use hapax_raft::recovery;
 use hapax_wire::client::ShardTable;
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 /// How long a change of the map may take.
 const CHANGE: Duration = Duration::from_secs(8);
-/// The most differences between policies that one line lists.
+/// The most differences between policies that one line lists; the others follow in further lines.
 const DIFFERENCES: usize = 200;
 
 /// The node as seen by its ports.
@@ -154,12 +154,17 @@ impl Service for Audited {
         export: &mut Option<Export>,
         caller: &Caller,
     ) -> Result<AdminReply, Refusal> {
-        let is_logged = matches!(request, AdminRequest::Export(_) | AdminRequest::RecoverMeta(_));
+        // The parts of an export belong to the line that began it.
+        let is_logged = !matches!(request, AdminRequest::NextPart);
         let Some(audit) = self.audit.as_ref().filter(|_| is_logged) else {
             return carry_out(&self.node, request, export).await;
         };
         let entry = Entry::admin(caller.principal(), caller.origin(), request);
-        audit.first(vec![entry.clone()]).await?;
+        match request {
+            // They change nothing and show no record. Refused for a full disk, the node would look lost to a recovery.
+            AdminRequest::Inventory | AdminRequest::Halted => audit.note(entry.clone()),
+            _ => audit.first(vec![entry.clone()]).await?,
+        }
         let reply = carry_out(&self.node, request, export).await;
         audit.note(Entry::accepted(entry, reply.as_ref().err()));
         reply
@@ -169,22 +174,35 @@ impl Service for Audited {
         let (node, audit) = (Arc::clone(&self.node), self.audit.clone().filter(|_| !changes.is_empty()));
         let (principal, origin) = (caller.principal().clone(), *caller.origin());
         Box::pin(async move {
-            let entry = Entry::changes(&principal, &origin, &changes, policy_details(&node, &changes).await);
+            let details = policy_details(&node, &changes).await;
+            let line =
+                |changes, details: &[String]| Entry::changes(&principal, &origin, changes, details.to_vec());
+            let mut parts = details.chunks(DIFFERENCES);
+            let entry = line(&changes, parts.next().unwrap_or_default());
+            let lines = std::iter::once(entry.clone()).chain(parts.map(|part| line(&[], part))).collect();
             if let Some(audit) = &audit {
-                audit.first(vec![entry.clone()]).await?;
+                audit.first(lines).await?;
             }
             if changes.is_empty() {
                 return Ok(Map::clone(&*node.newest_map().await));
             }
-            let changed = match node.edit(&changes, CHANGE).await {
-                Ok(map) => Ok(Map::clone(&map)),
-                Err(error) => Err(refusal_of(&error)),
-            };
+            let changed = change_map(&node, &principal, &changes).await;
             if let Some(audit) = &audit {
                 audit.note(Entry::changed(&entry, changed.as_ref()));
             }
             changed
         })
+    }
+}
+
+async fn change_map(node: &Node, client: &Principal, changes: &[Change]) -> Result<Map, Refusal> {
+    let deadline = Instant::now() + CHANGE;
+    if !node.context().config.security.access().is_open() {
+        check_at_leader(node.router(), client, deadline).await?;
+    }
+    match node.edit(changes, deadline.saturating_duration_since(Instant::now())).await {
+        Ok(map) => Ok(Map::clone(&map)),
+        Err(error) => Err(refusal_of(&error)),
     }
 }
 
@@ -199,7 +217,7 @@ async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
     let old = map.policy_table().ok().flatten();
     let all = differences(old.as_ref().unwrap_or(&node.context().config.policies), &new);
     let head = format!("differences from version {}: {}", map.policies_version(), all.len());
-    std::iter::once(head).chain(all.into_iter().take(DIFFERENCES)).collect()
+    std::iter::once(head).chain(all).collect()
 }
 
 async fn carry_out(

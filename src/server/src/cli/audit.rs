@@ -11,6 +11,19 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
+/// The values of `event` in a line.
+const EVENTS: [&str; 9] = [
+    "asked",
+    "answered",
+    "denied",
+    "left_out",
+    "set_aside",
+    "started",
+    "stopping",
+    "security_changed",
+    "joined",
+];
+
 /// Read and verify audit logs
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -21,7 +34,8 @@ Examples:
       reports the first line that was changed, truncated or moved
   hapax audit verify /var/lib/hapax/audit --head 1042:9c1f…
       with a head from the process log: also checks that the last lines are there
-  hapax audit show /var/lib/hapax/audit --key order-991")]
+  hapax audit show node-1/audit node-2/audit node-3/audit --key order-991
+      a call is logged only by the node that was asked, so name the logs of all nodes")]
 pub(super) struct AuditArgs {
     #[command(subcommand)]
     command: AuditCommand,
@@ -49,8 +63,8 @@ enum AuditCommand {
         /// Only entries of this client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
-        /// Only this kind of event: asked, answered, denied, …
-        #[arg(long, value_name = "EVENT")]
+        /// Only this kind of event
+        #[arg(long, value_name = "EVENT", value_parser = EVENTS)]
         event: Option<String>,
     },
 }
@@ -58,6 +72,9 @@ enum AuditCommand {
 fn head(text: &str) -> Result<Head, String> {
     let (seq, chain) = text.split_once(':').ok_or("not SEQ:CHAIN")?;
     let seq = seq.parse().map_err(|_| "not SEQ:CHAIN")?;
+    if chain.len() != 64 {
+        return Err("CHAIN must have all its 64 digits".to_owned());
+    }
     Ok(Head { seq, chain: chain.to_owned() })
 }
 
@@ -131,7 +148,8 @@ fn verify(screen: Screen, files: &[PathBuf], head: Option<&Head>) -> anyhow::Res
     for file in files {
         let mut is_first = true;
         lines(file, &mut |line, place| {
-            checker.take(line).map_err(|why| anyhow::anyhow!("{place}: {why}"))?;
+            let hint = if is_first && file != &files[0] { " (verify one node's log at a time)" } else { "" };
+            checker.take(line).map_err(|why| anyhow::anyhow!("{place}: {why}{hint}"))?;
             let last = checker.head();
             // A file is named after the number of its first line.
             let named = file.file_stem().and_then(|name| name.to_str()?.parse::<u64>().ok());

@@ -135,7 +135,7 @@ impl CertArgs {
                 issue(by, (Kind::Node, name), &hosts)?;
                 format!(
                     "created {}\n\nnext: copy own.crt and own.key, and nothing else, to the security directory of {name}; \
-                     it takes them within 10 s\n",
+                     it takes them within 10 s\na new node also needs ca.crt, and the access.toml of the others\n",
                     by.out.display()
                 )
             }

@@ -124,6 +124,11 @@ impl NodeArgs {
         };
         let map = wait(&session, screen, changed, is_done, left).await?;
         screen.err(&format!("{name} has no replicas, and may be stopped\n"))?;
+        if standing == Standing::Leaves {
+            screen.err(
+                "it is removed; if it has a certificate, revoke that, or the machine can join again\n",
+            )?;
+        }
         show_nodes(&session, screen, &map).await
     }
 }

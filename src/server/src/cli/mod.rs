@@ -217,7 +217,7 @@ async fn verb(
                 operation: args.operation.is_none(),
             };
             screen.rows(&listed.rows, listed.more, &failed, columns)?;
-            if listed.rows.is_empty() && !screen.json {
+            if listed.rows.is_empty() && failed.is_empty() && !screen.json {
                 screen.err(&format!("nothing found in {}\n", args.scope(globals)))?;
             }
             for (shard, error) in &listed.failed {

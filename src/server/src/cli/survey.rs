@@ -70,7 +70,7 @@ impl Survey {
         for Survivor { client_addr, halted, .. } in self.survivors.values_mut() {
             match client.admin(client_addr, AdminRequest::Halted).await {
                 Ok(AdminReply::Halted(shards)) => *halted = shards,
-                Err(error) if error.code() == ErrorCode::Unavailable => {}
+                Err(error) if error.text().contains("closed the connection (invalid)") => {}
                 Err(error) => bail!("{client_addr} did not say which of its replicas are halted: {error}"),
                 Ok(_) => bail!("{client_addr} did not say which of its replicas are halted"),
             }

@@ -13,7 +13,7 @@ use hapax_raft::security::Denied;
 use hapax_raft::usage::{Usage, Used};
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
-use hapax_wire::client::{Calls, MapAsk, ToServer};
+use hapax_wire::client::{CHANGES, Calls, MapAsk, ToServer};
 use hapax_wire::map::Change;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
@@ -282,6 +282,10 @@ impl<S: Service> Reader<'_, S> {
                     as_admin
                 };
                 match permitted {
+                    Ok(()) if ask.changes.len() > CHANGES => {
+                        let text = format!("more than {CHANGES} changes in one request");
+                        self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
+                    }
                     Ok(()) if !ask.changes.iter().all(Change::is_order) => {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));

@@ -38,13 +38,15 @@ pub(crate) fn identify(
     (from, peer): (Option<SocketAddr>, Option<&Arc<Peer>>),
     token: Option<&[u8]>,
 ) -> Result<Identified, Refusal> {
-    if security.tls().is_none() {
-        return Ok(Identified { from, ..Identified::default() });
-    }
+    let Some(tls) = security.tls() else { return Ok(Identified { from, ..Identified::default() }) };
     let refused = |why: &str| Refusal::definite(ErrorCode::Unauthenticated, why);
     let access = security.access();
     if peer.is_some_and(|peer| access.is_revoked(&peer.digest)) {
         return Err(refused("the certificate was revoked"));
+    }
+    // An HTTP connection may outlast the certificate that opened it.
+    if peer.is_some_and(|peer| !tls.still_trusts(peer)) {
+        return Err(refused("the certificate has expired, or its authority is no longer trusted"));
     }
     let token = token.map(|token| Sha256::digest(token).into());
     let principal = match (&token, peer) {

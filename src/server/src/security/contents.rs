@@ -28,8 +28,9 @@ impl Contents {
 
     /// Parses the access table.
     pub(super) fn access(&self) -> anyhow::Result<Access> {
-        let table: AccessTable = toml::from_str(&self.access)
-            .map_err(|error| anyhow::anyhow!("{ACCESS_FILE}: {}", error.to_string().trim_end()))?;
+        let table: AccessTable = toml::from_str(&self.access).map_err(|error| {
+            anyhow::anyhow!("{ACCESS_FILE}: {}", without_tokens(error.to_string().trim_end()))
+        })?;
         Access::new(&table).context(ACCESS_FILE)
     }
 
@@ -40,5 +41,25 @@ impl Contents {
             ("ca_sha256", sha256(&self.files.ca)),
             ("certificate", hex(&tls.credentials().digest)),
         ]
+    }
+}
+
+/// An error quotes the line at fault, and goes to the process log. A token that was pasted there must not.
+fn without_tokens(text: &str) -> String {
+    let mut parts = text.split("hapax_");
+    let first = parts.next().unwrap_or_default().to_owned();
+    let is_of_token = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
+    parts.fold(first, |text, part| format!("{text}hapax_…{}", part.trim_start_matches(is_of_token)))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_pasted_token_is_not_quoted() {
+        let quoted = "3 | token = \"hapax_9f-A_1\"\ninvalid type: string \"hapax_9f-A_1\"";
+        assert_eq!(
+            super::without_tokens(quoted),
+            "3 | token = \"hapax_…\"\ninvalid type: string \"hapax_…\""
+        );
     }
 }

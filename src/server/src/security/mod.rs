@@ -20,7 +20,6 @@ use hapax_tls::{Kind, TimeProvider, Tls};
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -37,7 +36,8 @@ pub(crate) struct SecurityDir {
     audit: Arc<Late>,
     /// The files currently in use.
     in_force: Mutex<Contents>,
-    has_failed: AtomicBool,
+    /// Why the newest files are not in use.
+    failure: Mutex<Option<String>>,
 }
 
 /// The audit log, set once this process has locked the data directory. Until then nothing is served, and refusals are
@@ -49,6 +49,12 @@ impl Denials for Late {
     fn denied(&self, denied: &Denied<'_>) {
         if let Some(audit) = self.0.get() {
             audit.denied(denied);
+        }
+    }
+
+    fn joined(&self, name: &str, change: &hapax_wire::map::Change) {
+        if let Some(audit) = self.0.get() {
+            audit.joined(name, change);
         }
     }
 }
@@ -77,9 +83,9 @@ impl SecurityDir {
         check_identity(&tls, &node, cluster).with_context(within)?;
         let audit = Arc::new(Late::default());
         let security = Security::new(Arc::clone(&tls), access, Arc::<Late>::clone(&audit));
-        let (in_force, has_failed) = (Mutex::new(contents), AtomicBool::new(false));
+        let (in_force, failure) = (Mutex::new(contents), Mutex::default());
         let path = path.clone();
-        Ok(Some(Arc::new(Self { path, node, cluster, security, tls, audit, in_force, has_failed })))
+        Ok(Some(Arc::new(Self { path, node, cluster, security, tls, audit, in_force, failure })))
     }
 
     /// The state used by the node's ports.
@@ -106,12 +112,12 @@ impl SecurityDir {
                 continue;
             };
             if *self.in_force.lock() == read {
-                self.has_failed.store(false, Ordering::Relaxed);
+                *self.failure.lock() = None;
             } else if last.as_ref() == Some(&read) {
                 match self.replace(&read) {
                     Ok(()) => {
                         tracing::info!(dir = %self.path.display(), "loaded new certificates or grants");
-                        self.has_failed.store(false, Ordering::Relaxed);
+                        *self.failure.lock() = None;
                         audit.changed(Change::Security, &read.digests(&self.tls));
                     }
                     Err(error) => self.fail(&chain(error)),
@@ -132,8 +138,9 @@ impl SecurityDir {
         Ok(())
     }
 
+    /// Raises the alarm, and logs each new reason once.
     fn fail(&self, why: &str) {
-        if !self.has_failed.swap(true, Ordering::Relaxed) {
+        if self.failure.lock().replace(why.to_owned()).is_none_or(|before| before != why) {
             let dir = self.path.display();
             tracing::error!(%dir, why, "the security directory is invalid; keeping the previous state");
         }
@@ -141,7 +148,7 @@ impl SecurityDir {
 
     /// Adds the metrics.
     pub(crate) fn levels(&self, families: &mut Families) {
-        let has_failed = f64::from(u8::from(self.has_failed.load(Ordering::Relaxed)));
+        let has_failed = f64::from(u8::from(self.failure.lock().is_some()));
         let help = "1 while the security directory is invalid and the previous state is in use";
         families.single(MetricKind::Gauge, "hapax_security_reload_failed", help, has_failed);
         let (credentials, now_s) = (self.tls.credentials(), self.tls.now_s());
@@ -175,12 +182,14 @@ fn check_identity(tls: &Tls, node: &str, cluster: [u8; 16]) -> anyhow::Result<()
     if own.name != node {
         bail!("own.crt is the certificate of {}, and this is {node}", own.name);
     }
-    if credentials.expires_s <= tls.now_s() {
-        bail!("own.crt has expired: create a new one with hapax cert node {node}");
-    }
     // A certificate that is not valid yet, lacks a usage or is from another authority would cut the node off from its
     // cluster.
-    Ok(tls.check_own()?)
+    match tls.check_own() {
+        Err(_) if credentials.expires_s <= tls.now_s() => {
+            bail!("own.crt has expired: create a new one with hapax cert node {node}")
+        }
+        checked => Ok(checked?),
+    }
 }
 
 /// An error with its causes, on one line.
