@@ -30,23 +30,10 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
         shard.note(&error);
         Refusal::definite(ErrorCode::Unavailable, "the records could not be read")
     };
-    // Each range is read at its own position, so a page has records of one range only.
-    let mut ranges = std::iter::once(own).chain(Address::prefixes_below(&ask.tenant));
-    let (scanned, at) = loop {
-        let Some(prefix) = ranges.next() else {
-            let applied = shard.records.applied();
-            return Ok((Reply::Page(Page { rows: Vec::new(), next: None }), witness(shard, &applied)));
-        };
-        let (scanned, at) = shard.records.scan_at(&prefix, after, SCANNED).map_err(failed)?;
-        if !scanned.rows.is_empty() || scanned.next.is_some() {
-            break (scanned, at);
-        }
-    };
-    let next = match &scanned.next {
-        Some(next) => Some(Address::from_canonical(next).map_err(Refusal::from)?),
-        // The next range may have rows.
-        None => ranges.next().and(scanned.rows.last()).map(|(address, _)| address.clone()),
-    };
+    // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
+    let prefixes: Vec<_> = std::iter::once(own).chain(Address::prefixes_below(&ask.tenant)).collect();
+    let (scanned, at) = shard.records.scan_at(&prefixes, after, SCANNED).map_err(failed)?;
+    let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
     let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
     let is_wanted = |address: &Address, view: &View| {
         view.state != StateKind::Absent

@@ -224,6 +224,7 @@ async fn a_listing_has_the_records_of_the_tenants_below() {
             };
             let answer = cluster.ask(0, Ask::List(list)).await;
             let Reply::Page(page) = answer.reply else { panic!("{answer:?}") };
+            assert!(limit < 1000 || page.next.is_none(), "all tenants are read at one position");
             found.extend(page.rows.iter().map(|row| row.address.tenant().to_owned()));
             after = page.next;
             if after.is_none() {

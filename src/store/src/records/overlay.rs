@@ -10,11 +10,10 @@
 //! The code that proposes entries limits the changes (see `ShardRecords::overfull`); the cache has a size limit.
 
 use super::cache::Cache;
-use super::scan::{ByteRange, PendingRows, merge_newest};
+use super::scan::{PendingRows, merge_newest};
 use crate::address_map::AddressMap;
 use hapax_core::{Address, Record};
 use std::collections::hash_map::Entry;
-use std::ops::RangeBounds;
 use std::sync::Arc;
 
 /// Changed records by address; `None` for a removal.
@@ -175,10 +174,10 @@ impl Overlay {
         self.changed.keys().chain(self.writing.iter().flat_map(|job| job.keys()))
     }
 
-    /// Up to `rows_max` pending rows of a range in order, the newest for each address, and whether there are more.
+    /// Up to `rows_max` pending rows for whose keys `is_in` holds, in order, the newest for each address, and whether there are more.
     /// Scans all pending changes and sorts the result: their number is bounded, and only pages need their order.
-    pub(crate) fn range(&self, range: ByteRange<'_>, rows_max: usize) -> PendingRows {
-        let first = |job: &Changed| first_rows(job, range, rows_max.saturating_add(1)).into_iter();
+    pub(crate) fn range(&self, is_in: impl Fn(&[u8]) -> bool, rows_max: usize) -> PendingRows {
+        let first = |job: &Changed| first_rows(job, &is_in, rows_max.saturating_add(1)).into_iter();
         let writing = self.writing.iter().flat_map(|job| first(job));
         let mut merged = merge_newest(first(&self.changed), writing);
         let rows = merged.by_ref().take(rows_max).collect();
@@ -187,9 +186,12 @@ impl Overlay {
 }
 
 /// The first `rows_max` rows of a range, in order.
-fn first_rows(job: &Changed, range: ByteRange<'_>, rows_max: usize) -> Vec<(Address, Option<Arc<Record>>)> {
-    let is_in = |address: &Address| RangeBounds::<[u8]>::contains(&range, address.canonical());
-    let mut rows: Vec<_> = job.iter().filter(|(address, _)| is_in(address)).collect();
+fn first_rows(
+    job: &Changed,
+    is_in: impl Fn(&[u8]) -> bool,
+    rows_max: usize,
+) -> Vec<(Address, Option<Arc<Record>>)> {
+    let mut rows: Vec<_> = job.iter().filter(|(address, _)| is_in(address.canonical())).collect();
     if rows.len() > rows_max {
         rows.select_nth_unstable_by_key(rows_max, |(address, _)| *address);
         rows.truncate(rows_max);
@@ -338,7 +340,8 @@ pub(super) mod tests {
             for rows_max in
                 [0, 1, 2, 3, 10, all.len().saturating_sub(1), all.len(), all.len() + 1, usize::MAX]
             {
-                let (rows, has_more) = overlay.range(range, rows_max);
+                let (rows, has_more) =
+                    overlay.range(|key| std::ops::RangeBounds::<[u8]>::contains(&range, key), rows_max);
                 assert_eq!(rows, all[..rows_max.min(all.len())], "{rows_max} of {}", all.len());
                 assert_eq!(has_more, rows_max < all.len());
             }

@@ -1,6 +1,6 @@
 //! Merges pending changes with the engine's rows, in canonical order.
 
-use super::engine::Rows;
+use super::engine::{ADDRESSES_END, EngineView, Rows};
 use super::error::StoreError;
 use crate::codec::record::decode_record;
 use hapax_core::{Address, Record};
@@ -41,8 +41,35 @@ pub(crate) fn merge_newest<K: Ord, V>(
     })
 }
 
-/// A range of canonical bytes; never one on which `BTreeMap::range` panics.
-pub(crate) type ByteRange<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
+/// The addresses that a scan covers: ranges of canonical bytes, from the first up to the second. They ascend, and none
+/// is empty.
+pub(crate) struct Ranges(Vec<(Vec<u8>, Vec<u8>)>);
+
+impl Ranges {
+    /// The addresses that start with one of these prefixes and come after `after`.
+    pub(crate) fn new(prefixes: &[Vec<u8>], after: Option<&[u8]>) -> Self {
+        // The least key that is greater.
+        let first = after.map_or_else(Vec::new, |after| [after, &[0]].concat());
+        let range = |prefix: &Vec<u8>| {
+            let end = prefix_end(prefix).filter(|end| end.as_slice() < ADDRESSES_END);
+            (prefix.max(&first).clone(), end.unwrap_or_else(|| ADDRESSES_END.to_vec()))
+        };
+        Self(prefixes.iter().map(range).filter(|(from, to)| from < to).collect())
+    }
+
+    /// Whether a key is in one of them.
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+        let ended = self.0.partition_point(|(_, to)| to.as_slice() <= key);
+        self.0.get(ended).is_some_and(|(from, _)| from.as_slice() <= key)
+    }
+
+    /// The engine's rows in them, in order.
+    pub(crate) fn rows(self, view: Arc<dyn EngineView>) -> Rows {
+        let rows =
+            move |(from, to): (Vec<u8>, Vec<u8>)| view.rows(Bound::Included(&from), Bound::Excluded(&to));
+        Box::new(self.0.into_iter().flat_map(rows))
+    }
+}
 
 /// The exclusive end of the range of keys that start with `prefix`; `None` if it has no end.
 pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {

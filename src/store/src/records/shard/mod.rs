@@ -20,13 +20,13 @@ pub(super) use flow::{Pending, Written};
 use super::bloom::BloomFilter;
 use super::config::RecordConfig;
 use super::doubt::{DoubtIndex, doubtful_since};
-use super::engine::{ADDRESSES_END, EngineSpace};
+use super::engine::EngineSpace;
 use super::error::StoreError;
 use super::keys;
 use super::ledger::Ledger;
 use super::overlay::{Found, Overlay};
 use super::removal::{Fresh, Replacement};
-use super::scan::{self, ScanPage, prefix_end};
+use super::scan::{self, Ranges, ScanPage};
 use super::snapshot::{SnapshotSink, SnapshotSource};
 use super::store::Shared;
 use super::tally::{Counts, Tally};
@@ -37,7 +37,6 @@ use bytes::Bytes;
 use flow::WriterSide;
 use hapax_core::{Address, LogTime, Record};
 use parking_lot::Mutex;
-use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tokio::sync::watch;
@@ -346,30 +345,22 @@ impl ShardRecords {
     /// # Errors
     /// [`StoreError::Damaged`] if a row is unreadable.
     pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<ScanPage, StoreError> {
-        self.scan_at(prefix, after, limit).map(|(page, _)| page)
+        self.scan_at(&[prefix.to_vec()], after, limit).map(|(page, _)| page)
     }
 
-    /// Like [`ShardRecords::scan`], with the position at which the page is consistent.
+    /// Like [`ShardRecords::scan`] for several prefixes, which ascend and do not overlap; with the one position at which
+    /// the page is consistent for all of them.
     ///
     /// # Errors
     /// As for [`ShardRecords::scan`].
     pub fn scan_at(
         &self,
-        prefix: &[u8],
+        prefixes: &[Vec<u8>],
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
         let limit = limit.max(1);
-        let end = prefix_end(prefix);
-        let to_key = end.as_deref().map_or(ADDRESSES_END, |end| end.min(ADDRESSES_END));
-        let (from_key, from) = match after {
-            Some(after) if after >= prefix => (after, Bound::Excluded(after)),
-            _ => (prefix, Bound::Included(prefix)),
-        };
-        if from_key >= to_key {
-            return Ok((ScanPage { rows: Vec::new(), next: None }, self.applied()));
-        }
-        let to = Bound::Excluded(to_key);
+        let ranges = Ranges::new(prefixes, after);
         let (pending, view, applied) = loop {
             let (space, ticket) = {
                 let state = self.state.lock();
@@ -379,11 +370,12 @@ impl ShardRecords {
             let state = self.state.lock();
             // No job ended meanwhile: whatever the view lacks is still pending.
             if state.overlay.ticket() == ticket {
-                let pending = state.overlay.range((from, to), limit.saturating_mul(SCAN_PENDING_FACTOR));
+                let rows_max = limit.saturating_mul(SCAN_PENDING_FACTOR);
+                let pending = state.overlay.range(|key| ranges.contains(key), rows_max);
                 break (pending, view, state.applied.clone());
             }
         };
-        Ok((scan::page(pending, view.rows(from, to), limit)?, applied))
+        Ok((scan::page(pending, ranges.rows(view), limit)?, applied))
     }
 
     /// A consistent view of the engine's contents, with its position. Returns immediately; the records are read when
