@@ -132,8 +132,10 @@ impl TestNode {
         disk.crash(seed);
         home.clock.reboot();
         *engine = engine.crash(usize::try_from(seed).unwrap() % (engine.unsynced() + 1));
-        self.runtime.take().unwrap().shutdown_background();
         self.records.close();
+        // Until its threads have ended, the node could still answer a peer. A runtime cannot be waited for inside another.
+        let runtime = self.runtime.take().unwrap();
+        std::thread::spawn(move || runtime.shutdown_timeout(Duration::from_secs(5))).join().unwrap();
     }
 }
 
