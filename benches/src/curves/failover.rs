@@ -37,6 +37,8 @@ static SHAPE: Shape = Shape {
 pub(super) async fn run(session: &mut Session<'_>) {
     for shards in SHARDS {
         let spec = servers::hapax(NODES, Some(shards), session.plan.dir.clone());
+        // Each node is killed in turn, and must lead something.
+        let spec = hapax_nodes::Spec { spread_leaders: true, ..spec };
         let (program, samples) = (session.plan.program.clone(), session.plan.repeats);
         let report = match Box::pin(kill(&Options { program, spec, samples, seed: 1 })).await {
             Ok(report) => report,

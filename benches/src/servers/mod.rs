@@ -22,7 +22,7 @@ pub fn hapax(nodes: u16, shards: Option<u32>, dir: Option<PathBuf>) -> Spec {
     let spec = spec.environment("HAPAX_NODE_THREADS", &threads.to_string());
     // All nodes stop at once: the last ones find nobody to hand over to.
     let spec = spec.environment("HAPAX_TIMING_SHUTDOWN_MS", "2000");
-    Spec { dir, quiet: true, ..spec }
+    Spec { dir, quiet: true, spread_leaders: false, ..spec }
 }
 
 /// The processes of the nodes that run.

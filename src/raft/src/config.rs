@@ -55,6 +55,10 @@ pub struct NodeConfig {
     pub peers: Vec<PeerConfig>,
     /// The peer addresses of nodes whose cluster this node joins; if empty, it founds one with `peers`.
     pub join: Vec<String>,
+    /// The highest protocol version that it speaks with peers.
+    pub protocol_version: u16,
+    /// Whether leaders are spread over the nodes even of a small, calm cluster: see [`crate::replica::choose_leader`].
+    pub spread_leaders: bool,
     /// The name of the engine that keeps the records, for status and metrics.
     pub engine: &'static str,
     /// The policies that apply until the map has any.
@@ -72,7 +76,7 @@ pub struct NodeConfig {
 /// Timings of the consensus, ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Interval of a leader's heartbeats.
+    /// Interval of a leader's heartbeats; longer on a node that leads many shards: see [`crate::replica::heartbeats`].
     pub heartbeat_ms: u64,
     /// The shortest silence after which a follower stands for election; see [`crate::replica::election`].
     pub election_min_ms: u64,
@@ -95,6 +99,8 @@ pub struct Timing {
     pub damaged_ms: u64,
     /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
     pub replaced_ms: u64,
+    /// How long a node whose data directory was refused goes on reporting that, before it ends.
+    pub refused_ms: u64,
     /// How long a node listens before it founds a cluster: if there is one, its nodes call in that time.
     pub founding_ms: u64,
 }
@@ -113,6 +119,7 @@ impl Default for Timing {
             tick_ms: 60_000,
             damaged_ms: 60_000,
             replaced_ms: 10_000,
+            refused_ms: 30_000,
             founding_ms: 0,
         }
     }

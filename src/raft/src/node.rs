@@ -17,7 +17,7 @@ use crate::peer::links::Links;
 use crate::placement::Placement;
 use crate::replica::halts::Halts;
 use crate::replica::hand_over::successor;
-use crate::replica::{compare, followers, quotas};
+use crate::replica::{compare, followers, heartbeats, quotas};
 use crate::replicas::Replicas;
 use crate::router::Router;
 use crate::serve::disk_loads;
@@ -91,7 +91,7 @@ impl Node {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
             clocks: Arc::new(ClockFile::open(disk, dir, &env)),
             engine: config.engine,
-            health: Health::new(config.settings.clone()),
+            health: Health::new(config.settings.clone(), config.spread_leaders),
             payloads: Payloads::new(config.limits.payload_bytes_per_node),
             disk_reads: disk_loads::permits(),
             readings: Arc::default(),
@@ -137,6 +137,7 @@ impl Node {
         crate::task::spawn(planner::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(repair::run(Arc::clone(&self.router), stop()));
         crate::task::spawn(poll::run(Arc::clone(replicas), stop()));
+        crate::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));
         crate::task::spawn(followers::confirm_idle(Arc::clone(replicas), stop()));
         crate::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
         crate::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));

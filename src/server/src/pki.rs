@@ -196,6 +196,8 @@ mod tests {
             replication: None,
             nodes: vec![node("node-1"), node("node-2")],
             join: Vec::new(),
+            spread_leaders: false,
+            protocol_version: None,
         }
     }
 

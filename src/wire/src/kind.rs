@@ -110,3 +110,7 @@ pub const MAP_ASK: u8 = 102;
 pub const MAP_REPLY: u8 = 103;
 /// Peers: asks for a place in the cluster.
 pub const JOIN_ASK: u8 = 104;
+/// Peers: requests the node's load.
+pub const LOAD_ASK: u8 = 105;
+/// Peers: the node's load.
+pub const LOAD: u8 = 106;

@@ -37,10 +37,10 @@ impl Versions {
     /// The versions that this code supports.
     pub const SPOKEN: Self = Self { min: VERSION_OLDEST, max: VERSION };
 
-    /// The versions that this code speaks with peers, in a cluster whose map has this [level](crate::map::Map::level).
+    /// Those of the versions that are spoken in a cluster whose map has this [level](crate::map::Map::level).
     #[must_use]
-    pub fn from_level(level: Option<u16>) -> Self {
-        Self { min: level.unwrap_or(VERSION_OLDEST), max: VERSION }
+    pub fn at_level(self, level: Option<u16>) -> Self {
+        Self { min: level.unwrap_or(self.min), ..self }
     }
 
     /// The highest version that both sides support.

@@ -14,6 +14,8 @@ pub struct Spec {
     pub shards: u32,
     /// Failure domains, one a node; none where empty.
     pub zones: Vec<&'static str>,
+    /// Whether every node leads its share of the shards, so that a test which strikes any node strikes a leader.
+    pub spread_leaders: bool,
     /// `fjall` or `sled`.
     pub engine: &'static str,
     /// More configuration for every node, TOML.
@@ -38,7 +40,7 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// So many nodes with 16 shards, the default engine, and nothing special.
+    /// So many nodes with 16 shards, spread leaders, the default engine, and nothing special.
     #[must_use]
     pub fn nodes(nodes: usize) -> Self {
         Self {
@@ -46,6 +48,7 @@ impl Spec {
             joining: 0,
             shards: 16,
             zones: Vec::new(),
+            spread_leaders: true,
             engine: "fjall",
             extra: String::new(),
             hosts: Vec::new(),
@@ -130,6 +133,9 @@ impl Spec {
             if self.is_older { String::new() } else { format!("[api]\nlisten = \"{}\"\n\n", addr(30, i)) },
             self.shards,
         );
+        if self.spread_leaders && !self.is_older {
+            text.push_str("spread_leaders = true\n");
+        }
         let founders = 0..self.nodes;
         let joins = !founders.contains(&i);
         if joins {

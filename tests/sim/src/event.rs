@@ -27,6 +27,10 @@ pub enum Event {
     Clone,
     /// Two nodes of one row die for good; the operator recovers what has lost its majority.
     Disaster,
+    /// A node of the previous version is restarted with this one.
+    Upgrade,
+    /// The reverse, while the map has never changed.
+    Downgrade,
 }
 
 impl Event {
@@ -66,6 +70,19 @@ pub fn draw(random: &mut Random, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> 
         at_ms += random.between(20, pace_ms);
     }
     events
+}
+
+/// Draws an upgrade for each founder, early enough to leave time for changes of the map, and a way back for some.
+pub fn draw_upgrades(random: &mut Random, founders: usize, from_ms: u64, to_ms: u64) -> Vec<PlannedEvent> {
+    let downgrades = random.index(3);
+    let events = [vec![Event::Upgrade; founders + downgrades], vec![Event::Downgrade; downgrades]].concat();
+    let by_ms = (to_ms * 2 / 3).max(from_ms + 1);
+    let draw = |event| PlannedEvent {
+        at_ms: random.between(from_ms, by_ms),
+        for_ms: random.between(300, 6_000),
+        event,
+    };
+    events.into_iter().map(draw).collect()
 }
 
 /// Draws two disasters. The first one is early, since each waits for a moment that fits.

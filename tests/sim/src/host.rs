@@ -15,6 +15,7 @@ use hapax_server::server::{Ports, Running, Tuning};
 use hapax_store::log::LogConfig;
 use hapax_store::records::RecordConfig;
 use hapax_tests::workload::policy;
+use hapax_wire::version::VERSION;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -47,6 +48,8 @@ pub struct Cluster {
     pub nodes: usize,
     /// How many shards.
     pub shards: u32,
+    /// Whether leaders never gather.
+    pub spread_leaders: bool,
     /// Heartbeats and elections.
     pub timing: TimingSection,
     /// The length of a log segment.
@@ -77,6 +80,7 @@ impl Cluster {
             founders: plan.founders,
             nodes: plan.nodes,
             shards: plan.shards,
+            spread_leaders: plan.spread_leaders,
             timing: TimingSection { shutdown_ms: 3_000, founding_ms: 0, ..TimingSection::default() },
             segment_bytes: SEGMENT_BYTES,
             log_kept: plan.log_kept,
@@ -111,7 +115,7 @@ impl Cluster {
     }
 
     /// The nodes that machine `i` knows of.
-    fn section(&self, i: usize, role: Role) -> ClusterSection {
+    fn section(&self, i: usize, role: Role, is_old: bool) -> ClusterSection {
         let peer = |i: usize| PeerSection {
             name: node_name(i),
             peer: format!("{}:7411", node_name(i)),
@@ -134,12 +138,14 @@ impl Cluster {
             replication: (role == Role::Founder).then_some(3),
             nodes,
             join: others.map(|j| peer(j).peer).collect(),
+            spread_leaders: self.spread_leaders,
+            protocol_version: is_old.then_some(VERSION - 1),
         }
     }
 
     /// The configuration of machine `i`.
     #[must_use]
-    pub fn config(&self, i: usize, role: Role) -> Config {
+    pub fn config(&self, i: usize, role: Role, is_old: bool) -> Config {
         let named = if let Role::CloneOf(of) = role { of } else { i };
         Config {
             node: NodeSection {
@@ -149,7 +155,7 @@ impl Cluster {
                 peer_listen: "0.0.0.0:7411".to_owned(),
                 threads: None,
             },
-            cluster: self.section(i, role),
+            cluster: self.section(i, role, is_old),
             storage: StorageSection {
                 engine: Engine::Fjall,
                 segment_bytes: self.segment_bytes,

@@ -61,6 +61,7 @@ pub struct Machine {
 #[derive(Debug)]
 struct State {
     role: Role,
+    is_old: bool,
     disk: SimDisk,
     orders: Option<mpsc::UnboundedSender<Change>>,
     engine: MemoryEngine,
@@ -102,6 +103,7 @@ impl Machine {
             tuning: making.tuning,
             state: Mutex::new(State {
                 role: Role::Founder,
+                is_old: false,
                 disk: SimDisk::new(),
                 orders: None,
                 engine: MemoryEngine::new(),
@@ -171,6 +173,17 @@ impl Machine {
         self.state.lock().role
     }
 
+    /// Whether it has the previous version.
+    #[must_use]
+    pub fn is_old(&self) -> bool {
+        self.state.lock().is_old
+    }
+
+    /// Sets the version of its next process.
+    pub fn set_old(&self, is_old: bool) {
+        self.state.lock().is_old = is_old;
+    }
+
     /// Its disk, beside the record store's.
     #[must_use]
     pub fn disk(&self) -> SimDisk {
@@ -184,10 +197,10 @@ impl Machine {
         Storage { disk: state.disk.fork(), engine: state.engine.crash(usize::MAX) }
     }
 
-    /// Gives it another configuration and storage; only while no process runs.
+    /// Gives it another configuration and storage, and the newest version; only while no process runs.
     pub fn refit(&self, role: Role, Storage { disk, engine }: Storage) {
         let mut state = self.state.lock();
-        (state.role, state.disk, state.engine, state.end) = (role, disk, engine, None);
+        (state.role, state.is_old, state.disk, state.engine, state.end) = (role, false, disk, engine, None);
     }
 
     /// The process has ended.

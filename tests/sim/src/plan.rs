@@ -3,7 +3,8 @@
 //! Contract: everything follows from the seed. A seed first draws which kinds of faults it has at
 //! all (a swarm: most have few, so that rare mixes come up), then when each of them strikes. Disks
 //! are damaged on one node alone, which is a minority of every shard. Seeds that 3 does not divide
-//! also have spare machines, and events that change the membership. One seed in six loses a majority for good.
+//! also have spare machines, and events that change the membership. One seed in six loses a majority for good, and
+//! one in four begins with the previous version and is upgraded.
 
 use crate::event::{self, PlannedEvent};
 use crate::fault::{Cut, Fault, Planned, Whom};
@@ -20,6 +21,10 @@ pub struct Plan {
     pub founders: usize,
     /// Machines: those of the founders, then the spares.
     pub nodes: usize,
+    /// Whether the founders begin with the previous version.
+    pub begins_old: bool,
+    /// Whether leaders never gather.
+    pub spread_leaders: bool,
     /// Shards.
     pub shards: u32,
     /// One step of everything, ms: within it, hosts run one after the other.
@@ -82,6 +87,8 @@ impl Plan {
             seed,
             founders,
             nodes,
+            begins_old: seed % 4 == 2,
+            spread_leaders: Random::of(seed, "leaders").permille(500),
             shards: [1, 1, 2, 3, 4, 6][random.index(6)],
             tick_ms: [1, 2, 4, 5][random.index(4)],
             workers: usize::try_from(random.between(2, 7)).unwrap_or(2),
@@ -106,6 +113,10 @@ impl Plan {
         (plan.faults, plan.rest_ms) = plan.draw_faults(&mut random);
         if has_events {
             plan.events = event::draw(&mut random, FIRST_FAULT_MS, heal_at_ms);
+        }
+        if plan.begins_old {
+            plan.events.extend(event::draw_upgrades(&mut random, founders, FIRST_FAULT_MS, heal_at_ms));
+            plan.events.sort_by_key(|event| event.at_ms);
         }
         if seed % 6 == 1 {
             plan.events.extend(event::draw_disasters(&mut random, FIRST_FAULT_MS, heal_at_ms));

@@ -30,6 +30,8 @@ pub struct Fleet {
     pub clocks: tokio::sync::RwLock<()>,
     /// The node whose data is on a file system of its own.
     pub small_disk: Option<SmallDisk>,
+    /// Whether every node leads some shards; otherwise they gather on one while the load allows.
+    pub spreads_leaders: bool,
 }
 
 impl Deref for Fleet {
@@ -52,6 +54,7 @@ impl Fleet {
             spec = Spec { through: (0..nodes).map(Wires::through).collect(), ..spec.hosts(wires.hosts()) };
             host = Wires::host();
         }
+        let spreads_leaders = spec.spread_leaders;
         let cluster = TestCluster::prepare(program, spec)?;
         if let Ok(certificates) = cluster.certificates() {
             use_everywhere(&certificates.of(ALL))?;
@@ -76,6 +79,7 @@ impl Fleet {
             away: tokio::sync::Mutex::default(),
             clocks: tokio::sync::RwLock::new(()),
             small_disk,
+            spreads_leaders,
         })
     }
 

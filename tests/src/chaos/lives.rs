@@ -47,6 +47,7 @@ pub async fn ask(addr: &str, cluster: &str) -> Result<Told> {
         cluster: id(cluster)?,
         node: NodeId::default(),
         name: "a test".to_owned(),
+        versions: hapax_wire::version::Versions::SPOKEN,
         security: Security::open(),
     };
     let (mut stream, mut decoder, welcome) = dial(addr, &me, Channel::Control, WITHIN).await?;

@@ -105,7 +105,7 @@ pub struct Options {
 /// When the cluster cannot even be started, or nothing can be written; all else is in the report.
 pub async fn run(options: &Options) -> Result<Report> {
     let spec = if options.secure { Spec::nodes(NODES).secure() } else { Spec::nodes(NODES) };
-    let spec = spec
+    let spec = Spec { spread_leaders: options.seed.is_multiple_of(2), ..spec }
         .shards(SHARDS)
         .extra("segment_bytes = 50331648\n\n[limits]\nlog_entries_per_shard = 100\n")
         // About what a frame of the load has for each shard, so that a burst is over it however slow the machine is.

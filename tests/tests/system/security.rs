@@ -411,7 +411,13 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
         let side = std::sync::Arc::new(tls(&made.of(own))?);
         let security = Security::new(side, hapax_core::Access::open(), std::sync::Arc::new(NoDenials));
         let (cluster_id, node) = (hapax_wire::ClusterId(id), hapax_raft::ids::NodeId::from_u64(node));
-        let me = Introduction { cluster: cluster_id, node, name: name.to_owned(), security };
+        let me = Introduction {
+            cluster: cluster_id,
+            node,
+            name: name.to_owned(),
+            versions: Versions::SPOKEN,
+            security,
+        };
         let error = dial(&cluster.peer_addr(2), &me, Channel::Control, WITHIN)
             .await
             .err()

@@ -75,6 +75,7 @@ async fn forwarded_principals(cluster: &TestCluster) -> Result<()> {
             cluster: hapax_wire::ClusterId(u128::from_str_radix(cluster.id(), 16)?.to_be_bytes()),
             node: NodeId::from_u64(node),
             name: "node-1".to_owned(),
+            versions: hapax_wire::version::Versions::SPOKEN,
             security: Security::new(side, Access::open(), Arc::new(NoDenials)),
         };
         let (mut stream, mut decoder, _) = dial(&cluster.peer_addr(2), &me, Channel::Control, WITHIN).await?;

@@ -5,7 +5,8 @@
 //! | [`readiness`] | whether the whole node is ready, and if not, why |
 //! | [`serving`] | decides whether this node can serve a shard now |
 //! | [`disk`] | the state of the disk |
-//! | `watch` | keeps both up to date, and asks the peers |
+//! | [`load`] | whether this node is busy, or its syncs are slow |
+//! | `watch` | keeps them up to date, and asks the peers |
 //!
 //! A node whose disk accepts no new claims leads no shard that another replica could lead: it hands over
 //! (`replica::hand_over`), takes no leadership back and does not stand for election. If no other replica can lead
@@ -13,6 +14,7 @@
 //! (`replica::quotas`) does not take over either; one that already leads keeps leading.
 
 pub mod disk;
+pub mod load;
 pub mod readiness;
 pub mod serving;
 pub(crate) mod watch;
@@ -20,11 +22,14 @@ pub(crate) mod watch;
 use crate::ids::{NodeId, ReplicaId};
 use crate::map::{Map, policies};
 use crate::peer::links::Links;
+use crate::replica::choose_leader::Loads;
 use crate::replica::voters::Voters;
 use disk::{Disk, DiskWatch};
-use hapax_wire::peer::{Health as Report, Setting};
+use hapax_wire::peer::{Health as Report, Load, PeerBody, Setting};
+use load::LoadWatch;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -33,6 +38,10 @@ pub struct Health {
     settings: Mutex<Vec<Setting>>,
     disk: Mutex<DiskWatch>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
+    is_stopping: AtomicBool,
+    spread_leaders: bool,
+    load: Mutex<LoadWatch>,
+    peer_loads: Mutex<BTreeMap<NodeId, Load>>,
 }
 
 /// A peer's last report.
@@ -46,11 +55,15 @@ struct Peer {
 impl Health {
     /// For a node with these settings, which must be the same on all nodes.
     #[must_use]
-    pub fn new(settings: Vec<Setting>) -> Self {
+    pub fn new(settings: Vec<Setting>, spread_leaders: bool) -> Self {
         Self {
             settings: Mutex::new(settings),
             disk: Mutex::new(DiskWatch::new(Instant::now())),
             peers: Mutex::default(),
+            is_stopping: AtomicBool::new(false),
+            spread_leaders,
+            load: Mutex::default(),
+            peer_loads: Mutex::default(),
         }
     }
 
@@ -86,7 +99,38 @@ impl Health {
     /// connected to a majority, and all its replicas have counted quota usage.
     #[must_use]
     pub fn report(&self, could_lead: bool) -> Report {
-        Report { can_lead: self.can_lead() && could_lead, settings: self.settings.lock().clone() }
+        let can_lead = self.can_lead() && could_lead && !self.is_stopping.load(Ordering::Relaxed);
+        Report { can_lead, settings: self.settings.lock().clone() }
+    }
+
+    /// From now on peers give this node no leadership.
+    pub fn set_stopping(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// This node's load.
+    #[must_use]
+    pub fn load(&self) -> Load {
+        let load = self.load.lock();
+        Load { wants_spread: self.spread_leaders || load.is_busy(), has_slow_syncs: load.has_slow_syncs() }
+    }
+
+    /// The load that this node, which is `me`, reports. The node on which leaders gather speaks for all, also for peers that it
+    /// no longer reaches. The others speak only for themselves, or a wish would be echoed for ever.
+    #[must_use]
+    pub fn reported_load(&self, me: NodeId, gathering: Option<NodeId>) -> Load {
+        let mut load = self.load();
+        load.wants_spread |=
+            gathering == Some(me) && self.peer_loads.lock().values().any(|it| it.wants_spread);
+        load
+    }
+
+    /// The loads of this node, which is `me`, and of the connected peers that can lead.
+    #[must_use]
+    pub fn loads(&self, me: NodeId, gathering: Option<NodeId>, links: &Links) -> Loads {
+        let peers = links.all().into_iter().filter(|link| link.is_up() && self.peer_can_lead(link.peer()));
+        let peers = peers.map(|link| (link.peer(), self.peer_loads.lock().get(&link.peer()).copied()));
+        peers.chain([(me, Some(self.reported_load(me, gathering)))]).collect()
     }
 
     /// Each setting, with the peers where it differs.
@@ -103,14 +147,18 @@ impl Health {
     /// Stops comparing what the map has made irrelevant: removed nodes, and configured policies that no longer apply.
     fn follow(&self, map: &Map) {
         self.peers.lock().retain(|peer, _| map.node(*peer).is_some());
+        self.peer_loads.lock().retain(|peer, _| map.node(*peer).is_some());
         if map.policies.is_some() {
             self.settings.lock().retain(|setting| setting.name != policies::SETTING);
         }
     }
 
-    /// Forgets a peer's last report.
-    fn forget(&self, peer: NodeId) {
-        self.peers.lock().remove(&peer);
+    /// Forgets a peer's last reply to `request`.
+    fn forget(&self, peer: NodeId, request: &PeerBody) {
+        match request {
+            PeerBody::LoadAsk(_) => drop(self.peer_loads.lock().remove(&peer)),
+            _ => drop(self.peers.lock().remove(&peer)),
+        }
     }
 
     /// Handles a peer's report, and logs when its settings begin or cease to differ.
@@ -121,7 +169,7 @@ impl Health {
         if !report.can_lead && before.as_ref().is_none_or(|before| before.can_lead) {
             tracing::warn!(
                 peer = name,
-                "a peer gets no leadership for now: its disk accepts no new claims, it cannot connect to a \
+                "a peer gets no leadership for now: it is stopping, its disk accepts no new claims, it cannot connect to a \
                  majority, or it is still counting its records for quotas"
             );
         }
@@ -172,8 +220,20 @@ mod tests {
     }
 
     #[test]
+    fn only_the_gathering_node_speaks_for_its_peers_and_a_stopping_one_takes_no_leadership() {
+        let health = Health::new(Vec::new(), false);
+        let [me, peer] = [1, 2].map(|n| NodeId::from_u64(n << 20));
+        health.peer_loads.lock().insert(peer, Load { wants_spread: true, has_slow_syncs: true });
+        assert_eq!(health.reported_load(me, Some(me)), Load { wants_spread: true, has_slow_syncs: false });
+        assert!(!health.reported_load(me, Some(peer)).wants_spread);
+        assert!(health.report(true).can_lead);
+        health.set_stopping();
+        assert!(!health.report(true).can_lead);
+    }
+
+    #[test]
     fn a_difference_is_known_until_the_peer_reports_otherwise() {
-        let health = Health::new(vec![setting("policies", 1), setting("timing", 2)]);
+        let health = Health::new(vec![setting("policies", 1), setting("timing", 2)], false);
         let [a, b] = [1, 2].map(|n| NodeId::from_u64(n << 20));
         health.update(a, "a", &Report { can_lead: true, settings: vec![setting("policies", 9)] });
         health.update(b, "b", &Report { can_lead: false, settings: vec![setting("policies", 1)] });

@@ -1,8 +1,8 @@
 //! Keeps this node's health up to date, and asks the peers for theirs.
 
 use super::disk::{Disk, Reading};
-use super::patience;
 use super::serving::{Facts, Serving, serving};
+use super::{load, patience};
 use crate::context::Context;
 use crate::ids::{NodeId, ReplicaId};
 use crate::peer::link::PeerLink;
@@ -11,9 +11,9 @@ use crate::peer::replies::STARTING;
 use crate::replica::Replica;
 use crate::replicas::Replicas;
 use crate::stop::Stopping;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use hapax_store::log::Purpose;
-use hapax_wire::peer::{HealthAsk, PeerBody};
+use hapax_wire::peer::{HealthAsk, LoadAsk, PeerBody};
 use openraft::async_runtime::WatchReceiver;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -40,8 +40,10 @@ pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
         }
         let (context, now) = (replicas.context(), Instant::now());
         look_at_disk(context, now);
-        for replica in replicas.running() {
-            look_at_shard(context, &replica, &mut leaderless, now);
+        let running = replicas.running();
+        look_at_load(context, running.iter().map(|replica| replica.queue().queued()).sum(), now);
+        for replica in &running {
+            look_at_shard(context, replica, &mut leaderless, now);
         }
     }
 }
@@ -67,6 +69,24 @@ pub(crate) fn look_at_disk(context: &Context, now: Instant) {
         tracing::info!("the disk has recovered: this node may lead again");
     } else {
         tracing::error!("{disk}; leadership goes to replicas that can write, if there are any");
+    }
+}
+
+/// Takes a reading of the load.
+fn look_at_load(context: &Context, calls: usize, now: Instant) {
+    let (stats, before) = (context.log.stats(), context.health.load());
+    let reading = load::Reading { calls, syncs: stats.syncs, sync_total_ns: stats.sync_total_ns };
+    context.health.load.lock().read(reading, now);
+    let load = context.health.load();
+    match (before.has_slow_syncs, load.has_slow_syncs) {
+        (false, true) => tracing::warn!("syncs are slow: leadership goes to faster nodes, if there are any"),
+        (true, false) => tracing::info!("syncs are fast again"),
+        _ => {}
+    }
+    match (before.wants_spread, load.wants_spread) {
+        (false, true) => tracing::info!(calls, "this node is busy: leaders are spread over all nodes"),
+        (true, false) => tracing::info!("this node is no longer busy"),
+        _ => {}
     }
 }
 
@@ -111,6 +131,15 @@ pub(crate) fn of_group(context: &Context, replica: &Replica) -> Serving {
 
 /// Asks the peers until `stop`.
 pub(crate) async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
+    // Separately: a peer of an earlier version may know only one of the requests.
+    let asking = join(keep_asking(&context, HealthAsk.into()), keep_asking(&context, LoadAsk.into()));
+    tokio::select! {
+        _ = asking => {}
+        () = stop.wait() => {}
+    }
+}
+
+async fn keep_asking(context: &Context, request: PeerBody) {
     let mut left_alone: HashMap<NodeId, Instant> = HashMap::new();
     loop {
         {
@@ -119,27 +148,28 @@ pub(crate) async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
             left_alone.retain(|_, until| *until > now);
             let mut asked = context.links.all();
             asked.retain(|link| !left_alone.contains_key(&link.peer()));
-            let refused = join_all(asked.iter().map(|link| ask(&context, link))).await;
+            let refused = join_all(asked.iter().map(|link| ask(context, link, &request))).await;
             left_alone.extend(refused.into_iter().flatten().map(|peer| (peer, now + REFUSED)));
         }
-        tokio::select! {
-            () = sleep(ASK) => {}
-            () = stop.wait() => return,
-        }
+        sleep(ASK).await;
     }
 }
 
 /// Asks one peer; returns it if it refuses.
-async fn ask(context: &Context, link: &PeerLink) -> Option<NodeId> {
-    match link.ask(HealthAsk, 16, ASK).await {
+async fn ask(context: &Context, link: &PeerLink, request: &PeerBody) -> Option<NodeId> {
+    match link.ask(request.clone(), 16, ASK).await {
         Ok(PeerBody::Health(report)) => {
             let name = context.links.config_of(link.peer()).map(|peer| peer.name).unwrap_or_default();
             context.health.update(link.peer(), &name, &report);
             None
         }
+        Ok(PeerBody::Load(load)) => {
+            context.health.peer_loads.lock().insert(link.peer(), load);
+            None
+        }
         Err(LinkError::Refused(why)) if why != STARTING => {
             // It may run an earlier version again: its reports from before that do not count.
-            context.health.forget(link.peer());
+            context.health.forget(link.peer(), request);
             Some(link.peer())
         }
         // Its last report still counts.

@@ -117,6 +117,7 @@ impl Guest {
                 | PeerBody::Clock(_)
                 | PeerBody::DigestsAsk(_)
                 | PeerBody::HealthAsk(_)
+                | PeerBody::LoadAsk(_)
                 | PeerBody::MapAsk(_)
                 | PeerBody::JoinAsk(_)
                 | PeerBody::PeerStatusAsk(_)

@@ -37,11 +37,14 @@ async fn ask(replicas: &Replicas, link: &PeerLink) {
     let shards: Vec<u32> = followed.iter().map(|(replica, _)| replica.placement().shard).collect();
     let sent_boot_ms = context.env.clock.boot_ms();
     let size = 64 + 4 * shards.len();
-    let Ok(PeerBody::ClockReply(reply)) = link.ask(Clock { shards }, size, EVERY).await else { return };
+    let Ok(PeerBody::ClockReply(reply)) = link.ask(Clock { shards: shards.clone() }, size, EVERY).await
+    else {
+        return;
+    };
     let now = context.env.clock.boot_ms();
     context.readings.lock().note(peer, reply.wall_ms, sent_boot_ms, now);
     for reported in &reply.times {
-        let followed = followed.iter().find(|(replica, _)| replica.placement().shard == reported.shard);
+        let followed = shards.binary_search(&reported.shard).ok().and_then(|at| followed.get(at));
         // A peer that no longer leads answers with the earliest time that it can be.
         if let (Some((replica, term)), Some(time)) = (followed, reported.time)
             && term_led_by(replica, peer) == Some(*term)

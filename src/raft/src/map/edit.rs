@@ -41,7 +41,8 @@ pub enum EditError {
     Rule(#[from] MapError),
     /// A node of the cluster runs a version without maps.
     #[error(
-        "a node of the cluster runs a version of Hapax that cannot follow changes: upgrade all nodes first"
+        "a node of the cluster runs a version of Hapax that cannot follow changes, or is held at its protocol: upgrade all \
+         nodes first, and remove cluster.protocol_version"
     )]
     OldNode,
     /// The meta shard did not answer in time. The change may still be made.

@@ -18,7 +18,6 @@ use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_tls::Peer;
 use hapax_wire::peer::{Channel, PeerHello, PeerWelcome};
-use hapax_wire::version::Versions;
 use hapax_wire::{Decoder, Message, limits};
 use std::io;
 use std::net::SocketAddr;
@@ -161,7 +160,7 @@ impl PeerAcceptor {
             }
         };
         let level = self.host.router().map(|router| router.context().map.now().level);
-        let version = match Versions::from_level(level).agree(hello.versions) {
+        let version = match self.host.me().versions.at_level(level).agree(hello.versions) {
             Ok(version) => version,
             Err(refusal) => return self.turn_away(stream, refusal).await,
         };

@@ -1,7 +1,7 @@
 //! Heartbeats from a peer's leaders: each is passed to its group, which answers independently.
 //!
 //! Contract: no group waits for another. A leader gives up a heartbeat when the next one is due, and a group with a
-//! slow disk answers late. So the answers that are ready soon share a frame, and each later one is sent on its own.
+//! slow disk answers late. So the answers that are ready soon share a frame, and later ones are sent as they come.
 
 use crate::peer::convert::{outcome, to_log_id, vote};
 use crate::peer::replies::Replies;
@@ -10,6 +10,7 @@ use crate::replicas::Replicas;
 use crate::types::Types;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt};
+use hapax_wire::limits::GROUPS;
 use hapax_wire::peer::{AppendOutcome, Beat, BeatReplies, BeatReply, Beats};
 use openraft::raft::AppendEntriesRequest;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ const LONGEST: Duration = Duration::from_millis(500);
 
 /// Answers the heartbeats of one frame.
 pub(super) async fn answer(replicas: Arc<Replicas>, rpc: u64, beats: Beats, replies: Replies) {
-    let soon = Duration::from_millis(replicas.context().config.timing.heartbeat_ms / 2);
+    let soon = Duration::from_millis(replicas.context().config.timing.heartbeat_ms / 5);
     let answers = beats.beats.into_iter().map(|beat| {
         let replica = replicas.by_id(beat.shard, beat.to);
         async move {
@@ -50,7 +51,7 @@ async fn answer_one(replica: &Replica, beat: &Beat) -> Option<AppendOutcome> {
     Some(outcome)
 }
 
-/// Sends the answers that arrive within `soon` together, and the later ones one by one.
+/// Sends the answers that arrive within `soon` together, and the later ones as soon as they are ready.
 async fn in_parts<T>(
     mut answers: impl Stream<Item = Option<T>> + Unpin,
     soon: Duration,
@@ -64,10 +65,9 @@ async fn in_parts<T>(
     if !part.is_empty() {
         send(part);
     }
-    while let Some(answer) = answers.next().await {
-        if let Some(answer) = answer {
-            send(vec![answer]);
-        }
+    let mut later = answers.filter_map(std::future::ready).ready_chunks(GROUPS);
+    while let Some(part) = later.next().await {
+        send(part);
     }
 }
 

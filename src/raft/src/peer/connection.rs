@@ -24,6 +24,8 @@ pub struct Introduction {
     pub node: NodeId,
     /// Its name.
     pub name: String,
+    /// The protocol versions that it speaks with peers.
+    pub versions: Versions,
     /// Proves this identity and checks that of peers.
     pub security: Arc<Security>,
 }
@@ -33,7 +35,8 @@ impl Introduction {
     #[must_use]
     pub fn of(config: &NodeConfig) -> Self {
         let security = Arc::clone(&config.security);
-        Self { cluster: config.cluster, node: config.node, name: config.name.clone(), security }
+        let versions = Versions { max: config.protocol_version, ..Versions::SPOKEN };
+        Self { cluster: config.cluster, node: config.node, name: config.name.clone(), versions, security }
     }
 }
 
@@ -80,7 +83,7 @@ pub async fn dial(
         stream.set_nodelay(true)?;
         let mut stream = me.security.dial(stream).await?;
         let hello = PeerHello {
-            versions: Versions::SPOKEN,
+            versions: me.versions,
             cluster: Some(me.cluster),
             node: me.node.as_u64(),
             name: me.name.clone(),

@@ -416,7 +416,7 @@ impl LinkTask {
             self.tell(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
-        let spoken = Versions::from_level(self.map.read().as_ref().map(|map| map.level));
+        let spoken = self.me.versions.at_level(self.map.read().as_ref().map(|map| map.level));
         spoken
             .agree(Versions { min: welcome.version, max: welcome.version })
             .map_err(HandshakeError::Stranger)?;

@@ -71,11 +71,12 @@ impl Links {
         }
     }
 
-    /// Whether a connected node speaks a version that does not follow changes of the map. One that is away must not block its
-    /// own replacement; if it returns, the level of the map keeps it out.
+    /// Whether this or a connected node speaks a version that does not follow changes of the map. One that is away must not
+    /// block its own replacement; if it returns, the level of the map keeps it out.
     #[must_use]
     pub fn has_old_node(&self) -> bool {
-        self.all().iter().any(|link| link.is_up() && !link.speaks(VERSION_OF_MAPS))
+        self.me.versions.max < VERSION_OF_MAPS
+            || self.all().iter().any(|link| link.is_up() && !link.speaks(VERSION_OF_MAPS))
     }
 
     fn configured(&self, name: &str) -> Option<&PeerConfig> {

@@ -15,6 +15,7 @@ use crate::peer::host::Host;
 use crate::peer::replies::{Replies, STARTING, WRITE, write_replies};
 use crate::peer::snapshot_in;
 use crate::peer::snapshot_out::{Ends, SnapshotError, write_snapshot};
+use crate::replica::choose_leader::gathering_node;
 use crate::replica::{compare, followers};
 use crate::replicas::Replicas;
 use crate::router::Router;
@@ -218,6 +219,13 @@ async fn take_request(
             let has_counted = replicas.running().iter().all(|replica| replica.state().has_counted());
             let context = replicas.context();
             replies.send(rpc, context.health.report(has_counted && context.links.reach_a_majority()));
+        }
+        PeerBody::LoadAsk(_) => {
+            let context = replicas.context();
+            replies.send(
+                rpc,
+                context.health.reported_load(context.config.node, gathering_node(&context.map.now())),
+            );
         }
         PeerBody::JoinAsk(ask) => {
             let replies = replies.clone();

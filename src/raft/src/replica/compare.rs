@@ -46,9 +46,10 @@ pub async fn run(replicas: Arc<Replicas>, every: Duration, mut stop: Stopping) {
             replicas.iter().map(|replica| (replica.placement().shard, places(replica))).collect();
         let answers = ask_all(context, &replicas, &offered, every).await;
         for replica in &replicas {
-            let places = offered.get(&replica.placement().shard).map(Vec::as_slice).unwrap_or_default();
-            let known = differences.entry(replica.placement().shard).or_default();
-            judge_group(context, replica, places, &answers, known).await;
+            let shard = replica.placement().shard;
+            let places = offered.get(&shard).map(Vec::as_slice).unwrap_or_default();
+            let answers = answers.get(&shard).map(Vec::as_slice).unwrap_or_default();
+            judge_group(context, replica, places, answers, differences.entry(shard).or_default()).await;
         }
     }
 }
@@ -57,13 +58,13 @@ fn places(replica: &Replica) -> Vec<(u64, Digest)> {
     replica.state().applied.lock().digests.places()
 }
 
-/// Asks every peer about the shards that it shares with this node.
+/// Asks every peer about the shards that it shares with this node; returns the answers by shard.
 async fn ask_all(
     context: &Context,
     replicas: &[Arc<Replica>],
     offered: &Offered,
     within: Duration,
-) -> Vec<ShardDigests> {
+) -> HashMap<u32, Vec<ShardDigests>> {
     let links = context.links.all();
     let asked = links.iter().map(|link| async move {
         let is_shared =
@@ -85,7 +86,11 @@ async fn ask_all(
             _ => Vec::new(),
         }
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    let mut answers: HashMap<u32, Vec<ShardDigests>> = HashMap::new();
+    for answer in join_all(asked).await.into_iter().flatten() {
+        answers.entry(answer.shard).or_default().push(answer);
+    }
+    answers
 }
 
 /// The differences within one group, as seen by this node's replica.
@@ -178,9 +183,7 @@ async fn judge_group(
     // During a membership change, a majority of the old and the new voters together.
     let group: BTreeSet<ReplicaId> = replica.voters().iter().chain([placement.replica]).collect();
     let answers = answers.iter().filter(|answer| {
-        answer.shard == placement.shard
-            && answer.replica != placement.replica.as_u64()
-            && group.contains(&ReplicaId::from_u64(answer.replica))
+        answer.replica != placement.replica.as_u64() && group.contains(&ReplicaId::from_u64(answer.replica))
     });
     let answers: Vec<&ShardDigests> = answers.collect();
     let was_open = known.open_since.is_some();

@@ -1,17 +1,18 @@
-//! Which replica should lead.
+//! Hands leadership to the replica that should have it.
 //!
-//! A leader that is not the preferred one hands over once the preferred one is up and has the whole log. One whose disk is in
+//! A leader hands over to the one that [`super::choose_leader`] names, once that has the whole log. A leader whose disk is in
 //! trouble hands over to any replica that can write, and gets leadership back only when its disk has recovered.
 
 use crate::context::Context;
 use crate::ids::ReplicaId;
 use crate::replica::Replica;
+use crate::replica::choose_leader::{choose, gathering_node};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a leader leads before it hands over to the preferred one, so that elections come to an end first.
+/// How long a leader leads before it hands over to a better one, so that elections come to an end first.
 const LEADS_AT_LEAST: Duration = Duration::from_secs(3);
 /// Interval between two attempts to hand over.
 const HAND_OVER_EVERY: Duration = Duration::from_secs(5);
@@ -24,8 +25,8 @@ pub struct HandOver {
 }
 
 impl HandOver {
-    /// Hands over leadership: if this node cannot lead, to a replica whose node can; otherwise to the preferred
-    /// replica.
+    /// Hands over leadership: if this node cannot lead, to a replica whose node can; otherwise to the one
+    /// that should lead.
     pub async fn run(&mut self, context: &Context, replica: &Replica) {
         if replica.state().lead().is_none() {
             self.leads_since = None;
@@ -38,12 +39,8 @@ impl HandOver {
         }
         let (placement, health) = (replica.placement(), &context.health);
         let to = if health.can_lead() {
-            let preferred =
-                context.map.row(placement.shard).and_then(|row| row.by_preference().first().copied());
-            let preferred = preferred.filter(|first| *first != placement.replica);
-            let preferred = preferred.filter(|first| replica.voters().contains(*first));
             let is_due = now - since >= LEADS_AT_LEAST;
-            preferred.filter(|to| is_due && health.peer_can_lead(to.node()) && is_caught_up(replica, *to))
+            better_leader(context, replica).filter(|to| is_due && is_caught_up(replica, *to))
         } else {
             successor(context, replica).filter(|to| health.peer_can_lead(to.node()))
         };
@@ -54,6 +51,22 @@ impl HandOver {
             tracing::debug!(shard = placement.shard, %error, "could not hand over leadership");
         }
     }
+}
+
+/// The replica that should lead, if it is not this one. While a group moves, only the preferred replica of its row is better.
+fn better_leader(context: &Context, replica: &Replica) -> Option<ReplicaId> {
+    let (map, me) = (context.map.now(), replica.placement().replica);
+    let row = map.row(replica.placement().shard)?;
+    let (voters, mut staying) = (replica.voters(), row.by_preference());
+    staying.truncate(if row.is_moving() { 1 } else { staying.len() });
+    staying.retain(|it| voters.contains(*it));
+    // A slow leader does not wait for its first choice to catch up.
+    if context.health.load().has_slow_syncs {
+        staying.retain(|it| *it == me || is_caught_up(replica, *it));
+    }
+    let gathering = gathering_node(&map);
+    let loads = context.health.loads(context.config.node, gathering, &context.links);
+    Some(choose(&staying, me, gathering, &loads)).filter(|chosen| *chosen != me)
 }
 
 /// The replica that should lead instead of this one: of those that have the whole log, one whose node can lead, the

@@ -15,10 +15,8 @@ use tokio::time::sleep;
 pub async fn run(context: Arc<Context>, replica: Weak<Replica>, mut stop: Stopping) {
     let (mut purge, mut expiry, mut hand_over) = (Purge::default(), Expiry::new(), HandOver::default());
     loop {
-        // With jitter, so that the groups do not all flush at once.
-        let jitter = context.env.random_u64() % (context.config.timing.maintain_ms / 4 + 1);
         tokio::select! {
-            () = sleep(Duration::from_millis(context.config.timing.maintain_ms + jitter)) => {}
+            () = sleep(interval(&context)) => {}
             () = stop.wait() => return,
         }
         let Some(replica) = replica.upgrade() else { return };
@@ -30,4 +28,13 @@ pub async fn run(context: Arc<Context>, replica: Weak<Replica>, mut stop: Stoppi
         }
         hand_over.run(&context, &replica).await;
     }
+}
+
+/// The time until the next run. It has jitter, so that the groups do not all flush at once. It ends on a grid, so that they
+/// share wake-ups: waking a thread costs more than an idle group's maintenance.
+fn interval(context: &Context) -> Duration {
+    let every_ms = context.config.timing.maintain_ms;
+    let wait_ms = every_ms + context.env.random_u64() % (every_ms / 4 + 1);
+    let grid_ms = (every_ms / 16).max(1);
+    Duration::from_millis(wait_ms - (context.env.clock.boot_ms() + wait_ms) % grid_ms)
 }

@@ -1,5 +1,6 @@
 //! One replica of one shard: its consensus, its applied state, and the tasks that serve it.
 
+pub mod choose_leader;
 pub mod compare;
 pub mod digests;
 pub mod election;
@@ -8,6 +9,7 @@ pub mod followers;
 pub mod halts;
 pub mod hand_over;
 pub mod heal;
+pub mod heartbeats;
 pub mod held;
 pub mod lead;
 pub mod leadership;
@@ -226,12 +228,13 @@ impl Replica {
     }
 }
 
-/// openraft's settings. Snapshots and purging are triggered here, not by openraft; see [`purge`].
+/// openraft's settings. Heartbeats, snapshots and purging are triggered here, not by openraft; see [`heartbeats`] and [`purge`].
 fn raft_config(context: &Context, shard: u32) -> Config {
     let timing = &context.config.timing;
     Election::of(timing).set(Config {
         cluster_name: format!("shard-{shard}"),
         heartbeat_interval: timing.heartbeat_ms,
+        enable_heartbeat: false,
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 64,

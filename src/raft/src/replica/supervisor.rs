@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::observe::Anomaly;
 use crate::placement::Placement;
 use crate::replica::Replica;
+use crate::replica::choose_leader::gathering_node;
 use crate::replica::heal::heal;
 use crate::replica::open_error::OpenError;
 use crate::replica::state::ReplicaState;
@@ -251,7 +252,7 @@ fn is_worth_retrying(error: &OpenError) -> bool {
     )
 }
 
-/// Initializes the group's membership, if it has none and this replica may do so: the preferred replica at once, the
+/// Initializes the group's membership, if it has none and this replica may do so: the one that should lead at once, the
 /// others only if it does not. All would write the same one.
 fn bootstrap(context: &Arc<Context>, replica: &Arc<Replica>) {
     let Some(row) = context.map.row(replica.placement().shard).filter(|_| replica.placement().is_founder)
@@ -259,11 +260,12 @@ fn bootstrap(context: &Arc<Context>, replica: &Arc<Replica>) {
         return;
     };
     let replica = Arc::clone(replica);
+    let gathering = gathering_node(&context.map.now()).filter(|_| !context.config.spread_leaders);
     let patience = 3 * context.config.timing.election_max_ms;
     crate::task::spawn(async move {
         let placement = replica.placement();
         let planned = row.by_preference();
-        if planned.first() != Some(&placement.replica) {
+        if gathering.or(planned.first().map(|first| first.node())) != Some(placement.replica.node()) {
             sleep(Duration::from_millis(patience)).await;
         }
         if matches!(replica.raft().is_initialized().await, Ok(false)) {

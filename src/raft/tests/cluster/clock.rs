@@ -14,6 +14,8 @@ pub(crate) struct TestClock {
     /// Where the wall clock stands still; 0 when it runs.
     wall_frozen_ms: AtomicU64,
     drift_permille: i64,
+    /// The clock by which the log measures its syncs. It stands still unless a test advances it.
+    pub(crate) sync_clock_ms: AtomicU64,
 }
 
 impl TestClock {
@@ -27,6 +29,7 @@ impl TestClock {
             wall_offset_ms: AtomicI64::new(0),
             wall_frozen_ms: AtomicU64::new(0),
             drift_permille,
+            sync_clock_ms: AtomicU64::new(0),
         })
     }
 

@@ -101,6 +101,7 @@ async fn forward(cluster: &Cluster, to: usize, hops: u32, ask: hapax_core::Ask) 
         cluster: CLUSTER,
         node: cluster.homes[(to + 1) % cluster.homes.len()].id,
         name: "peer".to_owned(),
+        versions: hapax_wire::version::Versions::SPOKEN,
         security: Security::open(),
     };
     let (mut stream, mut decoder, _) =

@@ -25,6 +25,8 @@ pub(crate) struct Setup {
     pub(crate) policies: PolicyTable,
     pub(crate) limits: NodeLimits,
     pub(crate) timing: Timing,
+    /// Most tests want a leader on each node.
+    pub(crate) spread_leaders: bool,
     /// What each node says that its policies are, where they are not alike.
     pub(crate) policy_digests: Vec<u8>,
     /// On fjall and real directories.
@@ -55,6 +57,7 @@ impl Setup {
                 replaced_ms: 500,
                 ..Timing::default()
             },
+            spread_leaders: true,
             policy_digests: Vec::new(),
             on_disk: false,
             wired: false,
@@ -133,6 +136,7 @@ impl Cluster {
             limits: self.setup.limits,
             timing: self.setup.timing,
             shards: self.setup.shards,
+            spread_leaders: self.setup.spread_leaders,
         }
     }
 
@@ -260,6 +264,12 @@ impl Cluster {
     /// Which node leads a shard and may propose.
     pub(crate) fn leader_of(&self, shard: u32) -> Option<usize> {
         self.nodes.iter().position(|node| node.as_ref().is_some_and(|node| node.node.leads(shard)))
+    }
+
+    /// How many data shards each node leads.
+    pub(crate) fn leads(&self) -> Vec<usize> {
+        let of = |i: usize| (0..self.shards()).filter(|shard| self.leader_of(*shard) == Some(i)).count();
+        (0..self.nodes.len()).map(of).collect()
     }
 
     pub(crate) fn node(&self, i: usize) -> &TestNode {

@@ -16,11 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-fn leads(cluster: &Cluster) -> Vec<usize> {
-    let of = |i: usize| (0..cluster.shards()).filter(|shard| cluster.leader_of(*shard) == Some(i)).count();
-    (0..cluster.nodes.len()).map(of).collect()
-}
-
 /// Somebody else fills up the disk of a node, or gives the space back.
 fn fill(cluster: &Cluster, i: usize, full: bool) {
     let Storage::Simulated(disk, _) = &cluster.homes[i].storage else { unreachable!("a simulated disk") };
@@ -37,11 +32,11 @@ fn reasons(cluster: &Cluster, i: usize) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_room_leads_nothing_until_it_has_room_again() {
     let mut cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
-    cluster.wait("leads are spread", |cluster| leads(cluster) == [1, 1, 1]).await;
+    cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;
     fill(&cluster, 0, true);
     cluster
         .wait("its leads are led elsewhere", |cluster| {
-            let leads = leads(cluster);
+            let leads = cluster.leads();
             leads[0] == 0 && leads.iter().sum::<usize>() == 3
         })
         .await;
@@ -53,18 +48,18 @@ async fn a_node_without_room_leads_nothing_until_it_has_room_again() {
     }
     // Nor does it stand where another leader goes, as long as one is left that can write.
     cluster.cut_power(1, 7);
-    cluster.wait("the last one that can leads all", |cluster| leads(cluster) == [0, 0, 3]).await;
+    cluster.wait("the last one that can leads all", |cluster| cluster.leads() == [0, 0, 3]).await;
     // Longer than it takes to hand a lead back to the preferred replica.
     let since = Instant::now();
     cluster
         .wait("time has passed", |cluster| {
-            assert_eq!(leads(cluster)[0], 0, "it got a lead back");
+            assert_eq!(cluster.leads()[0], 0, "it got a lead back");
             since.elapsed() > Duration::from_secs(7)
         })
         .await;
     fill(&cluster, 0, false);
     cluster.start(1).await;
-    cluster.wait("leads are spread again", |cluster| leads(cluster) == [1, 1, 1]).await;
+    cluster.wait("leads are spread again", |cluster| cluster.leads() == [1, 1, 1]).await;
     cluster.wait_ready().await;
     cluster.check_agreement().await;
 }
@@ -119,7 +114,7 @@ async fn a_disk_that_stands_still_is_noticed_although_nobody_calls() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_survivor_without_a_quorum_knows_no_leader_and_is_not_ready() {
     let mut cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
-    cluster.wait("leads are spread", |cluster| leads(cluster) == [1, 1, 1]).await;
+    cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;
     cluster.cut_power(1, 7);
     cluster.cut_power(2, 8);
     let knows_none = |cluster: &Cluster| {
@@ -178,14 +173,14 @@ async fn a_node_with_other_policies_does_not_join() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_cannot_connect_to_a_majority_gets_no_leadership() {
     let cluster = Cluster::form_with(Setup { shards: 3, wired: true, ..Setup::of(3) }).await;
-    cluster.wait("leads are spread", |cluster| leads(cluster) == [1, 1, 1]).await;
+    cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;
     let hold = |held| [1, 2].into_iter().for_each(|to| cluster.hold(0, to, held, held));
     hold(true);
     let others = [1, 2].map(|i| Arc::clone(&cluster.node(i).node));
     let own = cluster.homes[0].id;
     let are_warned = |_: &Cluster| others.iter().all(|node| !node.context().health.peer_can_lead(own));
     cluster.wait("the peers know", are_warned).await;
-    cluster.wait("they lead all", |cluster| leads(cluster)[1..].iter().sum::<usize>() == 3).await;
+    cluster.wait("they lead all", |cluster| cluster.leads()[1..].iter().sum::<usize>() == 3).await;
     hold(false);
-    cluster.wait("leads are spread again", |cluster| leads(cluster) == [1, 1, 1]).await;
+    cluster.wait("leads are spread again", |cluster| cluster.leads() == [1, 1, 1]).await;
 }

@@ -28,6 +28,7 @@ fn stranger() -> Introduction {
         cluster: CLUSTER,
         node: NodeId::from_u64(99 << 20),
         name: "stranger".to_owned(),
+        versions: Versions::SPOKEN,
         security: Security::open(),
     }
 }

@@ -18,6 +18,7 @@ mod golden;
 mod harness;
 mod health;
 mod hostile;
+mod leaders;
 mod leading;
 mod leases;
 mod lives;

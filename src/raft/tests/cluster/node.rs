@@ -87,6 +87,7 @@ pub(crate) struct Plan {
     pub(crate) limits: NodeLimits,
     pub(crate) timing: Timing,
     pub(crate) shards: u32,
+    pub(crate) spread_leaders: bool,
 }
 
 /// One life of a node, on threads of its own.
@@ -103,9 +104,9 @@ impl TestNode {
     pub(crate) async fn start(home: &Home, plan: Plan, listener: std::net::TcpListener) -> Self {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let (storage, env, id) = (home.storage.clone(), home.clock.env(), home.id);
+        let (storage, clock, id) = (home.storage.clone(), Arc::clone(&home.clock), home.id);
         let observer: Arc<dyn Observer> = Arc::clone(&home.observer) as Arc<dyn Observer>;
-        let life = runtime.spawn(async move { open(storage, env, id, observer, plan, listener).await });
+        let life = runtime.spawn(async move { open(storage, clock, id, observer, plan, listener).await });
         let (node, log, records, threads) = life.await.unwrap();
         Self { node, log, records, threads, runtime: Some(runtime) }
     }
@@ -152,7 +153,7 @@ type Opened = (Arc<Node>, Log, RecordStore, Vec<std::thread::JoinHandle<()>>);
 
 async fn open(
     storage: Storage,
-    env: hapax_raft::env::Env,
+    clock: Arc<TestClock>,
     id: NodeId,
     observer: Arc<dyn Observer>,
     plan: Plan,
@@ -172,6 +173,8 @@ async fn open(
         name: plan.name,
         peers: plan.peers,
         join: Vec::new(),
+        protocol_version: hapax_wire::version::VERSION,
+        spread_leaders: plan.spread_leaders,
         engine: "test",
         policies: plan.policies,
         settings: plan.settings,
@@ -179,7 +182,9 @@ async fn open(
         timing: plan.timing,
         limits: plan.limits,
     };
+    let env = clock.env();
     let log_config = LogConfig {
+        clock: Arc::new(move || Duration::from_millis(clock.sync_clock_ms.load(Ordering::Relaxed))),
         segment_bytes: 8 << 20,
         entry_bytes_max: 1 << 20,
         write_bytes_max: 2 << 20,

@@ -196,7 +196,9 @@ async fn pass_to_previous(
         while let Some(frame) = decoder.poll().map_err(|fault| io::Error::other(fault.to_string()))? {
             let mut request = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
             match &mut request.body {
-                PeerBody::FollowsAsk(_) => request.body = SnapshotEnd { chunks: 0, digest: [0; 16] }.into(),
+                PeerBody::FollowsAsk(_) | PeerBody::LoadAsk(_) => {
+                    request.body = SnapshotEnd { chunks: 0, digest: [0; 16] }.into()
+                }
                 PeerBody::Forward(forward) => {
                     forward.calls.iter_mut().for_each(|forwarded| garble(&mut forwarded.call.request.ask));
                 }

@@ -6,6 +6,7 @@ use hapax_core::PolicyTable;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
 use hapax_core::{Tenant, limits};
 use hapax_raft::config::FJALL_REPLICAS_MAX;
+use hapax_wire::version::{VERSION, VERSION_OF_MAPS};
 use std::collections::HashSet;
 use std::net::SocketAddr;
 
@@ -131,6 +132,20 @@ impl Config {
             "cluster.shards",
             "is not between 1 and 1024",
         );
+        if let Some(held) = self.cluster.protocol_version {
+            let field = "cluster.protocol_version";
+            errors.that(
+                (VERSION - 1..=VERSION).contains(&held),
+                field,
+                format!("is not {} or {VERSION}", VERSION - 1),
+            );
+            let may_join = held >= VERSION_OF_MAPS || self.cluster.join.is_empty();
+            errors.that(
+                may_join,
+                field,
+                "must not be combined with cluster.join: that version cannot join a cluster",
+            );
+        }
         for (i, address) in self.cluster.join.iter().enumerate() {
             errors.that(is_host_port(address), format!("cluster.join[{i}]"), "is not host:port");
         }

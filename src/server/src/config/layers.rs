@@ -171,6 +171,8 @@ pub(super) fn template() -> Table {
             replication: Some(1),
             nodes: Vec::<PeerSection>::new(),
             join: vec![String::new()],
+            spread_leaders: true,
+            protocol_version: Some(0),
         },
         storage: StorageSection::default(),
         timing: TimingSection::default(),

@@ -89,6 +89,14 @@ pub struct ClusterSection {
     /// The peer addresses, `host:port`, of nodes whose cluster this node joins. Such a node never founds a cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub join: Vec<String>,
+    /// Whether leaders are always spread over the nodes. By default those of a small cluster gather on one node until it is
+    /// busy, which is faster; but then the loss of that node interrupts all shards.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spread_leaders: bool,
+    /// Holds this node at the previous version of the protocol between nodes, so that the cluster does nothing that the previous
+    /// program could not follow. Default: the newest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol_version: Option<u16>,
 }
 
 /// The addresses of a node.

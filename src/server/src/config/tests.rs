@@ -196,6 +196,8 @@ fn each_rule_names_its_field() {
         ("cluster.shards", "481"),
         ("cluster.replication", "2"),
         ("cluster.replication", "5"),
+        ("cluster.protocol_version", "1"),
+        ("cluster.protocol_version", "4"),
         ("timing.heartbeat_ms", "1"),
         ("timing.election_min_ms", "100"),
         ("timing.election_max_ms", "500"),

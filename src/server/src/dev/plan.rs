@@ -110,6 +110,8 @@ impl Plan {
                 id: cluster.to_owned(),
                 shards: self.shards,
                 replication: None,
+                spread_leaders: false,
+                protocol_version: None,
                 nodes: if joins { vec![peer(number)] } else { (1..=founders).map(peer).collect() },
                 join: (1..=self.nodes.max(3))
                     .filter(|it| joins && *it != number)

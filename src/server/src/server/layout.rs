@@ -8,6 +8,7 @@ use hapax_raft::ids::NodeId;
 use hapax_raft::layout::Layout;
 use hapax_raft::security::Security;
 use hapax_wire::ClusterId;
+use hapax_wire::version::VERSION;
 use std::sync::Arc;
 
 /// The consensus layer's configuration of this node.
@@ -30,6 +31,8 @@ pub(super) fn node_config(
         name: config.node.name.clone(),
         peers: config.cluster.nodes.iter().map(peer).collect(),
         join: config.cluster.join.clone(),
+        protocol_version: config.cluster.protocol_version.unwrap_or(VERSION),
+        spread_leaders: config.cluster.spread_leaders,
         engine: match config.storage.engine {
             Engine::Fjall => "fjall",
             Engine::Sled => "sled",

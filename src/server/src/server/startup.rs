@@ -14,6 +14,7 @@ use crate::metrics::Metrics;
 use crate::security::SecurityDir;
 use anyhow::{Context as _, bail};
 use hapax_raft::config::NodeConfig;
+use hapax_raft::context::Context;
 use hapax_raft::env::net::TcpListener;
 use hapax_raft::formation::{self, Progress};
 use hapax_raft::ids::NodeId;
@@ -105,7 +106,8 @@ impl Running {
             storage.log.clone(),
         ));
         tracing::info!(node = %storage.node(), clients = config.node.client_listen, "serving");
-        let mut tasks = vec![http, watch, replacing];
+        let refused = hapax_raft::task::spawn(stop_once_refused(Arc::clone(node.context()), stop));
+        let mut tasks = vec![http, watch, replacing, refused];
         if let (Some(certificates), Some(audit)) = (certificates, &audit) {
             let config_sha256 = crate::security::sha256(config.to_toml().as_bytes());
             let digests = [vec![("config_sha256", config_sha256)], certificates.digests()].concat();
@@ -130,6 +132,7 @@ impl Running {
         let deadline = Instant::now() + Duration::from_millis(config.timing.shutdown_ms);
         tracing::info!("stopping");
         health.stopping(Arc::clone(&node));
+        node.context().health.set_stopping();
         port.drain();
         api.drain();
         let left = || deadline.saturating_duration_since(Instant::now());
@@ -158,6 +161,19 @@ impl Running {
         }
         tracing::info!("stopped");
         refusal.map_or(Ok(()), |why| Err(anyhow::anyhow!("node.data_dir: {why}")))
+    }
+}
+
+/// Ends a node whose data directory its peers have refused, after it has reported that for a while. The refusal is stored first, so
+/// a restart does no harm. A copy that only waits for the original is not ended: at each start it would serve the shards whose
+/// only voter it has, until a peer answers.
+async fn stop_once_refused(context: Arc<Context>, stop: Stop) {
+    context.lives.refused().wait().await;
+    loop {
+        tokio::time::sleep(Duration::from_millis(context.config.timing.refused_ms)).await;
+        if context.lives.save().await.is_ok() {
+            return stop.request();
+        }
     }
 }
 
@@ -253,6 +269,12 @@ fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
     let shards = map.shards();
     if config.cluster.shards != shards {
         bail!("cluster.shards: the cluster was formed with {shards} shards");
+    }
+    if config.cluster.protocol_version.is_some_and(|held| held < map.level) {
+        bail!(
+            "cluster.protocol_version: the cluster has moved on to version {}; remove this setting",
+            map.level
+        );
     }
     // Nodes that have joined since are in the map, with their addresses.
     for node in map.nodes.iter().filter(|node| node.site.is_none()) {

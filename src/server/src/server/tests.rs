@@ -8,6 +8,10 @@ use crate::config::{
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply};
 use hapax_core::request::CompleteAsk;
 use hapax_core::{Outcome, OutcomeClass, Payload, PolicyTable};
+use hapax_raft::ids::NodeId;
+use hapax_raft::map::edit::EditError;
+use hapax_raft::map::{Change, SettingsUpdate};
+use hapax_wire::peer::{KnownLife, Life, Lives};
 use std::path::Path;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -28,6 +32,8 @@ async fn node(dir: &Path) -> (Config, Ports) {
             replication: Some(1),
             nodes: Vec::new(),
             join: Vec::new(),
+            spread_leaders: false,
+            protocol_version: None,
         },
         storage: StorageSection { engine: Engine::Fjall, reserve_bytes: 0, ..StorageSection::default() },
         timing: TimingSection {
@@ -199,6 +205,49 @@ async fn again(config: &Config) -> (Config, Ports) {
         api: tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(),
     };
     (config.clone(), ports)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_is_held_at_the_previous_protocol_changes_no_map_and_cannot_return_to_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let (config, ports) = node(dir.path()).await;
+    let mut held = config.clone();
+    held.cluster.protocol_version = Some(2);
+    let change = [Change::Set(SettingsUpdate { moves: Some(7), ..SettingsUpdate::default() })];
+    let within = Duration::from_secs(30);
+    let running = start(held.clone(), ports).await.unwrap();
+    assert!(matches!(running.node().edit(&change, within).await, Err(EditError::OldNode)));
+    running.stop().await.unwrap();
+
+    let (config, ports) = again(&config).await;
+    let running = start(config, ports).await.unwrap();
+    assert_eq!(running.node().edit(&change, within).await.unwrap().level, 3);
+    running.stop().await.unwrap();
+
+    let (held, ports) = again(&held).await;
+    assert!(refusal(held, ports).await.starts_with("cluster.protocol_version: the cluster has moved on"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let (config, ports) = node(dir.path()).await;
+    drop(ports);
+    for is_first in [true, false] {
+        let ((config, ports), mut world, stop) = (again(&config).await, World::real(), Stop::new());
+        world.tuning.timing.refused_ms = 0;
+        let running = Running::start(config, world, ports, stop.clone()).await.unwrap().unwrap();
+        if is_first {
+            // A peer reports a later start of this node.
+            let context = running.node().context();
+            let life = Life { start: 9, ..Life::default() };
+            let known = vec![KnownLife { node: context.config.node.as_u64(), life }];
+            context.lives.receive(NodeId::from_u64(7 << 20), &Lives { known, ..Lives::default() }).await;
+        }
+        tokio::time::timeout(Duration::from_secs(30), stop.requested()).await.expect("it stops itself");
+        let text = format!("{:#}", running.stop().await.unwrap_err());
+        assert!(text.contains("this data directory is older"), "{text}");
+    }
 }
 
 fn largest_table(keyspaces: &Path) -> std::path::PathBuf {

@@ -3,9 +3,9 @@
 use super::{
     Append, AppendReply, BeatReplies, Beats, Clock, ClockReply, Digests, DigestsAsk, FollowsAsk,
     FollowsReply, Forward, ForwardCancel, ForwardReplies, Health, HealthAsk, JoinAsk, LivesAsk, LivesReply,
-    MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus, PeerStatusAsk, Refused, RosterAsk, RosterReply,
-    SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer, TransferReply, Vote,
-    VoteReply,
+    Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus, PeerStatusAsk, Refused, RosterAsk,
+    RosterReply, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer,
+    TransferReply, Vote, VoteReply,
 };
 use crate::codec::{BodyReader, BodyWriter};
 use crate::fault::{EncodeFault, MessageFault, field_at_fault};
@@ -222,6 +222,10 @@ bodies! {
     HealthAsk,
     /// The node's health.
     Health,
+    /// Requests the node's load.
+    LoadAsk,
+    /// The node's load.
+    Load,
     /// The request cannot be served.
     Refused,
 }
@@ -247,6 +251,7 @@ impl PeerBody {
                 | Self::MapReply(_)
                 | Self::PeerStatus(_)
                 | Self::Health(_)
+                | Self::Load(_)
                 | Self::Refused(_)
         )
     }

@@ -18,6 +18,7 @@ mod forward;
 mod health;
 mod hello;
 mod lives;
+mod load;
 mod map;
 mod meet;
 mod refused;
@@ -40,6 +41,7 @@ pub use forward::{Forward, ForwardCancel, ForwardReplies, Forwarded, ForwardedAn
 pub use health::{Health, HealthAsk, Setting};
 pub use hello::{Channel, PeerHello};
 pub use lives::{KnownLife, Life, Lives, LivesAsk, LivesReply};
+pub use load::{Load, LoadAsk};
 pub use map::{JoinAsk, MapAsk, MapReply};
 pub use meet::{MeetAsk, MeetReply};
 pub use refused::Refused;

@@ -27,11 +27,11 @@ use hapax_wire::peer::{
     Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, Channel, Clock,
     ClockReply, DigestPoint, Digests, DigestsAsk, DigestsOf, Entry, Follower, FollowsAsk, FollowsOf,
     FollowsReply, Forward, ForwardCancel, ForwardReplies, Forwarded, ForwardedAnswer, Health, HealthAsk,
-    JoinAsk, KnownLife, Life, Lives, LivesAsk, LivesReply, MapAsk as PeerMapAsk, MapReply, MeetAsk,
-    MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, PeerStatusAsk, PeerWelcome, Position, Refused,
-    Roster, RosterAsk, RosterNode, RosterReply, RosterShard, Setting, ShardDigests, ShardTime, SnapshotAsk,
-    SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer, TransferReply, Vote, VoteAnswer,
-    VoteReply,
+    JoinAsk, KnownLife, Life, Lives, LivesAsk, LivesReply, Load, LoadAsk, MapAsk as PeerMapAsk, MapReply,
+    MeetAsk, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, PeerStatusAsk, PeerWelcome, Position,
+    Refused, Roster, RosterAsk, RosterNode, RosterReply, RosterShard, Setting, ShardDigests, ShardTime,
+    SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer, TransferReply, Vote,
+    VoteAnswer, VoteReply,
 };
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Message, Versions};
@@ -188,6 +188,8 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("digests", digests().into()),
         ("health_ask", HealthAsk.into()),
         ("health", health().into()),
+        ("load_ask", LoadAsk.into()),
+        ("load", Load { wants_spread: true, has_slow_syncs: false }.into()),
         ("status_ask", PeerStatusAsk.into()),
         ("status", PeerStatus { status: status() }.into()),
         ("refused", Refused { refusal: refusal() }.into()),

@@ -8,6 +8,7 @@
 //! | `operator` | the events that change the membership |
 //! | `copies` | disks that are set back or cloned |
 //! | `disaster` | majorities that are lost for good |
+//! | `upgrades` | nodes that change their version |
 //! | `outage` | when processes did not run, and when log time may jump for it |
 
 mod copies;
@@ -17,6 +18,7 @@ mod links;
 mod operator;
 mod outage;
 mod strike;
+mod upgrades;
 
 use crate::fault::{Fault, Planned};
 use crate::gate::Latency;
@@ -277,12 +279,15 @@ fn add_machines(sim: &mut turmoil::Sim<'_>, plan: &Plan) -> Vec<Arc<Machine>> {
             latency: Latency(0, plan.disk_ms),
             tuning: cluster.tuning(),
         });
+        machine.set_old(plan.begins_old);
         if i >= plan.founders {
             machine.refit(Role::Idle, Storage::default());
         }
         machines.push(Arc::clone(&machine));
         let cluster = cluster.clone();
-        sim.host(node_name(i), move || host::run(Arc::clone(&machine), cluster.config(i, machine.role())));
+        sim.host(node_name(i), move || {
+            host::run(Arc::clone(&machine), cluster.config(i, machine.role(), machine.is_old()))
+        });
     }
     machines
 }

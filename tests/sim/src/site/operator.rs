@@ -77,6 +77,7 @@ impl Site<'_> {
         }
         self.tend_copy(&map);
         if now.is_multiple_of(ORDER_MS) {
+            self.tend_versions(&map);
             self.tend_nodes(&map);
             self.tend_recovery(&map);
             self.keep_enough_nodes(&map);
@@ -119,6 +120,9 @@ impl Site<'_> {
                 self.happened("wipe", i);
                 self.start_empty(i, now + for_ms);
             }),
+            Event::Upgrade | Event::Downgrade => {
+                self.change_version(i, event == Event::Downgrade, for_ms, map)
+            }
             Event::Disaster => self.lose_majority(map),
             // A copy of a shard's only voter serves until a peer answers it: Hapax promises nothing then.
             Event::SetBack | Event::Clone

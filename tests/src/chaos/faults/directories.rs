@@ -182,13 +182,15 @@ impl Field {
             said = self.stays_out(&mut twin).await?;
         }
         sleep(rng.span(0, 2000)).await;
-        grants_nothing(&twin).await?;
+        if let Err(error) = grants_nothing(&twin).await {
+            ensure!(has_ended_refused(&mut twin)?, error);
+        }
         // Had a peer taken the copy for the node, that would be refused now, and not hear of itself.
         self.back(node).await?;
         self.writes_on(node).await?;
         ensure!(!self.fleet.log(node)[from..].contains(ADVICE), "node {} was refused for its copy", node + 1);
         let pid = twin.process.id();
-        ensure!(twin.process.ended()?.is_none(), "the copy ended by itself");
+        ensure!(twin.process.ended()?.is_none() || has_ended_refused(&mut twin)?, "the copy ended by itself");
         let log = fs::read_to_string(&twin.log)?;
         ensure!(!log.contains("panicked at"), "the copy has panicked");
         Ok(format!("a copy of node {} ran {how} as process {pid}, and said: {said}", node + 1))
@@ -198,7 +200,11 @@ impl Field {
     async fn stays_out(&self, twin: &mut Twin) -> Result<&'static str> {
         until("a copy to say that it takes no part", REFUSED_WITHIN, async || {
             if let Ok(Some(status)) = twin.process.ended() {
-                return Ok(Err(status));
+                return Ok(if matches!(has_ended_refused(twin), Ok(true)) {
+                    Ok(ADVICE)
+                } else {
+                    Err(status)
+                });
             }
             match http::get(&twin.http, "/readyz").await {
                 Ok((503, body)) => {
@@ -211,6 +217,12 @@ impl Field {
         .await?
         .map_err(|status| anyhow::anyhow!("the copy ended by itself: {status}"))
     }
+}
+
+/// Whether a copy has ended because it was refused, as it does after a while.
+fn has_ended_refused(twin: &mut Twin) -> Result<bool> {
+    let is_refused = twin.process.ended()?.is_some_and(|status| status.code() == Some(REFUSED));
+    Ok(is_refused && fs::read_to_string(&twin.log)?.contains(ADVICE))
 }
 
 /// Asks a copy itself for a grant, which it must refuse, and whether it leads anything.

@@ -26,7 +26,11 @@ impl Field {
         self.back(node).await?;
         let led = until("a node to lead before its disk is filled", LEADS_WITHIN, async || {
             let led = self.fleet.seen(node).await.map_err(|error| format!("{error:#}"))?.sum(LEADER, &[]);
-            if led > 0.0 { Ok(led) } else { Err("it leads nothing".to_owned()) }
+            if led > 0.0 || !self.fleet.spreads_leaders {
+                Ok(led)
+            } else {
+                Err("it leads nothing".to_owned())
+            }
         });
         let (led, left_bytes) = (led.await?, if rng.coin() { 0 } else { rng.below(LEFT_BYTES) });
         let mut filler = disk.filler()?;
