@@ -69,12 +69,6 @@ impl Layout {
         u32::try_from(self.table.len()).unwrap_or(u32::MAX)
     }
 
-    /// The name of a node.
-    #[must_use]
-    pub fn name_of(&self, node: NodeId) -> Option<&str> {
-        self.nodes.iter().find(|(id, _)| *id == node).map(|(_, name)| name.as_str())
-    }
-
     /// The roster that is sent to peers.
     #[must_use]
     pub fn to_roster(&self, cluster: ClusterId) -> Roster {

@@ -12,7 +12,7 @@ use hapax_core::{
     OutcomeClass, Policy, Principal, ShardState, Tenant, Terms, Token, Verb, apply_batch,
 };
 use hapax_store::disk::RealDisk;
-use hapax_store::log::{GroupId, LogPosition};
+use hapax_store::log::{GroupId, LogPosition, Purpose};
 use hapax_store::records::{
     AppliedMeta, EngineKind, RecordConfig, RecordStore, RecordWriter, ShardRecords, StoreError,
 };
@@ -94,7 +94,7 @@ fn apply_all(shards: &[Arc<ShardRecords>]) -> Result<Duration, Failure> {
     let mut waited = Duration::ZERO;
     for entry in 1..=entries + LAG {
         for (shard, state) in shards.iter().zip(&mut states) {
-            while shard.overfull() {
+            while !shard.has_room(Purpose::Begin) {
                 std::thread::sleep(Duration::from_millis(1));
                 waited += Duration::from_millis(1);
             }

@@ -35,12 +35,6 @@ impl Directory {
         Self(path.into())
     }
 
-    /// Its path.
-    #[must_use]
-    pub fn path(&self) -> &Path {
-        &self.0
-    }
-
     /// Reads all three files.
     ///
     /// # Errors

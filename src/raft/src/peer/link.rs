@@ -234,7 +234,7 @@ impl PeerLink {
     /// Sends a request and waits for its reply.
     ///
     /// # Errors
-    /// [`LinkError`]; only a definite one means that the peer did not act.
+    /// [`LinkError`]; after a broken connection, a timeout or a confused reply, the peer may have acted.
     pub async fn ask(
         &self,
         body: impl Into<PeerBody>,

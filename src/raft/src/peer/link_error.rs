@@ -28,11 +28,3 @@ pub enum LinkError {
     #[error("the peer's reply does not match the request")]
     Confused,
 }
-
-impl LinkError {
-    /// Whether the peer certainly did not act on the request.
-    #[must_use]
-    pub fn is_definite(&self) -> bool {
-        matches!(self, Self::Down | Self::Full | Self::TooLarge(_) | Self::Refused(_) | Self::Unknown)
-    }
-}

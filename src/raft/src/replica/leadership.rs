@@ -12,7 +12,7 @@
 //!   when the round began, and whatever was acknowledged by then was acknowledged by this leader or an earlier one.
 //! - An earlier leader's entries come before the first entry of this term, which was applied before this leader began
 //!   to serve ([`super::lead`]). This leader applies its own entries before it acknowledges them.
-//! - It reads its state only while its own vote is for its term ([`Leadership::is_held`]). So this state never contains
+//! - It reads its state only while its own vote is for its term ([`Leadership::follows`]). So this state never contains
 //!   entries of a later leader, which that leader may not have applied yet.
 //!
 //! This relies on no clock, and on nothing that openraft remembers of its messages.
@@ -78,13 +78,6 @@ impl Leadership {
     pub fn follows(&self, leader: u64, term: u64) -> bool {
         let vote = self.log.state().ok().and_then(|state| codec::decode_vote(&state.vote?).ok());
         vote.is_some_and(|vote| vote.leader_id.term == term && vote.leader_id.voted_for == leader)
-    }
-
-    /// Whether this replica leads and has not voted for another since. If this holds under the lock of the applied
-    /// state, that state contains no entry of a later leader.
-    #[must_use]
-    pub fn is_held(&self) -> bool {
-        self.shard.lead().is_some_and(|lead| self.follows(self.shard.replica.as_u64(), lead.term))
     }
 
     /// Confirms that no later leader was elected before this call.

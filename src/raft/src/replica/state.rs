@@ -12,7 +12,7 @@ use crate::replica::held::HeldLog;
 use crate::stop::StopFlag;
 use crate::types::StoredMembership;
 use hapax_core::prevented::{CountedPairs, Event, event};
-use hapax_core::{Address, Basis, Command, LogTime, Quotas, Record, Reply, ShardState, Verb, Witness};
+use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, Verb};
 use hapax_store::log::LogPosition;
 use hapax_store::records::{ShardRecords, StoreError};
 use parking_lot::Mutex;
@@ -189,18 +189,4 @@ fn log_correction(shard: u32, command: &Command) {
         reason = %resolve.reason,
         "the outcome of an earlier resolve was replaced"
     );
-}
-
-impl AppliedState {
-    /// The witness of a reply that is read now.
-    #[must_use]
-    pub fn read_witness(&self) -> Witness {
-        Witness {
-            shard: self.state.shard,
-            index: self.state.index,
-            position: 0,
-            time: self.state.time,
-            basis: Basis::Read,
-        }
-    }
 }

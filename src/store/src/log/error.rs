@@ -30,9 +30,6 @@ pub enum LogError {
         /// The length of a segment.
         segment_bytes: u64,
     },
-    /// The writer's queue is full. Nothing was written: definite.
-    #[error("the log's queue is full")]
-    QueueFull,
     /// An entry is longer than the configured limit. Nothing was written: definite.
     #[error("an entry of {bytes} bytes exceeds the limit of {bytes_max}")]
     EntryTooLarge {

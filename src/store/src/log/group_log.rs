@@ -1,7 +1,6 @@
 //! A group's handle on the shared log.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -84,23 +83,6 @@ impl GroupLog {
         let bytes = append_bytes(&last);
         let room = self.shared().queue.room(bytes).await?;
         self.enqueue_append(last, Some(done), bytes, room)
-    }
-
-    /// Like [`GroupLog::append`], but returns an error instead of waiting, and accepts only as many entries as fit into
-    /// one write.
-    ///
-    /// # Errors
-    /// [`LogError::QueueFull`], [`LogError::EntryTooLarge`], or as for [`GroupLog::append`].
-    pub fn try_append(&self, entries: Vec<LogEntry>, done: Done) -> Result<(), LogError> {
-        self.shared().check_space()?;
-        self.check_entries(&entries)?;
-        let bytes = append_bytes(&entries);
-        let bytes_max = self.shared().config.write_bytes_max;
-        if bytes > bytes_max && entries.len() > 1 {
-            return Err(LogError::EntryTooLarge { bytes, bytes_max });
-        }
-        let room = self.shared().queue.try_room(bytes)?;
-        self.enqueue_append(entries, Some(done), bytes, room)
     }
 
     fn check_entries(&self, entries: &[LogEntry]) -> Result<(), LogError> {
@@ -336,12 +318,6 @@ impl GroupLog {
             shared.found_damage(&self.group, &reason.into());
         }
         result
-    }
-
-    /// Whether the log as a whole has failed.
-    #[must_use]
-    pub fn is_failed(&self) -> bool {
-        self.shared().counters.failed.load(Ordering::Relaxed)
     }
 }
 

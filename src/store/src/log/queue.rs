@@ -140,19 +140,6 @@ impl Queue {
         }
     }
 
-    /// Reserves space if there is enough and no other operation is waiting for it.
-    pub(super) fn try_room(&self, record_bytes: usize) -> Result<Room<'_>, LogError> {
-        let bytes = self.cost(record_bytes);
-        match self.room.try_acquire_many(bytes) {
-            Ok(permit) => {
-                permit.forget();
-                Ok(Room { queue: self, bytes })
-            }
-            Err(tokio::sync::TryAcquireError::NoPermits) => Err(LogError::QueueFull),
-            Err(tokio::sync::TryAcquireError::Closed) => Err(self.closed_by()),
-        }
-    }
-
     pub(super) fn give_back(&self, bytes: u32) {
         self.room.add_permits(bytes as usize);
     }

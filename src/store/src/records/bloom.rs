@@ -185,15 +185,6 @@ impl BloomFilter {
     }
 }
 
-impl std::fmt::Debug for BloomFilter {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("BloomFilter")
-            .field("bytes", &self.bytes())
-            .field("reading", &self.reading)
-            .finish_non_exhaustive()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -47,7 +47,7 @@ pub struct RecordConfig {
     pub kind: EngineKind,
     /// The engine's limits.
     pub engine: EngineConfig,
-    /// The maximum size of one shard's changes that the engine does not have yet; beyond it the shard is `overfull`,
+    /// The maximum size of one shard's changes that the engine does not have yet; beyond it the shard is overfull,
     /// bytes.
     pub pending_bytes_max: usize,
     /// The same limit for all shards of the node together.

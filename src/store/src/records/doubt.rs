@@ -67,11 +67,6 @@ impl DoubtIndex {
         (doubtful.count() + usize::from(oldest.is_some()), oldest)
     }
 
-    /// Up to `limit` records in doubt, oldest first.
-    pub(crate) fn list(&self, now: LogTime, limit: usize) -> Vec<(Address, LogTime)> {
-        self.until(now).take(limit).map(|(since, address)| (address.clone(), *since)).collect()
-    }
-
     fn until(&self, now: LogTime) -> impl Iterator<Item = &(LogTime, Address)> {
         self.by_time.iter().take_while(move |(since, _)| since.has_passed_at(now))
     }

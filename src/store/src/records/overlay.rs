@@ -7,7 +7,7 @@
 //!   being written, the cache, the engine.
 //! - The cache never differs from the engine: see [`Overlay::fill`].
 //!
-//! The code that proposes entries limits the changes (see `ShardRecords::overfull`); the cache has a size limit.
+//! The code that proposes entries limits the changes (see `ShardRecords::has_room`); the cache has a size limit.
 
 use super::cache::Cache;
 use super::scan::{PendingRows, merge_newest};

@@ -336,6 +336,7 @@ mod tests {
     use super::*;
     use crate::codec::meta::AppliedMeta;
     use crate::disk::SimDisk;
+    use crate::log::Purpose;
     use crate::records::Change;
     use crate::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
     use hapax_core::{Address, Key, Operation, Tenant};
@@ -360,7 +361,7 @@ mod tests {
             (0..).map(|n| shard.apply([(address(n), Change::default())], AppliedMeta::default()));
         let at = changes.by_ref().map(|()| shard.pending().changed_bytes).find(|_| writer.hurries());
         assert!(at.is_some_and(|bytes| (50_000..60_000).contains(&bytes)), "{at:?}");
-        assert!(!shard.overfull());
+        assert!(shard.has_room(Purpose::Begin));
         let defaults = RecordConfig::default();
         assert!(defaults.batch().0 * 5 / 2 <= defaults.pending_bytes_max, "there is room for it to catch up");
     }

@@ -1,6 +1,6 @@
 //! What the log promises its callers while nothing goes wrong.
 
-use crate::log_support::{IdleMark, Node, append, at, entries, entry, gid, read_all, small};
+use crate::log_support::{IdleMark, Node, append, at, enqueue, entries, entry, gid, read_all, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupState, LogConfig, LogError};
@@ -47,7 +47,7 @@ fn entries_are_readable_before_they_are_durable_and_durable_when_told_so() {
     let group = node.group(gid(1));
     let (sender, mut receiver) = tokio::sync::oneshot::channel();
     let done = Box::new(move |result| drop(sender.send(result)));
-    group.try_append(entries(gid(1), 1, 1..3, 50), done).expect("queued");
+    assert!(enqueue(&group, entries(gid(1), 1, 1..3, 50), done));
     assert_eq!(group.read(1, 3, usize::MAX).expect("read").len(), 2);
     assert!(receiver.try_recv().is_err(), "the writer has not run");
     node.run(receiver).expect("told").expect("durable");
@@ -118,21 +118,17 @@ fn appends_that_do_not_follow_are_refused_without_effect() {
 }
 
 #[test]
-fn a_full_queue_refuses_or_makes_wait() {
+fn a_full_queue_makes_an_append_wait() {
     let (_disk, node) = fresh();
     let group = node.group(gid(1));
     let mut index = 0;
-    let error = loop {
-        match group.try_append(vec![entry(gid(1), 1, index, 8000)], Box::new(|_| {})) {
-            Ok(()) => index += 1,
-            Err(error) => break error,
-        }
-    };
-    assert!(matches!(error, LogError::QueueFull), "{error}");
+    while enqueue(&group, vec![entry(gid(1), 1, index, 8000)], Box::new(|_| {})) {
+        index += 1;
+    }
     assert!(node.log.stats().queued_bytes > 64_000);
     assert_eq!(index, 8, "64 KiB hold eight entries of 8000 bytes");
-    assert_eq!(group.state().expect("state").last, Some(at(1, 7)), "the refused one left no trace");
-    // The waiting form gets through once the writer has made room.
+    assert_eq!(group.state().expect("state").last, Some(at(1, 7)), "the dropped one left no trace");
+    // An append that waits gets through once the writer has made room.
     node.append(&group, vec![entry(gid(1), 1, index, 8000)]).expect("appended");
     assert_eq!(read_all(&group).expect("read").len(), 9);
     node.settle();
@@ -244,9 +240,7 @@ fn a_stopped_log_refuses_and_the_last_handle_stops_the_writer() {
         hapax_store::log::Log::open(std::sync::Arc::new(disk), &crate::log_support::dir(), small())
             .expect("opens");
     let group = log.group(gid(1));
-    group
-        .try_append(entries(gid(1), 1, 1..2, 10), Box::new(|result| result.expect("written")))
-        .expect("queued");
+    assert!(enqueue(&group, entries(gid(1), 1, 1..2, 10), Box::new(|result| result.expect("written"))));
     drop(log);
     drop(group);
     // Returns only because no handle is left; and the queued append was written first.
@@ -260,7 +254,7 @@ fn a_writer_that_is_never_run_tells_those_who_wait() {
             .expect("opens");
     let (sender, receiver) = std::sync::mpsc::channel();
     let done = Box::new(move |result| drop(sender.send(result)));
-    log.group(gid(1)).try_append(entries(gid(1), 1, 0..1, 10), done).expect("queued");
+    assert!(enqueue(&log.group(gid(1)), entries(gid(1), 1, 0..1, 10), done));
     drop(writer);
     assert!(matches!(receiver.recv(), Ok(Err(LogError::Stopped))));
 }

@@ -111,7 +111,6 @@ fn a_crash_keeps_what_was_synced_and_tears_the_rest_by_sector() {
         let file = disk.open(Path::new(FILE), OpenMode::ReadWrite).expect("opened");
         write_all_at(file.as_ref(), &mut [IoSlice::new(&[2; 2 * SECTOR_BYTES])], SECTOR_BYTES as u64)
             .expect("written");
-        assert!(!disk.is_synced(Path::new(FILE)));
         disk.crash(seed);
         assert!(file.len().is_err(), "handles do not outlive the process");
         let bytes = disk.contents(Path::new(FILE)).expect("its name was durable");

@@ -1,7 +1,7 @@
 //! What lags is moved forward so that old segments can be reused, and nothing is lost or made up by it.
 
 use crate::log_support::model::observe_group;
-use crate::log_support::{IdleMark, Node, at, dir, entries, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleMark, Node, at, dir, enqueue, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupId, GroupState};
@@ -144,9 +144,9 @@ fn an_entry_that_took_a_truncated_place_is_not_mixed_up_with_it() {
         let read = reader.read(3, 4, usize::MAX).expect("readable");
         sender.send(read == [expected]).expect("kept");
     });
-    group.try_append(vec![entry(gid(1), 1, 3, 8000)], done).expect("queued");
+    assert!(enqueue(&group, vec![entry(gid(1), 1, 3, 8000)], done));
     // Enough to fill the write, so that the second entry 3 comes with a later one.
-    other.try_append(entries(gid(2), 1, 1..4, 8000), Box::new(|_| {})).expect("queued");
+    assert!(enqueue(&other, entries(gid(2), 1, 1..4, 8000), Box::new(|_| {})));
     node.run(async {
         let mut truncate = std::pin::pin!(group.truncate_after(Some(2)));
         std::future::poll_fn(|context| {
@@ -154,7 +154,7 @@ fn an_entry_that_took_a_truncated_place_is_not_mixed_up_with_it() {
             std::task::Poll::Ready(())
         })
         .await;
-        group.try_append(vec![second.clone()], Box::new(|_| {})).expect("queued");
+        assert!(enqueue(&group, vec![second.clone()], Box::new(|_| {})));
         truncate.await.expect("truncated");
     });
     assert_eq!(seen.recv(), Ok(true), "after the first write");

@@ -4,7 +4,7 @@ use crate::records_support::{Home, ID, Replica, address, at, batch, claim, compl
 use hapax_core::{Address, Record};
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupId, Purpose};
-use hapax_store::records::{AppliedMeta, Change, MemoryEngine, ShardRecords, StoreError};
+use hapax_store::records::{AppliedMeta, Change, Look, MemoryEngine, ShardRecords, StoreError};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -241,10 +241,10 @@ fn apply_goes_on_while_the_engine_fails_and_tells_that_it_is_overfull() {
         replica.apply(&batch(1, commands));
     };
     fill(&mut replica, 0);
-    assert!(!replica.shard.overfull());
+    assert!(replica.shard.has_room(Purpose::Begin));
     fill(&mut replica, 100);
     fill(&mut replica, 200);
-    assert!(replica.shard.overfull(), "{} bytes pending", replica.shard.stats().pending_bytes);
+    assert!(!replica.shard.has_room(Purpose::Begin), "{} bytes pending", replica.shard.stats().pending_bytes);
     let mut next = 1_000;
     while replica.shard.has_room(Purpose::End) {
         fill(&mut replica, next);
@@ -256,7 +256,7 @@ fn apply_goes_on_while_the_engine_fails_and_tells_that_it_is_overfull() {
         "what ends something goes half beyond: {pending_bytes}"
     );
     replica.sync();
-    assert!(!replica.shard.overfull(), "the writer caught up");
+    assert!(replica.shard.has_room(Purpose::Begin), "the writer caught up");
     assert_eq!(replica.shard.stats().pending_bytes, 0);
     engine.set_failing(true);
     fill(&mut replica, 300);
@@ -472,8 +472,9 @@ fn a_filter_full_of_what_has_ended_begins_again() {
     let mut home = Home::memory(MemoryEngine::new(), SimDisk::new());
     home.config.filter_bytes_max = 640;
     let mut replica = home.replica();
-    let cold =
-        |replica: &Replica| (50_000..50_200).filter(|key| replica.shard.is_cold(&address(*key))).count();
+    let cold = |replica: &Replica| {
+        (50_000..50_200).filter(|key| matches!(replica.shard.look(&address(*key)), Look::OnDisk)).count()
+    };
     for n in 0..10u64 {
         replica.apply(&batch(n, (n * 300..n * 300 + 300).map(|key| claim(key, key + 1, 100)).collect()));
         replica.sync();
@@ -505,11 +506,11 @@ fn what_waits_for_the_engine_is_bounded_over_all_shards() {
     let pending: usize = busy.iter().map(|shard| shard.stats().pending_bytes).sum();
     assert!((400_000..410_000).contains(&pending), "{pending} bytes wait");
     assert!(
-        busy.iter().any(|shard| shard.overfull()) && !idle.overfull(),
+        busy.iter().any(|shard| !shard.has_room(Purpose::Begin)) && idle.has_room(Purpose::Begin),
         "who does not lag pays for nobody"
     );
     for step in 1..5 {
         writer.step(step * 20_000).expect("it goes on");
     }
-    assert!(!busy.iter().any(|shard| shard.overfull()), "it comes down again");
+    assert!(busy.iter().all(|shard| shard.has_room(Purpose::Begin)), "it comes down again");
 }

@@ -181,7 +181,6 @@ impl World {
         let doubtful = |record: &&Record| record.state.kind() == hapax_core::StateKind::InDoubt;
         let in_doubt = expected.values().filter(doubtful).count();
         assert_eq!(self.replica.shard.in_doubt(now).0, in_doubt, "the in-doubt index");
-        assert_eq!(self.replica.shard.list_in_doubt(now, 100).len(), in_doubt);
     }
 }
 

@@ -135,12 +135,6 @@ impl<'a> CallsFrame<'a> {
         self.calls == 0
     }
 
-    /// The current size of the frame, bytes.
-    #[must_use]
-    pub fn size_bytes(&self) -> usize {
-        self.out.len() - self.at
-    }
-
     /// Adds a call.
     pub fn push(&mut self, id: u64, deadline_ms: u32, request: &Request) -> Push {
         if self.calls == CALLS {

@@ -229,30 +229,3 @@ bodies! {
     /// The request cannot be served.
     Refused,
 }
-
-impl PeerBody {
-    /// Whether this is a reply, not a request.
-    #[must_use]
-    pub fn is_reply(&self) -> bool {
-        matches!(
-            self,
-            Self::AppendReply(_)
-                | Self::VoteReply(_)
-                | Self::BeatReplies(_)
-                | Self::FollowsReply(_)
-                | Self::ClockReply(_)
-                | Self::Digests(_)
-                | Self::SnapshotReply(_)
-                | Self::TransferReply(_)
-                | Self::ForwardReplies(_)
-                | Self::RosterReply(_)
-                | Self::LivesReply(_)
-                | Self::MeetReply(_)
-                | Self::MapReply(_)
-                | Self::PeerStatus(_)
-                | Self::Health(_)
-                | Self::Load(_)
-                | Self::Refused(_)
-        )
-    }
-}

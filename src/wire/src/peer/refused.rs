@@ -12,9 +12,3 @@ pub struct Refused {
 }
 fields!(Refused { refusal });
 body!(Refused, REFUSED);
-
-impl From<Refusal> for Refused {
-    fn from(refusal: Refusal) -> Self {
-        Self { refusal }
-    }
-}

@@ -94,9 +94,7 @@ fn a_call_that_fits_no_frame_is_refused_and_the_frame_goes_on_without_it() {
     // Behind another call it might yet fit a frame of its own; there it is refused.
     assert!(matches!(frame.push(1, 0, &huge.request), Push::Full));
     assert_eq!((frame.len(), frame.is_empty()), (1, false));
-    let size_bytes = frame.size_bytes();
     assert_eq!(frame.finish(), 1);
-    assert_eq!(out.len(), b"before".len() + size_bytes);
     assert_eq!(read_all(&out[b"before".len()..]), [small]);
 }
 
@@ -302,21 +300,4 @@ fn the_widest_bodies_of_all_groups_fit_a_peer_frame() {
         frame.put(&mut out).unwrap();
         assert_eq!(PeerFrame::take(&only_frame(&out)).unwrap(), frame);
     }
-}
-
-#[test]
-fn every_reply_to_a_peer_is_told_from_a_request_by_its_kind() {
-    let mut replies = Vec::new();
-    for (name, sample) in samples::all() {
-        if let samples::Sample::Peer(PeerFrame { body, .. }) = sample {
-            assert_eq!(
-                body.is_reply(),
-                name.contains("repl")
-                    || ["peer_status", "peer_refused", "peer_digests", "peer_health"]
-                        .contains(&name.as_str())
-            );
-            replies.push(body.is_reply());
-        }
-    }
-    assert!(replies.contains(&true) && replies.contains(&false));
 }

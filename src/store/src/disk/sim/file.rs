@@ -86,10 +86,6 @@ impl SimFile {
         old
     }
 
-    pub(super) fn is_synced(&self) -> bool {
-        self.pending.is_empty()
-    }
-
     /// Simulates a power failure: reverts to the durable bytes, then keeps nothing, all, a prefix or any set of sectors
     /// of each pending change, as decided by `random`.
     pub(super) fn crash(&mut self, random: &mut Random) {

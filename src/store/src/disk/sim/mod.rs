@@ -194,13 +194,6 @@ impl SimDisk {
         file.is_some()
     }
 
-    /// Whether all bytes of the file are synced.
-    #[must_use]
-    pub fn is_synced(&self, path: &Path) -> bool {
-        let state = self.state.lock();
-        state.names.get(path).and_then(|file| state.files.get(&file)).is_some_and(SimFile::is_synced)
-    }
-
     /// An independent copy of the disk as a reader sees it, fully durable and without armed faults.
     #[must_use]
     pub fn fork(&self) -> Self {

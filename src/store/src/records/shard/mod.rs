@@ -226,12 +226,6 @@ impl ShardRecords {
         }
     }
 
-    /// Whether the engine must be read to answer for an address.
-    #[must_use]
-    pub fn is_cold(&self, address: &Address) -> bool {
-        matches!(self.look(address), Look::OnDisk)
-    }
-
     /// Starts collecting the changes of one or more entries; nothing is visible until they are committed.
     #[must_use]
     pub fn begin(&self) -> Changes<'_> {
@@ -265,12 +259,6 @@ impl ShardRecords {
         if due || !was_pending {
             self.shared.signal.ring();
         }
-    }
-
-    /// Whether the engine lags so far behind that nothing new should begin. Apply itself continues.
-    #[must_use]
-    pub fn overfull(&self) -> bool {
-        !self.has_room(Purpose::Begin)
     }
 
     /// Whether the engine's lag allows proposing commands with this purpose: those that end something may exceed the
@@ -434,12 +422,6 @@ impl ShardRecords {
     #[must_use]
     pub fn in_doubt(&self, now: LogTime) -> (usize, Option<LogTime>) {
         self.state.lock().doubt.summary(now)
-    }
-
-    /// Up to `limit` addresses in doubt at a log time, with since when, oldest first.
-    #[must_use]
-    pub fn list_in_doubt(&self, now: LogTime, limit: usize) -> Vec<(Address, LogTime)> {
-        self.state.lock().doubt.list(now, limit)
     }
 
     /// Syncs the engine now, independently of the writer's schedule.

@@ -89,12 +89,6 @@ pub struct SnapshotChunks {
     stream: Xxh3,
 }
 
-impl std::fmt::Debug for SnapshotChunks {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SnapshotChunks").field("number", &self.number).finish_non_exhaustive()
-    }
-}
-
 impl Iterator for SnapshotChunks {
     type Item = Result<Bytes, StoreError>;
 

@@ -5,11 +5,13 @@ pub(crate) mod bytes;
 pub(crate) mod model;
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Waker};
 
 use ::bytes::Bytes;
 use hapax_store::disk::{Disk, SimDisk};
-use hapax_store::log::{GroupId, GroupLog, Log, LogConfig, LogEntry, LogError, LogPosition};
+use hapax_store::log::{Done, GroupId, GroupLog, Log, LogConfig, LogEntry, LogError, LogPosition};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
@@ -108,6 +110,12 @@ pub(crate) async fn append(group: &GroupLog, entries: Vec<LogEntry>) -> Result<(
     let done = Box::new(move |result| drop(sender.send(result)));
     group.append(entries, done).await?;
     receiver.await.unwrap_or(Err(LogError::Stopped))
+}
+
+/// Queues entries without running the writer. Returns false, and gives up, if the append has to wait for room.
+pub(crate) fn enqueue(group: &GroupLog, entries: Vec<LogEntry>, done: Done) -> bool {
+    let append = pin!(group.append(entries, done));
+    append.poll(&mut Context::from_waker(Waker::noop())).map(|queued| queued.expect("queued")).is_ready()
 }
 
 pub(crate) fn gid(shard: u32) -> GroupId {
