@@ -23,6 +23,14 @@ pub struct Answer {
     pub witness: Option<Witness>,
 }
 
+impl Answer {
+    /// A refusal without a witness.
+    #[must_use]
+    pub fn refused(refusal: Refusal) -> Self {
+        Self { reply: Reply::Error(refusal), witness: None }
+    }
+}
+
 /// The log position that a reply is based on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Witness {

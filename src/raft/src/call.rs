@@ -75,24 +75,10 @@ impl Caller {
     /// For a connection of `principal`, which is empty in a cluster without security.
     #[must_use]
     pub fn new(principal: Principal, sink: Box<dyn ReplySink>) -> Arc<Self> {
-        Self::sharing(principal, sink, Arc::new(AtomicBool::new(true)))
+        Self::known(principal, (Origin::default(), None), sink, Arc::new(AtomicBool::new(true)))
     }
 
-    /// One of several callers that are gone together, once `open` is false.
-    #[must_use]
-    pub fn sharing(principal: Principal, sink: Box<dyn ReplySink>, open: Arc<AtomicBool>) -> Arc<Self> {
-        Arc::new(Self {
-            principal,
-            origin: Origin::default(),
-            usage: None,
-            sink,
-            outlives_connection: false,
-            open,
-            given_up: Arc::default(),
-        })
-    }
-
-    /// The same, with its origin and its client's usage.
+    /// One of several callers that are gone together, once `open` is false; with its origin and its client's usage.
     #[must_use]
     pub fn known(
         principal: Principal,

@@ -3,7 +3,7 @@
 use tokio::sync::watch;
 
 /// A flag that is raised once.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct StopFlag(watch::Sender<bool>);
 
 /// Waits for the flag.
@@ -28,16 +28,15 @@ impl StopFlag {
         *self.0.borrow()
     }
 
+    /// Waits until it is raised.
+    pub async fn raised(&self) {
+        self.subscribe().wait().await;
+    }
+
     /// A handle that waits for it.
     #[must_use]
     pub fn subscribe(&self) -> Stopping {
         Stopping(self.0.subscribe())
-    }
-}
-
-impl Default for StopFlag {
-    fn default() -> Self {
-        Self::new()
     }
 }
 

@@ -4,7 +4,8 @@
 //! and has the SHA-256 of every other file. Without it the backup is incomplete. A shard's file holds the chunks of a snapshot,
 //! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
 
-use crate::security::{hex, sha256};
+use crate::security::sha256;
+use crate::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
@@ -115,7 +116,7 @@ impl Backup {
             index,
             log_time_ms: meta.time.0,
             epoch: meta.epoch,
-            sha256: hex(&hash.finalize()),
+            sha256: show_hex(&hash.finalize()),
         })
     }
 

@@ -156,12 +156,8 @@ pub(crate) fn digest(text: &str) -> Result<[u8; 16], String> {
     hex(text).ok_or_else(|| "not 32 hex digits".to_owned())
 }
 
-/// Parses a SHA-256 of 64 hex digits.
-pub(crate) fn sha256(text: &str) -> Option<[u8; 32]> {
-    hex(text)
-}
-
-fn hex<const BYTES: usize>(text: &str) -> Option<[u8; BYTES]> {
+/// Parses exactly two hex digits for each byte.
+pub(crate) fn hex<const BYTES: usize>(text: &str) -> Option<[u8; BYTES]> {
     if text.len() != BYTES * 2 || !text.is_ascii() {
         return None;
     }

@@ -259,15 +259,14 @@ impl Configs {
         let (clients, peers) = (verifier(Kind::Client, false)?, verifier(Kind::Node, true)?);
         let broken =
             |error: rustls::Error| CredentialsError::Content { file: "own.crt", why: error.to_string() };
+        let own = || Arc::new(rustls::sign::SingleCertAndKey::from(Arc::clone(&credentials.own)));
         let accept = |port: Port| {
             let verifier = if port == Port::Peer { &peers } else { &clients };
             let mut config = ServerConfig::builder_with_details(Arc::clone(provider), Arc::clone(time))
                 .with_protocol_versions(&[&TLS13])
                 .map_err(broken)?
                 .with_client_cert_verifier(Arc::clone(verifier) as _)
-                .with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(Arc::clone(
-                    &credentials.own,
-                ))));
+                .with_cert_resolver(own());
             config.alpn_protocols = vec![port.protocol().to_vec()];
             // A resumed session would skip the check of its certificate.
             config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -280,9 +279,7 @@ impl Configs {
                 .map_err(broken)?
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::clone(&peers) as _)
-                .with_client_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(Arc::clone(
-                    &credentials.own,
-                ))));
+                .with_client_cert_resolver(own());
             config.alpn_protocols = vec![port.protocol().to_vec()];
             config.resumption = Resumption::disabled();
             config.enable_sni = false;

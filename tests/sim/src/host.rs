@@ -201,7 +201,7 @@ pub async fn run(machine: Arc<Machine>, config: Config) -> turmoil::Result {
         Ok(Some(running)) => {
             let orders = machine.serves(running.node());
             tokio::select! {
-                () = stop.requested() => {}
+                () = stop.raised() => {}
                 () = obey(running.node(), orders) => {}
             }
             match Box::pin(running.stop()).await {

@@ -12,7 +12,8 @@ use crate::random::Random;
 use hapax_raft::env::Env;
 use hapax_raft::map::Change;
 use hapax_raft::node::Node;
-use hapax_server::server::{Ended, Stop, Tuning, World, Writers};
+use hapax_raft::stop::StopFlag;
+use hapax_server::server::{Ended, Tuning, World, Writers};
 use hapax_store::disk::SimDisk;
 use hapax_store::log::LogWriter;
 use hapax_store::records::{EngineKind, MemoryEngine, RecordWriter};
@@ -66,7 +67,7 @@ struct State {
     orders: Option<mpsc::UnboundedSender<Change>>,
     engine: MemoryEngine,
     life: u64,
-    stop: Stop,
+    stop: StopFlag,
     node: Option<Weak<Node>>,
     runtime: Option<Handle>,
     end: Option<End>,
@@ -108,7 +109,7 @@ impl Machine {
                 orders: None,
                 engine: MemoryEngine::new(),
                 life: 0,
-                stop: Stop::new(),
+                stop: StopFlag::new(),
                 node: None,
                 runtime: None,
                 end: None,
@@ -117,10 +118,10 @@ impl Machine {
     }
 
     /// Begins a life of the process: its world, and what tells it to stop.
-    pub fn begin(self: &Arc<Self>) -> (World, Stop) {
+    pub fn begin(self: &Arc<Self>) -> (World, StopFlag) {
         let mut state = self.state.lock();
         state.life += 1;
-        state.stop = Stop::new();
+        state.stop = StopFlag::new();
         state.node = None;
         state.end = None;
         let fatal = {
@@ -246,7 +247,7 @@ impl Machine {
 
     /// Tells the process to stop in an orderly way.
     pub fn request_stop(&self) {
-        self.state.lock().stop.request();
+        self.state.lock().stop.raise();
     }
 
     /// What is left once the process is gone: everything, as far as the machine itself is concerned.

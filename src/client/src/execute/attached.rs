@@ -1,21 +1,18 @@
 //! Executions that are cancelled with their caller.
 
 use super::payload::{self, Payload};
-use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, Raw, settled};
+use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, OwnClaim, Raw, settled};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::future::Future;
+use std::sync::Arc;
 
 /// A prepared execution that is dropped with the future that runs it; returned by [`Execute::cancel_with_caller`].
 #[must_use = "nothing happens before `run`"]
 #[derive(Clone, Debug)]
-pub struct AttachedExecute(Execute);
+pub struct AttachedExecute(pub(super) Execute);
 
 impl AttachedExecute {
-    pub(super) fn new(execute: Execute) -> Self {
-        Self(execute)
-    }
-
     /// Runs `work` unless it has run before, with results as JSON.
     ///
     /// # Errors
@@ -41,6 +38,7 @@ impl AttachedExecute {
         self.run_here(&payload::raw(), work).await
     }
 
+    /// Claims, runs `work` within the caller's own future, and closes the claim with the result.
     async fn run_here<T, E, W, F>(
         self,
         payload: &Payload<T>,
@@ -51,7 +49,11 @@ impl AttachedExecute {
         F: Future<Output = Result<Ending<T>, E>>,
     {
         match self.0.acquire().await.map_err(ExecuteError::Claim)? {
-            Acquired::Ours(claim) => claim.run_here(payload, work).await,
+            Acquired::Ours(claim) => {
+                let OwnClaim { execute, granted, running } = *claim;
+                let work = work(Execution::new(granted, Arc::clone(running.holding())));
+                execute.conclude(running, work, payload).await
+            }
             Acquired::Not(replied) => settled(*replied, payload),
         }
     }

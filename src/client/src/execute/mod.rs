@@ -154,7 +154,7 @@ impl Execute {
     /// from its caller, or whose caller is never cancelled. Work dropped after its mark leaves the record in doubt;
     /// work that had ended is recorded. Must be the last setting before `run`.
     pub fn cancel_with_caller(self) -> AttachedExecute {
-        AttachedExecute::new(self)
+        AttachedExecute(self)
     }
 
     /// Runs `work` unless it has run before, with results as JSON.
@@ -371,21 +371,6 @@ impl OwnClaim {
         let Self { execute, granted, running } = self;
         let work = work(Execution::new(granted, Arc::clone(running.holding())));
         apart::run(execute, running, work, payload).await
-    }
-
-    /// Runs `work` within the caller's own future and closes the claim with the result.
-    async fn run_here<T, E, W, F>(
-        self,
-        payload: &Payload<T>,
-        work: W,
-    ) -> Result<Executed<T>, ExecuteError<T, E>>
-    where
-        W: FnOnce(Execution) -> F,
-        F: Future<Output = Result<Ending<T>, E>>,
-    {
-        let Self { execute, granted, running } = self;
-        let work = work(Execution::new(granted, Arc::clone(running.holding())));
-        execute.conclude(running, work, payload).await
     }
 }
 

@@ -287,6 +287,6 @@ async fn ask_as(router: &Arc<Router>, principal: Principal, ask: Ask) -> Answer 
     let deadline_ms = u32::try_from(CALL.as_millis()).unwrap_or(u32::MAX);
     let call = Call { id: 1, deadline_ms, frame: 0, request: Request { not_after: None, ask } };
     router.submit(vec![call], &caller);
-    let lost = |_| Answer { reply: Reply::Error(refused("the node is stopping")), witness: None };
+    let lost = |_| Answer::refused(refused("the node is stopping"));
     answer.await.unwrap_or_else(lost)
 }

@@ -9,10 +9,9 @@ use super::{Change, Map, Site, policies};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::health::differing;
 use crate::ids::NodeId;
-use crate::peer::connection::{Introduction, dial, next_frame, write_out};
+use crate::peer::connection::{Introduction, dial, request};
 use crate::router::Router;
 use crate::stop::Stopping;
-use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::peer::{Channel, HealthAsk, JoinAsk, MapReply, PeerBody, PeerFrame, Refused};
 use std::sync::Arc;
@@ -42,17 +41,10 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
     };
     let (mut stream, mut decoder, _) =
         dial(addr, me, Channel::Control, CONNECT).await.map_err(|error| error.to_string())?;
-    let mut request = async |rpc, body| {
-        let mut out = BytesMut::new();
-        PeerFrame { rpc, body }.put(&mut out).map_err(|fault| fault.to_string())?;
-        write_out(&mut stream, &out).await.map_err(|error| error.to_string())?;
-        let frame = next_frame(&mut stream, &mut decoder).await.map_err(|error| error.to_string())?;
-        let frame = frame.ok_or_else(|| "it closed the connection".to_owned())?;
-        PeerFrame::take(&frame).map(|frame| frame.body).map_err(|fault| fault.to_string())
-    };
     let exchange = async {
         // Each shard applies its leader's policies: with laxer ones, this node would grant what the others hold back.
-        let theirs = match request(1, HealthAsk.into()).await? {
+        let health = PeerFrame { rpc: 1, body: HealthAsk.into() };
+        let theirs = match request(&mut stream, &mut decoder, health).await? {
             PeerBody::Health(report) => report.settings,
             PeerBody::Refused(refused) => return Err(refused.refusal.text),
             _ => return Err("it answered something else".to_owned()),
@@ -60,7 +52,7 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
         if differing(&config.settings, &theirs).iter().any(|name| name == policies::SETTING) {
             return Err("it has other policies: copy its [policies] to this node's configuration".to_owned());
         }
-        match request(2, ask.into()).await? {
+        match request(&mut stream, &mut decoder, PeerFrame { rpc: 2, body: ask.into() }).await? {
             PeerBody::MapReply(MapReply { map: Some(bytes) }) => {
                 Map::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())
             }

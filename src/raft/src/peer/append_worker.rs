@@ -13,7 +13,7 @@ use crate::replica::Replica;
 use crate::types::Types;
 use futures_util::{StreamExt, stream};
 use hapax_core::{ErrorCode, Refusal};
-use hapax_wire::peer::{Append, AppendOutcome, AppendReply, Refused};
+use hapax_wire::peer::{Append, AppendOutcome, AppendReply};
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
@@ -77,10 +77,7 @@ impl AppendWorkers {
         let key = (append.shard, append.to);
         let mut request = match convert(append) {
             Ok(request) => request,
-            Err(why) => {
-                let refusal = Refusal::definite(ErrorCode::Invalid, why);
-                return self.replies.send(rpc, Refused { refusal });
-            }
+            Err(why) => return self.replies.refuse(rpc, Refusal::definite(ErrorCode::Invalid, why)),
         };
         if !self.streams.contains_key(&key) {
             // Earlier replicas of the shard on this node get no more appends.
@@ -96,7 +93,7 @@ impl AppendWorkers {
             }
             self.streams.remove(&key);
         }
-        self.replies.send(rpc, Refused { refusal: busy() });
+        self.replies.refuse(rpc, busy());
     }
 }
 
@@ -160,14 +157,13 @@ fn start(replica: &Arc<Replica>, replies: Replies) -> Stream {
                 }
                 Err(fatal) => {
                     unanswered.append(&mut end(&answered));
-                    let refusal = Refusal::indefinite(ErrorCode::Unavailable, fatal.to_string());
-                    replies.send(rpc, Refused { refusal });
+                    replies.refuse(rpc, Refusal::indefinite(ErrorCode::Unavailable, fatal.to_string()));
                 }
             }
         }
         unanswered.append(&mut end(&answered));
         for rpc in unanswered {
-            replies.send(rpc, Refused { refusal: busy() });
+            replies.refuse(rpc, busy());
         }
     });
     Stream { requests, numbers }

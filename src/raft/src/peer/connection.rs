@@ -6,7 +6,7 @@ use crate::ids::NodeId;
 use crate::security::Security;
 use bytes::BytesMut;
 use hapax_core::Refusal;
-use hapax_wire::peer::{Channel, PeerHello, PeerWelcome};
+use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerHello, PeerWelcome};
 use hapax_wire::version::Versions;
 use hapax_wire::{ClusterId, Decoder, Frame, Message, client, kind, limits};
 use std::io;
@@ -144,6 +144,19 @@ pub async fn next_frame<R: AsyncRead + Unpin>(
             return Ok(None);
         }
     }
+}
+
+/// Sends one request on a connection that carries nothing else, and reads its reply.
+///
+/// # Errors
+/// Why there is no reply, for people.
+pub async fn request(stream: &mut Stream, decoder: &mut Decoder, ask: PeerFrame) -> Result<PeerBody, String> {
+    let mut out = BytesMut::new();
+    ask.put(&mut out).map_err(|fault| fault.to_string())?;
+    write_out(stream, &out).await.map_err(|error| error.to_string())?;
+    let frame = next_frame(stream, decoder).await.map_err(|error| error.to_string())?;
+    let frame = frame.ok_or_else(|| "it closed the connection".to_owned())?;
+    PeerFrame::take(&frame).map(|reply| reply.body).map_err(|fault| fault.to_string())
 }
 
 /// Sends a refusal in the form that every version understands. The connection is about to be closed, so a failure here

@@ -33,6 +33,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 /// Creates the clients of one group.
+#[derive(Clone)]
 pub struct NetworkFactory {
     shard: u32,
     me: ReplicaId,
@@ -59,17 +60,7 @@ impl NetworkFactory {
     }
 
     fn client(&self, target: u64, heartbeat: bool) -> Network {
-        let target = ReplicaId::from_u64(target);
-        Network {
-            shard: self.shard,
-            me: self.me,
-            target,
-            links: Arc::clone(&self.links),
-            timing: self.timing,
-            damaged: self.damaged.clone(),
-            held: Arc::clone(&self.held),
-            heartbeat,
-        }
+        Network { group: self.clone(), target: ReplicaId::from_u64(target), heartbeat }
     }
 }
 
@@ -87,24 +78,21 @@ impl RaftNetworkFactory<Types> for NetworkFactory {
 
 /// The connection from one replica to another of its group.
 pub struct Network {
-    shard: u32,
-    me: ReplicaId,
+    /// What all clients of the group share.
+    group: NetworkFactory,
     target: ReplicaId,
-    links: Arc<Links>,
-    timing: crate::config::Timing,
-    damaged: StopFlag,
-    held: Arc<HeldLog>,
     heartbeat: bool,
 }
 
 impl Network {
     /// Looked up for each message: the peer may have joined or left since this client was created.
     fn link(&self) -> Result<Arc<PeerLink>, Unreachable<Types>> {
-        self.links.get(self.target.node()).ok_or_else(|| Unreachable::from_string("no address is known"))
+        let link = self.group.links.get(self.target.node());
+        link.ok_or_else(|| Unreachable::from_string("no address is known"))
     }
 
     fn rpc(&self) -> Duration {
-        Duration::from_millis(self.timing.rpc_ms)
+        Duration::from_millis(self.group.timing.rpc_ms)
     }
 
     fn error(&self, error: &LinkError, action: openraft::RPCTypes) -> RPCError<Types> {
@@ -114,7 +102,7 @@ impl Network {
             }
             LinkError::Timeout => RPCError::Timeout(Timeout {
                 action,
-                id: self.me.as_u64(),
+                id: self.group.me.as_u64(),
                 target: self.target.as_u64(),
                 timeout: self.rpc(),
             }),
@@ -139,8 +127,8 @@ impl Network {
         pre: bool,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let body = WireVote {
-            shard: self.shard,
-            from: self.me.as_u64(),
+            shard: self.group.shard,
+            from: self.group.me.as_u64(),
             to: self.target.as_u64(),
             ballot: ballot(&rpc.vote),
             last: rpc.last_log_id.as_ref().map(to_position),
@@ -156,12 +144,14 @@ impl Network {
                     last_log_id: last,
                 })
             }
-            PeerBody::VoteReply(VoteReply::Gone) => {
-                Err(RPCError::Unreachable(Unreachable::from_string("the node has no such replica")))
-            }
+            PeerBody::VoteReply(VoteReply::Gone) => Err(no_such_replica()),
             _ => Err(RPCError::Network(NetworkError::new(&LinkError::Confused))),
         }
     }
+}
+
+fn no_such_replica() -> RPCError<Types> {
+    RPCError::Unreachable(Unreachable::from_string("the node has no such replica"))
 }
 
 /// An append or heartbeat that has no reply yet.
@@ -183,7 +173,7 @@ impl Transport for Network {
         let link = self.link()?;
         let prev = request.prev_log_id.as_ref().map(to_position);
         let committed = request.leader_commit.as_ref().map(to_position);
-        let (shard, from, to) = (self.shard, self.me.as_u64(), self.target.as_u64());
+        let (shard, from, to) = (self.group.shard, self.group.me.as_u64(), self.target.as_u64());
         let ballot = ballot(&request.vote);
         let reply = if self.heartbeat && request.entries.is_empty() {
             link.beat(Beat { shard, from, to, ballot, prev, committed }).map(Reply::Beat)
@@ -211,9 +201,7 @@ impl Transport for Network {
         };
         let result = timeout_at(sent.deadline, reply).await.unwrap_or(Err(LinkError::Timeout));
         match result {
-            Ok(AppendOutcome::Gone) => {
-                Err(RPCError::Unreachable(Unreachable::from_string("the node has no such replica")))
-            }
+            Ok(AppendOutcome::Gone) => Err(no_such_replica()),
             Ok(outcome) => Ok(outcome),
             Err(error) => Err(self.error(&error, openraft::RPCTypes::AppendEntries)),
         }
@@ -286,18 +274,18 @@ impl RaftNetworkV2<Types> for Network {
             return Err(StreamingError::Unreachable(Unreachable::from_string("the link is down")));
         }
         let route = snapshot_out::Route {
-            shard: self.shard,
-            from: self.me,
+            shard: self.group.shard,
+            from: self.group.me,
             to: self.target,
             addr: link.addr(),
-            me: self.links.me().clone(),
-            connect: Duration::from_millis(self.timing.connect_ms),
-            installing: Duration::from_millis(self.timing.snapshot_ms),
+            me: self.group.links.me().clone(),
+            connect: Duration::from_millis(self.group.timing.connect_ms),
+            installing: Duration::from_millis(self.group.timing.snapshot_ms),
             breaks,
-            transfers: Arc::clone(self.links.transfers()),
+            transfers: Arc::clone(self.group.links.transfers()),
         };
         let last = snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index);
-        let sending = self.held.sending(self.target.as_u64(), last);
+        let sending = self.group.held.sending(self.target.as_u64(), last);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             result = snapshot_out::send(&route, &leader, snapshot) => {
@@ -305,9 +293,9 @@ impl RaftNetworkV2<Types> for Network {
                     sending.installed();
                 }
                 result.map(SnapshotResponse::new).map_err(|error| {
-                    tracing::warn!(shard = self.shard, to = %self.target, %error, "could not send a snapshot");
+                    tracing::warn!(shard = self.group.shard, to = %self.target, %error, "could not send a snapshot");
                     if error.is_damage() {
-                        self.damaged.raise();
+                        self.group.damaged.raise();
                     }
                     StreamingError::Unreachable(Unreachable::from_string(error.to_string()))
                 })
@@ -321,17 +309,15 @@ impl RaftNetworkV2<Types> for Network {
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let body = Transfer {
-            shard: self.shard,
-            from: self.me.as_u64(),
+            shard: self.group.shard,
+            from: self.group.me.as_u64(),
             to: req.to_node_id().to_owned(),
             ballot: ballot(req.from_leader()),
             last: req.last_log_id().map(to_position),
         };
         match self.ask(body, openraft::RPCTypes::TransferLeader).await? {
             PeerBody::TransferReply(TransferReply::Taken) => Ok(Ok(())),
-            PeerBody::TransferReply(TransferReply::Gone) => {
-                Err(RPCError::Unreachable(Unreachable::from_string("the node has no such replica")))
-            }
+            PeerBody::TransferReply(TransferReply::Gone) => Err(no_such_replica()),
             _ => Err(RPCError::Network(NetworkError::new(&LinkError::Confused))),
         }
     }

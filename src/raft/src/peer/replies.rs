@@ -35,6 +35,11 @@ impl Replies {
     pub fn send(&self, rpc: u64, body: impl Into<PeerBody>) {
         let _dropped_with_its_connection = self.0.try_send((rpc, body.into()));
     }
+
+    /// Queues the refusal of a request.
+    pub fn refuse(&self, rpc: u64, refusal: Refusal) {
+        self.send(rpc, Refused { refusal });
+    }
 }
 
 /// Writes what is queued until the connection ends.

@@ -22,11 +22,11 @@ use crate::router::Router;
 use crate::status;
 use crate::types::Types;
 use bytes::BytesMut;
-use hapax_core::{Answer, ErrorCode, Principal, Refusal, Reply};
+use hapax_core::{Answer, ErrorCode, Principal, Refusal};
 use hapax_wire::peer::{
     AppendOutcome, AppendReply, Ballot, ClockReply, Forward, ForwardReplies, ForwardedAnswer, MapAsk,
-    MapReply, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, Refused, RosterReply, SnapshotAsk,
-    SnapshotReply, Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
+    MapReply, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, RosterReply, SnapshotAsk, SnapshotReply,
+    Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::{Decoder, Frame, MessageFault};
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
@@ -177,18 +177,17 @@ async fn take_request(
         }
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
-            return replies.send(rpc, Refused { refusal });
+            return replies.refuse(rpc, refusal);
         }
         PeerBody::LivesAsk(ask) => return replies.send(rpc, guest.receive(host.lives(), &ask.lives).await),
         body if !guest.may_ask(host.lives(), body) => {
             let why = "one of the two data directories is older than what its node has acknowledged";
-            return replies.send(rpc, Refused { refusal: Refusal::definite(ErrorCode::Unavailable, why) });
+            return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, why));
         }
         _ => {}
     }
     let Some(router) = host.router() else {
-        let refusal = Refusal::definite(ErrorCode::Unavailable, STARTING);
-        return replies.send(rpc, Refused { refusal });
+        return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, STARTING));
     };
     let replicas = Arc::clone(router.replicas());
     match body {
@@ -240,7 +239,7 @@ async fn take_request(
         other => {
             tracing::debug!(peer = %guest.node, kind = other.kind(), "a peer sent an unexpected message");
             let refusal = Refusal::definite(ErrorCode::Invalid, "not a request of this connection");
-            replies.send(rpc, Refused { refusal });
+            replies.refuse(rpc, refusal);
         }
     }
 }
@@ -254,12 +253,9 @@ fn newer_map(host: &Host, own: Option<&Map>, peer: NodeId, ask: &MapAsk) -> MapR
 }
 
 fn refuse_malformed(fault: &MessageFault, replies: &Replies) {
-    let rpc = match fault {
-        MessageFault::UnknownKind { id, .. } | MessageFault::Malformed { id, .. } => *id,
-    };
     tracing::warn!(%fault, "could not decode a peer's message");
-    if let Some(rpc) = rpc {
-        replies.send(rpc, Refused { refusal: Refusal::definite(ErrorCode::Invalid, fault.to_string()) });
+    if let Some(rpc) = fault.id() {
+        replies.refuse(rpc, Refusal::definite(ErrorCode::Invalid, fault.to_string()));
     }
 }
 
@@ -278,10 +274,7 @@ async fn answer_vote(replicas: Arc<Replicas>, rpc: u64, ask: Vote, replies: Repl
             let answer = VoteAnswer { ballot: ballot(&answer.vote), last, granted: answer.vote_granted };
             replies.send(rpc, VoteReply::Answer(answer));
         }
-        Err(error) => {
-            let refusal = Refusal::indefinite(ErrorCode::Unavailable, error.to_string());
-            replies.send(rpc, Refused { refusal });
-        }
+        Err(error) => replies.refuse(rpc, Refusal::indefinite(ErrorCode::Unavailable, error.to_string())),
     }
 }
 
@@ -294,24 +287,21 @@ async fn answer_transfer(replicas: Arc<Replicas>, rpc: u64, ask: Transfer, repli
     if context.health.yields(&replica.voters(), &context.links, from, has_counted) {
         let disk = context.health.disk().to_string();
         let why = if has_counted { disk } else { "it is still counting its records for quotas".to_owned() };
-        return replies.send(rpc, Refused { refusal: Refusal::definite(ErrorCode::Unavailable, why) });
+        return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, why));
     }
     let request = TransferLeaderRequest::<Types>::new(vote(ask.ballot), ask.to, ask.last.map(to_log_id));
     match replica.raft().handle_transfer_leader(request).await {
         Ok(_) => replies.send(rpc, TransferReply::Taken),
-        Err(error) => {
-            let refusal = Refusal::indefinite(ErrorCode::Unavailable, error.to_string());
-            replies.send(rpc, Refused { refusal });
-        }
+        Err(error) => replies.refuse(rpc, Refusal::indefinite(ErrorCode::Unavailable, error.to_string())),
     }
 }
 
 /// Refuses each call of a node that is not in the map, so that its client knows that the call had no effect.
 fn refuse_forward(rpc: u64, forward: &Forward, replies: &Replies) {
     let why = "the node that was asked is not a member of the cluster";
-    let refusal = Reply::Error(Refusal::definite(ErrorCode::Unavailable, why));
+    let refusal = Refusal::definite(ErrorCode::Unavailable, why);
     let ids = forward.calls.iter().map(|it| it.call.id).chain(forward.malformed.iter().map(|it| it.id));
-    let answers = ids.map(|id| answer_of(id, Answer { reply: refusal.clone(), witness: None })).collect();
+    let answers = ids.map(|id| answer_of(id, Answer::refused(refusal.clone()))).collect();
     replies.send(rpc, ForwardReplies { answers });
 }
 
@@ -326,9 +316,7 @@ fn take_forward(
     let refused: Vec<_> = forward
         .malformed
         .into_iter()
-        .map(|malformed| {
-            answer_of(malformed.id, Answer { reply: Reply::Error(malformed.refusal), witness: None })
-        })
+        .map(|malformed| answer_of(malformed.id, Answer::refused(malformed.refusal)))
         .collect();
     if !refused.is_empty() {
         replies.send(rpc, ForwardReplies { answers: refused });

@@ -114,14 +114,7 @@ fn stamp_of(entry: &StoredEntry) -> Option<LogTime> {
 /// # Errors
 /// When the log cannot be read.
 pub fn newest_stamped(log: &GroupLog) -> Result<Option<LogPosition>, LogError> {
-    let (Some(first), Some(last)) = (log.first_index()?, log.state()?.last) else { return Ok(None) };
-    for index in (first.max(last.index.saturating_sub(UNSTAMPED_MAX))..=last.index).rev() {
-        let read = log.read(index, index + 1, 0)?;
-        if let Some(found) = read.first().filter(|entry| stamp_of(entry).is_some()) {
-            return Ok(Some(found.position()));
-        }
-    }
-    Ok(None)
+    Ok(find_last(log, |entry| stamp_of(entry).is_some())?.map(|entry| entry.position()))
 }
 
 /// The term of the last entry before `term`, among the log's last thousand.
@@ -129,11 +122,15 @@ pub fn newest_stamped(log: &GroupLog) -> Result<Option<LogPosition>, LogError> {
 /// # Errors
 /// When the log cannot be read.
 pub fn term_before(log: &GroupLog, term: u64) -> Result<Option<u64>, LogError> {
+    Ok(find_last(log, |entry| entry.term < term)?.map(|entry| entry.term))
+}
+
+/// The last entry that is wanted, among the log's last thousand.
+fn find_last(log: &GroupLog, wanted: impl Fn(&StoredEntry) -> bool) -> Result<Option<StoredEntry>, LogError> {
     let (Some(first), Some(last)) = (log.first_index()?, log.state()?.last) else { return Ok(None) };
     for index in (first.max(last.index.saturating_sub(UNSTAMPED_MAX))..=last.index).rev() {
-        let read = log.read(index, index + 1, 0)?;
-        if let Some(found) = read.first().filter(|entry| entry.term < term) {
-            return Ok(Some(found.term));
+        if let Some(found) = log.read(index, index + 1, 0)?.into_iter().find(&wanted) {
+            return Ok(Some(found));
         }
     }
     Ok(None)

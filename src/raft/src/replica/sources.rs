@@ -5,8 +5,7 @@
 //! longer has.
 
 use crate::config::{NodeConfig, PeerConfig};
-use crate::peer::connection::{Introduction, dial, next_frame, write_out};
-use bytes::BytesMut;
+use crate::peer::connection::{Introduction, dial, request};
 use futures_util::future::join_all;
 use hapax_store::log::{GroupId, LogPosition};
 use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerStatusAsk};
@@ -78,13 +77,7 @@ pub async fn find(config: &NodeConfig, wanted: &[(GroupId, LogPosition)]) -> Res
 async fn ask(me: &Introduction, peer: &PeerConfig) -> Result<NodeStatus, String> {
     let dialled = dial(&peer.peer_addr, me, Channel::Control, ANSWER).await;
     let (mut stream, mut decoder, _) = dialled.map_err(|error| error.to_string())?;
-    let mut out = BytesMut::new();
-    let frame = PeerFrame { rpc: 1, body: PeerStatusAsk.into() };
-    frame.put(&mut out).map_err(|fault| fault.to_string())?;
-    write_out(&mut stream, &out).await.map_err(|error| error.to_string())?;
-    let frame = next_frame(&mut stream, &mut decoder).await.map_err(|error| error.to_string())?;
-    let frame = frame.ok_or_else(|| "it closed the connection".to_owned())?;
-    match PeerFrame::take(&frame).map_err(|fault| fault.to_string())?.body {
+    match request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: PeerStatusAsk.into() }).await? {
         PeerBody::PeerStatus(reply) => Ok(reply.status),
         PeerBody::Refused(refused) => Err(refused.refusal.text),
         _ => Err("it sent an unexpected answer".to_owned()),

@@ -82,9 +82,7 @@ pub(crate) fn forward(router: &Arc<Router>, to: NodeId, calls: Vec<Call>, caller
                     let call_out = Out { place, request, deadline, redirected, overtaken, cancelled, _share };
                     out.insert(call.id, call_out);
                 }
-                Err(refusal) => {
-                    refused.push((call.id, Answer { reply: Reply::Error(refusal), witness: None }));
-                }
+                Err(refusal) => refused.push((call.id, Answer::refused(refusal))),
             }
         }
     }
@@ -124,7 +122,7 @@ fn refuse_unknown(caller: &Caller, out: &mut HashMap<u64, Out>, format: u8) {
     let unknown = out.extract_if(|_, call| call.request.ask.check_format(format).is_err());
     let answer = |(id, call): (u64, Out)| {
         let refusal = call.request.ask.check_format(format).err()?;
-        Some((id, Answer { reply: Reply::Error(refusal), witness: None }))
+        Some((id, Answer::refused(refusal)))
     };
     let refused: Vec<_> = unknown.filter_map(answer).collect();
     if !refused.is_empty() {
@@ -232,7 +230,7 @@ fn deliver(
     let mut again: HashMap<NodeId, HashMap<u64, Out>> = HashMap::new();
     for (leader, id, call) in redirected {
         if call.overtaken || out.values().any(|other| other.is_behind(&call)) {
-            done.push((id, Answer { reply: Reply::Error(moved.clone()), witness: None }));
+            done.push((id, Answer::refused(moved.clone())));
         } else {
             // A call in an entry is refused after those that were not in one: it must not be sent on after them.
             out.values_mut().filter(|other| call.is_behind(other)).for_each(|other| other.overtaken = true);
@@ -263,9 +261,7 @@ fn forget(router: &Router, to: NodeId, out: &HashMap<u64, Out>) {
 /// Replaces "this node does not lead" from a node that knows no leader either: the client could do nothing with it.
 fn without_leader(answer: Answer) -> Answer {
     match &answer.reply {
-        Reply::Error(refusal) if refusal.definite && refusal.hint.is_none() => {
-            Answer { reply: Reply::Error(no_leader()), witness: None }
-        }
+        Reply::Error(refusal) if refusal.definite && refusal.hint.is_none() => Answer::refused(no_leader()),
         _ => answer,
     }
 }
@@ -284,7 +280,7 @@ fn redirect(answer: &Answer) -> Option<NodeId> {
 }
 
 fn refuse(caller: &Caller, out: HashMap<u64, Out>, refusal: &Refusal) {
-    let answer = |id| (id, Answer { reply: Reply::Error(refusal.clone()), witness: None });
+    let answer = |id| (id, Answer::refused(refusal.clone()));
     caller.deliver(out.into_keys().map(answer).collect());
 }
 

@@ -2,7 +2,7 @@
 
 use crate::observe::Observer;
 use crate::serve::call::QueuedCall;
-use hapax_core::{Answer, Refusal, Reply};
+use hapax_core::{Answer, Refusal};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -27,7 +27,7 @@ impl<'a> Outbox<'a> {
 
     /// Adds an error for a call that was not proposed.
     pub fn refuse(&mut self, call: QueuedCall, refusal: Refusal) {
-        self.answers.push((call, Answer { reply: Reply::Error(refusal), witness: None }));
+        self.answers.push((call, Answer::refused(refusal)));
     }
 
     /// Delivers everything collected so far.

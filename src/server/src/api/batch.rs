@@ -10,7 +10,7 @@ use super::{Api, calls};
 use crate::security::Identified;
 use axum::extract::{Extension, Request, State};
 use axum::response::Response;
-use hapax_core::{Answer, Refusal, Reply, limits};
+use hapax_core::{Answer, Refusal, limits};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub(super) async fn serve(
     }
     let mut answered = calls::answers(&api.as_caller(&*service, caller), requests, 0).await.into_iter();
     let answers = refused.into_iter().filter_map(|refusal| match refusal {
-        Some(refusal) => Some(Answer { reply: Reply::Error(refusal), witness: None }),
+        Some(refusal) => Some(Answer::refused(refusal)),
         None => answered.next(),
     });
     api.room.respond(together(answers))
@@ -76,7 +76,7 @@ fn read(api: &Api, text: &str) -> Result<Vec<Result<Asked, Refusal>>, Refusal> {
 
 fn read_call(api: &Api, text: &RawValue) -> Result<Asked, Refusal> {
     let mut members = Members::read(text.get(), "the call")?;
-    let asked = members.take::<Verb>("verb")?.read(members, &|| api.draw())?;
+    let asked = members.take::<Verb>("verb")?.read(members, &|| api.env.nonce())?;
     // A waiting call would delay the answers to all others.
     if asked.wait_ms > 0 { Err(invalid("wait_ms", "is not allowed in a batch")) } else { Ok(asked) }
 }

@@ -123,7 +123,8 @@ impl Line<'_> {
 /// Returns the answers to these calls, in order. Calls on the same address also take effect in order.
 pub(super) async fn answers(line: &Line<'_>, mut requests: Vec<Request>, wait_ms: u64) -> Vec<Answer> {
     let too_many = requests.split_off(line.within_rate(requests.len()));
-    let refused = too_many.iter().map(|_| refused(Refusal::definite(ErrorCode::Overloaded, OVER_RATE)));
+    let refused =
+        too_many.iter().map(|_| Answer::refused(Refusal::definite(ErrorCode::Overloaded, OVER_RATE)));
     let mut answers = if requests.is_empty() { Vec::new() } else { all(line, requests, wait_ms).await };
     answers.extend(refused);
     answers
@@ -152,7 +153,8 @@ async fn all(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answe
         // Calls that are still waiting must not be granted, because no caller would be notified.
         waiting.caller.close();
     }
-    let answers = answers.into_iter().map(|answer| answer.unwrap_or_else(|| refused(missing.clone())));
+    let answers =
+        answers.into_iter().map(|answer| answer.unwrap_or_else(|| Answer::refused(missing.clone())));
     answers.zip(marks).map(|(answer, marks)| if marks { marked(answer) } else { answer }).collect()
 }
 
@@ -171,13 +173,9 @@ fn marked(answer: Answer) -> Answer {
 
 /// Returns the answer to one call.
 pub(super) async fn answer(line: &Line<'_>, request: Request, wait_ms: u64) -> Answer {
-    answers(line, vec![request], wait_ms).await.pop().unwrap_or_else(|| refused(late()))
+    answers(line, vec![request], wait_ms).await.pop().unwrap_or_else(|| Answer::refused(late()))
 }
 
 fn late() -> Refusal {
     Refusal::indefinite(ErrorCode::Deadline, "the node did not answer in time")
-}
-
-fn refused(refusal: Refusal) -> Answer {
-    Answer { reply: Reply::Error(refusal), witness: None }
 }

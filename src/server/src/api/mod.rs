@@ -39,7 +39,7 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
-use hapax_core::{ErrorCode, Nonce, Refusal};
+use hapax_core::{ErrorCode, Refusal};
 use hapax_raft::call::Origin;
 use hapax_raft::env::Env;
 use hapax_raft::greetings::Greetings;
@@ -74,17 +74,6 @@ impl Api {
     fn service(&self) -> Result<Arc<dyn Service>, Refusal> {
         let starting = || Refusal::definite(ErrorCode::Unavailable, "the node is not serving yet");
         self.backend.service().ok_or_else(starting)
-    }
-
-    /// A random nonce for a claim without one.
-    fn draw(&self) -> Nonce {
-        loop {
-            let mut bytes = [0; 16];
-            self.env.entropy.fill(&mut bytes);
-            if let Ok(nonce) = Nonce::try_from(bytes) {
-                return nonce;
-            }
-        }
     }
 
     /// The node as accessed by one caller.
@@ -204,7 +193,7 @@ fn router(api: Arc<Api>) -> Router {
 async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) -> Response {
     let asked = async {
         let body = api.room.read(request).await?;
-        let asked = verb.read(Members::read(body.text()?, "the body")?, &|| api.draw())?;
+        let asked = verb.read(Members::read(body.text()?, "the body")?, &|| api.env.nonce())?;
         Ok((api.service()?, asked))
     };
     match asked.await {

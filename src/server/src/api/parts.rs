@@ -233,7 +233,7 @@ pub(super) fn outcome(
     let result = match (result, omitted) {
         (Some(_), Some(_)) => return Err(invalid("result_omitted", "must not be combined with result")),
         (None, Some(it)) => {
-            let digest = values::sha256(&it.sha256)
+            let digest = values::hex::<32>(&it.sha256)
                 .ok_or_else(|| invalid("result_omitted", "has no sha256 of 64 hex digits"))?;
             Payload::Omitted(Omitted { length: it.length, digest })
         }

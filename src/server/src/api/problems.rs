@@ -232,7 +232,7 @@ pub(super) fn success(reply: Body) -> Rendered {
 
 /// Renders a refusal that never reached the cluster.
 pub(super) fn refuse(refusal: &Refusal) -> Rendered {
-    render(&Answer { reply: Reply::Error(refusal.clone()), witness: None }, false)
+    render(&Answer::refused(refusal.clone()), false)
 }
 
 /// Renders an HTTP error, such as 404.

@@ -5,6 +5,7 @@
 //! removing or moving a line therefore requires changing all later ones, and the last head is known elsewhere: it is
 //! written to the process log.
 
+use crate::values::show_hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
@@ -40,8 +41,7 @@ pub(crate) fn add(before: &str, line: &mut String) -> String {
 }
 
 fn link(before: &str, line: &str) -> String {
-    let digest = Sha256::new().chain_update(before).chain_update(line).finalize();
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    show_hex(&Sha256::new().chain_update(before).chain_update(line).finalize())
 }
 
 /// The part of a line that the check needs.

@@ -1,6 +1,7 @@
 //! One line of the audit log.
 
-use crate::security::{hex, sha256};
+use crate::security::sha256;
+use crate::values::show_hex;
 use hapax_core::command::ForgetMode;
 use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token};
 use hapax_raft::call::Origin;
@@ -119,15 +120,19 @@ impl Entry {
         }
     }
 
-    /// A call that is about to run.
-    pub(super) fn asked(principal: &Principal, origin: &Origin, ask: &Ask) -> Self {
-        let entry = Self {
+    /// A request of this caller, without its details.
+    fn asked_by(principal: &Principal, origin: &Origin) -> Self {
+        Self {
             client: principal.as_str().to_owned(),
-            certificate: origin.certificate.as_ref().map(|digest| hex(digest)),
+            certificate: origin.certificate.as_ref().map(|digest| show_hex(digest)),
             from: origin.from.map(|from| from.to_string()),
             ..Self::new(Event::Asked)
-        };
-        entry.about(ask)
+        }
+    }
+
+    /// A call that is about to run.
+    pub(super) fn asked(principal: &Principal, origin: &Origin, ask: &Ask) -> Self {
+        Self::asked_by(principal, origin).about(ask)
     }
 
     /// Changes of the cluster's map that are about to be made, with details of them.
@@ -138,14 +143,7 @@ impl Entry {
         details: Vec<String>,
     ) -> Self {
         let text: Vec<String> = changes.iter().map(Change::to_string).chain(details).collect();
-        Self {
-            client: principal.as_str().to_owned(),
-            certificate: origin.certificate.as_ref().map(|digest| hex(digest)),
-            from: origin.from.map(|from| from.to_string()),
-            verb: Some("map"),
-            reason: Some(text.join("; ")),
-            ..Self::new(Event::Asked)
-        }
+        Self { verb: Some("map"), reason: Some(text.join("; ")), ..Self::asked_by(principal, origin) }
     }
 
     /// A node was added to the map at its own request.
@@ -169,11 +167,7 @@ impl Entry {
 
     /// A step of a backup or a recovery.
     pub(super) fn admin(principal: &Principal, origin: &Origin, request: AdminRequest) -> Self {
-        Self {
-            verb: Some("admin"),
-            reason: Some(request.to_string()),
-            ..Self::changes(principal, origin, &[], Vec::new())
-        }
+        Self { verb: Some("admin"), reason: Some(request.to_string()), ..Self::asked_by(principal, origin) }
     }
 
     /// Whether that step was accepted.
@@ -200,7 +194,7 @@ impl Entry {
     pub(super) fn denied(denied: &Denied<'_>) -> Self {
         let entry = Self {
             client: denied.client.to_owned(),
-            certificate: denied.certificate.as_ref().map(|digest| hex(digest)),
+            certificate: denied.certificate.as_ref().map(|digest| show_hex(digest)),
             from: denied.from.map(|from| from.to_string()),
             port: denied.port.map(Port::name),
             reply: Some(denied.refusal.code.name()),
@@ -217,7 +211,7 @@ impl Entry {
             self.operation = Some(address.operation().to_owned());
             match std::str::from_utf8(address.key()) {
                 Ok(key) => self.key = Some(key.to_owned()),
-                Err(_) => self.key_hex = Some(hex(address.key())),
+                Err(_) => self.key_hex = Some(show_hex(address.key())),
             }
         }
         let text = |reason: &Reason| Some(reason.as_str().to_owned()).filter(|reason| !reason.is_empty());
@@ -258,6 +252,6 @@ impl Entry {
 fn result(outcome: &Outcome) -> String {
     match &outcome.result {
         Payload::Kept(bytes) => sha256(bytes.as_slice()),
-        Payload::Omitted(omitted) => hex(&omitted.digest),
+        Payload::Omitted(omitted) => show_hex(&omitted.digest),
     }
 }

@@ -7,7 +7,7 @@ use super::Audit;
 use super::entry::Entry;
 use crate::config::policies::differences;
 use crate::listen::{MapChange, Service};
-use hapax_core::{Answer, Ask, ErrorCode, Grants, Principal, Refusal, Reply, Role};
+use hapax_core::{Answer, Ask, ErrorCode, Grants, Principal, Refusal, Role};
 use hapax_raft::call::{Call, Caller, ReplySink};
 use hapax_raft::export::Export;
 use hapax_raft::map::edit::{EditError, check_at_leader};
@@ -85,7 +85,7 @@ impl Service for Audited {
             if !ids.insert(call.id) {
                 let refusal =
                     Refusal::definite(ErrorCode::Invalid, "another call of this frame has the same id");
-                twice.push((call.id, refused(refusal)));
+                twice.push((call.id, Answer::refused(refusal)));
                 continue;
             }
             if care != Care::Nothing {
@@ -117,7 +117,9 @@ impl Service for Audited {
             let (mut runs, mut stays) = (Vec::new(), Vec::new());
             for (call, care) in taken {
                 match &written {
-                    Err(refusal) if care == Care::First => stays.push((call.id, refused(refusal.clone()))),
+                    Err(refusal) if care == Care::First => {
+                        stays.push((call.id, Answer::refused(refusal.clone())))
+                    }
                     _ => runs.push(Call { deadline_ms: call.deadline_ms.saturating_sub(waited_ms), ..call }),
                 }
             }
@@ -251,10 +253,6 @@ fn refusal_of(error: &EditError) -> Refusal {
             Refusal::indefinite(ErrorCode::Unavailable, error.to_string())
         }
     }
-}
-
-fn refused(refusal: Refusal) -> Answer {
-    Answer { reply: Reply::Error(refusal), witness: None }
 }
 
 /// Logs answers as they are delivered, including those whose caller has gone.

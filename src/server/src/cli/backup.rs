@@ -61,15 +61,10 @@ impl BackupArgs {
             shards.push(file);
         }
         let manifest = backup.finish(&map, began_ms, shards).context("cannot write the manifest")?;
-        if screen.json {
-            screen.json(&serde_json::to_value(&manifest)?)?;
-        } else {
-            let bytes: u64 = manifest.shards.iter().map(|file| file.bytes).sum();
-            let saved =
-                format!("saved {} records ({bytes} bytes) in {}", manifest.records(), self.dir.display());
-            screen
-                .out(format!("{saved}: all that was acknowledged before {}\n", utc(began_ms)).as_bytes())?;
-        }
+        let bytes: u64 = manifest.shards.iter().map(|file| file.bytes).sum();
+        let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), self.dir.display());
+        let text = format!("{saved}: all that was acknowledged before {}\n", utc(began_ms));
+        screen.show(&serde_json::to_value(&manifest)?, &text)?;
         Ok(Exit::Ok)
     }
 }

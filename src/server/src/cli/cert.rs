@@ -154,6 +154,6 @@ fn show(dir: &std::path::Path) -> anyhow::Result<String> {
         found.identity,
         utc(found.expires_s * 1000),
         utc(found.ca_expires_s * 1000),
-        crate::security::hex(&found.digest)
+        crate::values::show_hex(&found.digest)
     ))
 }

@@ -4,11 +4,10 @@ use super::args::Globals;
 use super::exit::Exit;
 use super::groups::Groups;
 use super::recover::{DropOldArgs, RecoverArgs};
-use super::render::Screen;
+use super::render::{Screen, plain_table};
 use super::session::Session;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use comfy_table::{Table, presets};
 use hapax_client::map::{Change, Map, MapNode, Row, Standing};
 use hapax_core::{META_SHARD, shard_name};
 use serde_json::{Value, json};
@@ -200,18 +199,8 @@ fn find<'a>(map: &'a Map, name: &str) -> anyhow::Result<&'a MapNode> {
 }
 
 pub(super) fn show(screen: Screen, json: Value, text: String) -> anyhow::Result<Exit> {
-    if screen.json {
-        screen.json(&json)?
-    } else {
-        screen.out(text.as_bytes())?
-    }
+    screen.show(&json, &text)?;
     Ok(Exit::Ok)
-}
-
-fn table(titles: &[&str]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(titles);
-    table
 }
 
 async fn show_nodes(session: &Session, screen: Screen, map: &Map) -> anyhow::Result<Exit> {
@@ -220,7 +209,7 @@ async fn show_nodes(session: &Session, screen: Screen, map: &Map) -> anyhow::Res
 }
 
 fn nodes_as_text(map: &Map, groups: &Groups) -> String {
-    let mut out = table(&["NODE", "ID", "ZONE", "STANDING", "ANSWERS", "REPLICAS", "PEERS"]);
+    let mut out = plain_table(&["NODE", "ID", "ZONE", "STANDING", "ANSWERS", "REPLICAS", "PEERS"]);
     for node in &map.nodes {
         let site = |part: fn(&hapax_client::map::Site) -> &String| {
             node.site.as_ref().map_or_else(|| "as configured".to_owned(), |site| part(site).clone())
@@ -267,7 +256,7 @@ async fn show_rows(session: &Session, screen: Screen, map: &Map) -> anyhow::Resu
 }
 
 fn rows_as_text(map: &Map, groups: &Groups) -> String {
-    let mut out = table(&["SHARD", "REPLICAS", "LEAVING", "GROUP"]);
+    let mut out = plain_table(&["SHARD", "REPLICAS", "LEAVING", "GROUP"]);
     for row in &map.rows {
         out.add_row([
             shard_name(row.shard),

@@ -1,17 +1,14 @@
 //! Output to be pasted back: keys and whole commands, quoted for a shell and this program.
 
 use super::args::Globals;
-use std::fmt::Write as _;
+use crate::values::show_hex;
 
 /// A key as it can be typed, quoted if needed. A key that cannot be typed, or that would be mistaken for an option, is
 /// written in hex with its option.
 pub(super) fn key(key: &[u8]) -> String {
     match std::str::from_utf8(key) {
         Ok(text) if is_printable(text) && !text.starts_with('-') => word(text),
-        _ => key.iter().fold("--key-hex ".to_owned(), |mut hex, byte| {
-            let _infallible = write!(hex, "{byte:02x}");
-            hex
-        }),
+        _ => format!("--key-hex {}", show_hex(key)),
     }
 }
 

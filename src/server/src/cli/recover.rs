@@ -288,11 +288,8 @@ async fn order(client: &Client, changes: &[Change]) -> anyhow::Result<()> {
 
 fn report(screen: Screen, done: &str, shards: impl Iterator<Item = u32>) -> std::io::Result<()> {
     let names: Vec<String> = shards.map(shard_name).collect();
-    if screen.json {
-        return screen.json(&json!({ done: names }));
-    }
-    let names = if names.is_empty() { "nothing".to_owned() } else { names.join(" ") };
-    screen.out(format!("{done}: {names}\n").as_bytes())
+    let listed = if names.is_empty() { "nothing".to_owned() } else { names.join(" ") };
+    screen.show(&json!({ done: names }), &format!("{done}: {listed}\n"))
 }
 
 /// Delete the replicas that a recovery has replaced

@@ -69,16 +69,12 @@ impl RestoreArgs {
         let running =
             runtime.block_on(restore.run(&config, world, |line| drop(screen.err(&format!("{line}\n")))))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
-        if screen.json {
-            screen.json(&json!({ "records": records, "running": running, "began_ms": began_ms }))?;
-        } else {
-            let (dir, began) = (config.node.data_dir.display(), utc(began_ms));
-            let text = format!(
-                "restored {records} records into {dir}; work done after {began} may be missing\n\
-                 {running} claims were running, and are marked as possibly done\n"
-            );
-            screen.out(text.as_bytes())?;
-        }
+        let (dir, began) = (config.node.data_dir.display(), utc(began_ms));
+        let text = format!(
+            "restored {records} records into {dir}; work done after {began} may be missing\n\
+             {running} claims were running, and are marked as possibly done\n"
+        );
+        screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms }), &text)?;
         screen.err(&format!("{LOST_WORK}\nnext: start `hapax server` with the same configuration\n"))?;
         Ok(Exit::Ok)
     }

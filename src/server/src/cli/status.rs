@@ -2,10 +2,10 @@
 
 use super::args::Globals;
 use super::exit::Exit;
-use super::render::{Screen, span, utc};
+use super::render::{Screen, plain_table, span, utc};
 use super::session::Session;
 use clap::Args;
-use comfy_table::{Cell, CellAlignment, Table, presets};
+use comfy_table::{CellAlignment, Table};
 use hapax_client::{Error, ErrorCode, NodeReport};
 use hapax_raft::status::{CAN_LEAD, DIFFER};
 use hapax_wire::client::ShardTable;
@@ -47,9 +47,7 @@ impl StatusArgs {
                 return Ok(exit);
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
-            if session.client().refresh_table().await.is_err() {
-                continue;
-            }
+            let _keeps_the_old_table = session.client().refresh_table().await;
         }
     }
 }
@@ -107,7 +105,7 @@ fn as_text(reports: &[NodeReport], table: &ShardTable) -> String {
 
 fn nodes(reports: &[NodeReport]) -> Table {
     let mut table =
-        plain(&["NODE", "CLIENTS", "STATE", "VERSION", "UP", "LEADS", "REPLICAS", "RECORDS", "ENGINE"]);
+        plain_table(&["NODE", "CLIENTS", "STATE", "VERSION", "UP", "LEADS", "REPLICAS", "RECORDS", "ENGINE"]);
     for report in reports {
         match &report.status {
             Ok(status) => table.add_row(node_row(report, status)),
@@ -166,7 +164,7 @@ fn can_lead(status: &NodeStatus) -> bool {
 
 fn shards_table(reports: &[NodeReport], table: &ShardTable) -> Table {
     let known = replicas(reports);
-    let mut out = plain(&[
+    let mut out = plain_table(&[
         "SHARD", "LEADER", "TERM", "APPLIED", "LAST", "LAG", "RECORDS", "IN DOUBT", "TIME", "REPLICAS",
     ]);
     for entry in &table.shards {
@@ -204,12 +202,6 @@ fn shards_table(reports: &[NodeReport], table: &ShardTable) -> Table {
 fn lag(replicas: &[(&str, &ShardStatus)], leader: &ShardStatus) -> u64 {
     let slowest = replicas.iter().map(|(_, shard)| shard.applied_index).min().unwrap_or_default();
     leader.applied_index.saturating_sub(slowest)
-}
-
-fn plain(titles: &[&str]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(titles.iter().map(Cell::new));
-    table
 }
 
 fn numbers(table: &mut Table, columns: std::ops::Range<usize>) {
@@ -282,7 +274,7 @@ fn replica(node: &str, shard: &ShardStatus) -> Value {
         "time_ms": shard.time.0,
         "records": shard.records,
         "in_doubt": shard.in_doubt,
-        "digest": shard.digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
+        "digest": crate::values::show_hex(&shard.digest),
     })
 }
 

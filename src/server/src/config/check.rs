@@ -2,12 +2,14 @@
 
 use super::error::FieldError;
 use super::schema::{Config, Engine, LogSection};
+use crate::values::hex;
 use hapax_core::PolicyTable;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
 use hapax_core::{Tenant, limits};
 use hapax_raft::config::FJALL_REPLICAS_MAX;
 use hapax_wire::version::{VERSION, VERSION_OF_MAPS};
 use std::collections::HashSet;
+use std::fmt::Display;
 use std::net::SocketAddr;
 
 /// The possible numbers of nodes in a fixed cluster.
@@ -45,7 +47,7 @@ impl Config {
     /// A valid configuration has one; all-zero means that it was never validated.
     #[must_use]
     pub fn cluster_id(&self) -> [u8; 16] {
-        parse_id(&self.cluster.id).unwrap_or_default()
+        hex::<16>(&self.cluster.id).unwrap_or_default()
     }
 
     /// All validation errors.
@@ -61,6 +63,16 @@ impl Config {
         errors.0
     }
 
+    /// The addresses that the node listens on, each with its field.
+    fn listeners(&self) -> [(&'static str, &String); 4] {
+        [
+            ("node.client_listen", &self.node.client_listen),
+            ("node.peer_listen", &self.node.peer_listen),
+            ("http.listen", &self.http.listen),
+            ("api.listen", &self.api.listen),
+        ]
+    }
+
     fn check_node(&self, errors: &mut Errors) {
         errors.that(is_name(&self.node.name), "node.name", NAME_RULE);
         errors.that(
@@ -69,16 +81,9 @@ impl Config {
             "is not among cluster.nodes",
         );
         errors.that(!self.node.data_dir.as_os_str().is_empty(), "node.data_dir", "is empty");
-        let threads = self.node.threads.unwrap_or(1);
-        errors.that((1..=1024).contains(&threads), "node.threads", "is not between 1 and 1024");
-        let listens = [
-            ("node.client_listen", &self.node.client_listen),
-            ("node.peer_listen", &self.node.peer_listen),
-            ("http.listen", &self.http.listen),
-            ("api.listen", &self.api.listen),
-        ];
+        errors.between("node.threads", self.node.threads.unwrap_or(1), 1, 1024);
         let mut seen: Vec<SocketAddr> = Vec::new();
-        for (field, text) in listens {
+        for (field, text) in self.listeners() {
             match text.parse::<SocketAddr>() {
                 Err(_) => errors.add(field, "is not ip:port (0.0.0.0:7401, [::]:7401)"),
                 Ok(address) if address.port() != 0 && seen.contains(&address) => {
@@ -108,15 +113,9 @@ impl Config {
         if self.security.open {
             return;
         }
-        let listens = [
-            ("node.client_listen", &self.node.client_listen),
-            ("node.peer_listen", &self.node.peer_listen),
-            ("http.listen", &self.http.listen),
-            ("api.listen", &self.api.listen),
-        ];
         let is_reachable =
             |text: &str| text.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_loopback());
-        if let Some((field, address)) = listens.into_iter().find(|(_, text)| is_reachable(text)) {
+        if let Some((field, address)) = self.listeners().into_iter().find(|(_, text)| is_reachable(text)) {
             errors.add(
                 "security.dir",
                 format!("is missing, but {field} ({address}) is reachable from other machines. {ADVICE}"),
@@ -125,13 +124,9 @@ impl Config {
     }
 
     fn check_cluster(&self, errors: &mut Errors) {
-        let id = parse_id(&self.cluster.id);
+        let id = hex::<16>(&self.cluster.id);
         errors.that(id.is_some_and(|id| id != [0; 16]), "cluster.id", "is not 32 hex digits, or all zero");
-        errors.that(
-            (1..=limits::SHARDS).contains(&self.cluster.shards),
-            "cluster.shards",
-            "is not between 1 and 1024",
-        );
+        errors.between("cluster.shards", self.cluster.shards, 1, limits::SHARDS);
         if let Some(held) = self.cluster.protocol_version {
             let field = "cluster.protocol_version";
             errors.that(
@@ -191,11 +186,7 @@ impl Config {
 
     fn check_timing(&self, errors: &mut Errors) {
         let timing = &self.timing;
-        errors.that(
-            (10..=60_000).contains(&timing.heartbeat_ms),
-            "timing.heartbeat_ms",
-            "is not between 10 and 60000",
-        );
+        errors.between("timing.heartbeat_ms", timing.heartbeat_ms, 10, 60_000);
         errors.that(
             timing.election_min_ms >= timing.heartbeat_ms.saturating_mul(3),
             "timing.election_min_ms",
@@ -230,18 +221,14 @@ impl Config {
             ("anomaly.bucket_ms", self.anomaly.bucket_ms, 100, 3_600_000),
         ];
         for (field, value, min, max) in bounded {
-            errors.that((min..=max).contains(&value), field, format!("is not between {min} and {max}"));
+            errors.between(field, value, min, max);
         }
         errors.that(
             self.storage.segment_bytes.is_multiple_of(65_536),
             "storage.segment_bytes",
             "is not a multiple of 65536",
         );
-        errors.that(
-            (10..=100_000).contains(&self.anomaly.history_buckets),
-            "anomaly.history_buckets",
-            "is not between 10 and 100000",
-        );
+        errors.between("anomaly.history_buckets", self.anomaly.history_buckets, 10, 100_000);
         errors.that(
             self.anomaly.threshold.is_finite() && self.anomaly.threshold >= 1.0,
             "anomaly.threshold",
@@ -301,14 +288,6 @@ fn is_host_port(text: &str) -> bool {
     })
 }
 
-/// Parses 32 hex digits.
-pub(super) fn parse_id(text: &str) -> Option<[u8; 16]> {
-    if text.len() != 32 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return None;
-    }
-    u128::from_str_radix(text, 16).ok().map(u128::to_be_bytes)
-}
-
 /// Collects validation errors.
 #[derive(Default)]
 pub(crate) struct Errors(pub(crate) Vec<FieldError>);
@@ -318,6 +297,10 @@ impl Errors {
         if !holds {
             self.add(field, why);
         }
+    }
+
+    pub(crate) fn between<T: PartialOrd + Display>(&mut self, field: &str, value: T, min: T, max: T) {
+        self.that(min <= value && value <= max, field, format!("is not between {min} and {max}"));
     }
 
     pub(crate) fn add(&mut self, field: impl Into<String>, why: impl Into<String>) {

@@ -50,6 +50,13 @@ pub enum ConfigError {
     Fields(Vec<FieldError>),
 }
 
+impl ConfigError {
+    /// An error about one field.
+    pub(super) fn field(field: impl Into<String>, why: impl Into<String>) -> Self {
+        Self::Fields(vec![FieldError::new(field, why)])
+    }
+}
+
 fn list(errors: &[FieldError]) -> String {
     errors.iter().map(FieldError::to_string).collect::<Vec<_>>().join("\n")
 }

@@ -4,7 +4,7 @@
 //! sets. The type of an override is looked up in a complete configuration, so that there is no separate list of fields
 //! to maintain.
 
-use super::error::{ConfigError, FieldError};
+use super::error::ConfigError;
 use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
     TimingSection,
@@ -65,12 +65,8 @@ pub(crate) fn cluster_of(path: &Path) -> Result<(ClusterSection, [u8; 16]), Conf
     fill_shards(&mut table);
     let cluster = table.remove("cluster").unwrap_or_else(|| Value::Table(Table::new()));
     let cluster: ClusterSection = cluster.try_into().map_err(|error: toml::de::Error| field_error(&error))?;
-    let id = super::check::parse_id(&cluster.id).ok_or_else(|| {
-        ConfigError::Fields(vec![FieldError::new(
-            "cluster.id",
-            "is not 32 hex digits (openssl rand -hex 16)",
-        )])
-    })?;
+    let id = crate::values::hex::<16>(&cluster.id)
+        .ok_or_else(|| ConfigError::field("cluster.id", "is not 32 hex digits (openssl rand -hex 16)"))?;
     Ok((cluster, id))
 }
 
@@ -99,12 +95,8 @@ fn load_table(mut table: Table, layers: &Layers) -> Result<Config, ConfigError> 
         }
     }
     for flag in &layers.flags {
-        let kind = leaf(&template, &flag.path).ok_or_else(|| {
-            ConfigError::Fields(vec![FieldError::new(
-                &flag.path,
-                format!("no such field (from {})", flag.name),
-            )])
-        })?;
+        let kind = leaf(&template, &flag.path)
+            .ok_or_else(|| ConfigError::field(&flag.path, format!("no such field (from {})", flag.name)))?;
         set(&mut table, &flag.path, typed(kind, &flag.value, &flag.name, &flag.path)?)?;
     }
     fill_shards(&mut table);
@@ -217,8 +209,7 @@ fn leaf<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
 
 /// Parses an override as the type of its field.
 fn typed(kind: &Value, text: &str, from: &str, path: &str) -> Result<Value, ConfigError> {
-    let wrong =
-        |what: &str| ConfigError::Fields(vec![FieldError::new(path, format!("expected {what} from {from}"))]);
+    let wrong = |what: &str| ConfigError::field(path, format!("expected {what} from {from}"));
     Ok(match kind {
         Value::Integer(_) => Value::Integer(text.trim().parse().map_err(|_| wrong("a whole number"))?),
         Value::Float(_) => Value::Float(text.trim().parse().map_err(|_| wrong("a number"))?),
@@ -237,7 +228,7 @@ fn set(table: &mut Table, path: &str, value: Value) -> Result<(), ConfigError> {
     };
     match table.entry(section).or_insert_with(|| Value::Table(Table::new())) {
         Value::Table(inner) => set(inner, rest, value),
-        _ => Err(ConfigError::Fields(vec![FieldError::new(section, "expected a section, found a value")])),
+        _ => Err(ConfigError::field(section, "expected a section, found a value")),
     }
 }
 
@@ -254,5 +245,5 @@ pub(crate) fn field_error(error: &toml::de::Error) -> ConfigError {
         (None, true) => quoted.to_owned(),
         (None, false) => "configuration".to_owned(),
     };
-    ConfigError::Fields(vec![FieldError::new(field, message)])
+    ConfigError::field(field, message)
 }

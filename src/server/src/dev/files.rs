@@ -187,7 +187,7 @@ fn draw_cluster_id() -> anyhow::Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)
         .map_err(|error| anyhow::anyhow!("no randomness for a cluster id: {error}"))?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(crate::values::show_hex(&bytes))
 }
 
 #[cfg(test)]

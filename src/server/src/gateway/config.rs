@@ -265,7 +265,7 @@ impl GatewayConfig {
             ("limits.body_bytes", self.limits.body_bytes, 2 << 20, 1 << 50),
         ];
         for (field, value, min, max) in bounded {
-            errors.that((min..=max).contains(&value), field, format!("is not between {min} and {max}"));
+            errors.between(field, value, min, max);
         }
         self.log.check(&mut errors);
         for (i, route) in self.routes.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! The gateway's metrics and health.
 
 use crate::http::{Figures, Health};
-use crate::metrics::{Families, Kind, render};
+use crate::metrics::{Families, Kind, counter_vec, register, render};
 use hapax_client::Client;
 use hapax_client::layer::{Handled, Report};
 use prometheus::{Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry};
@@ -23,30 +23,21 @@ pub(super) struct GatewayMetrics {
 impl GatewayMetrics {
     pub(super) fn new() -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
-        let requests = IntCounterVec::new(
-            Opts::new("hapax_gateway_requests_total", "Requests by result"),
-            &["outcome"],
-        )?;
-        let would_refuse = IntCounterVec::new(
-            Opts::new(
-                "hapax_gateway_would_refuse_total",
-                "Requests that ran under observe but would have been refused under enforce, by reply",
-            ),
+        let requests =
+            counter_vec(&registry, "hapax_gateway_requests_total", "Requests by result", &["outcome"])?;
+        let would_refuse = counter_vec(
+            &registry,
+            "hapax_gateway_would_refuse_total",
+            "Requests that ran under observe but would have been refused under enforce, by reply",
             &["reply"],
         )?;
         let added = HistogramOpts::new(
             "hapax_gateway_added_seconds",
             "Latency added by the gateway itself, without the backend's",
         );
-        let added = Histogram::with_opts(added.buckets(ADDED_S.to_vec()))?;
-        let connections = IntGaugeVec::new(
-            Opts::new("hapax_gateway_connections", "Open connections by kind of peer"),
-            &["kind"],
-        )?;
-        registry.register(Box::new(requests.clone()))?;
-        registry.register(Box::new(would_refuse.clone()))?;
-        registry.register(Box::new(added.clone()))?;
-        registry.register(Box::new(connections.clone()))?;
+        let added = register(&registry, Histogram::with_opts(added.buckets(ADDED_S.to_vec()))?)?;
+        let connections = Opts::new("hapax_gateway_connections", "Open connections by kind of peer");
+        let connections = register(&registry, IntGaugeVec::new(connections, &["kind"])?)?;
         // Create all series at zero: an increase from a missing series would not be detected.
         for outcome in Handled::ALL.map(Handled::name).into_iter().chain(["passed", "unmatched", "malformed"])
         {

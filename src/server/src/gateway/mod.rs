@@ -19,7 +19,7 @@ mod tests;
 pub use config::{GatewayConfig, GatewayLimits, KeyRule, RouteConfig, Unavailable, load};
 
 use crate::http::{self, HttpLimits};
-use crate::server::{Stop, affordable, on_signals, start_log};
+use crate::server::{affordable, on_signals, start_log};
 use anyhow::Context as _;
 use axum::http::Method;
 use caller::Caller;
@@ -58,9 +58,9 @@ pub fn run(config: &GatewayConfig, end_with_stdin: bool) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("hapax").build();
     let runtime = runtime.context("cannot start the runtime")?;
     let ended = runtime.block_on(async {
-        let stop: Stop = on_signals(end_with_stdin)?;
+        let stop = on_signals(end_with_stdin)?;
         let gateway = Gateway::start(config).await?;
-        stop.requested().await;
+        stop.raised().await;
         gateway.leave(config.leave()).await;
         gateway.stop(config.drain()).await;
         Ok(())
@@ -229,6 +229,5 @@ async fn watch_cluster(health: Arc<GatewayHealth>) {
 
 /// The first 16 digits of a key's SHA-256: enough to identify it without revealing it.
 fn hash(key: &[u8]) -> String {
-    let digest = fingerprint::bytes(key).digest;
-    digest[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    crate::values::show_hex(&fingerprint::bytes(key).digest[..8])
 }

@@ -5,7 +5,7 @@ use super::outbox::{End, Item, Outbox, Sink};
 use super::service::Service;
 use super::{Phase, Shared, writer};
 use crate::security::{Identified, OVER_RATE};
-use hapax_core::{Answer, ErrorCode, Refusal, Reply};
+use hapax_core::{Answer, ErrorCode, Refusal};
 use hapax_raft::call::{Call, Caller, Origin};
 use hapax_raft::env::net::{Stream, TcpStream};
 use hapax_raft::export::Export;
@@ -342,7 +342,7 @@ impl<S: Service> Reader<'_, S> {
             drop(export);
             outbox.put(match reply {
                 Ok(reply) => Item::Admin(id, reply),
-                Err(refusal) => Item::Answer(id, Answer { reply: Reply::Error(refusal), witness: None }),
+                Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });
     }
@@ -363,7 +363,7 @@ impl<S: Service> Reader<'_, S> {
             drop(place);
             outbox.put(match changed {
                 Ok(map) => Item::Map(ask.id, map),
-                Err(refusal) => Item::Answer(ask.id, Answer { reply: Reply::Error(refusal), witness: None }),
+                Err(refusal) => Item::Answer(ask.id, Answer::refused(refusal)),
             });
         });
     }
@@ -401,7 +401,7 @@ impl<S: Service> Reader<'_, S> {
 
     fn refuse(&self, id: u64, refusal: Refusal) {
         self.shared.metrics.operations.refused(&refusal);
-        self.outbox.put(Item::Answer(id, Answer { reply: Reply::Error(refusal), witness: None }));
+        self.outbox.put(Item::Answer(id, Answer::refused(refusal)));
     }
 
     fn submit(&self, calls: &mut Vec<Call>) {

@@ -1,10 +1,11 @@
 //! Counters for protocol events and prevented runs.
 
+use super::{counter_vec, register};
 use crate::anomaly::Counts;
 use hapax_core::prevented::Prevented;
 use hapax_core::{Event, Money};
 use parking_lot::Mutex;
-use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
+use prometheus::{IntCounter, IntCounterVec, Registry};
 
 /// Every event, by its stable name.
 const EVENTS: [&str; 15] = [
@@ -40,28 +41,26 @@ pub struct Events {
 
 impl Events {
     pub(super) fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let events = IntCounterVec::new(
-            Opts::new("hapax_events_total", "Protocol events, counted by the shard's leader"),
+        let events = counter_vec(
+            registry,
+            "hapax_events_total",
+            "Protocol events, counted by the shard's leader",
             &["event"],
         )?;
         let prevented_runs = IntCounter::new(
             "hapax_prevented_runs_total",
             "Calls that were prevented from running an operation again, each counted once (estimate)",
         )?;
-        let prevented_value = IntCounterVec::new(
-            Opts::new(
-                "hapax_prevented_value_minor_units_total",
-                "Value at stake in prevented runs, in minor units of the currency (estimate)",
-            ),
+        let prevented_value = counter_vec(
+            registry,
+            "hapax_prevented_value_minor_units_total",
+            "Value at stake in prevented runs, in minor units of the currency (estimate)",
             &["currency"],
         )?;
         prevented_value.with_label_values(&[OTHER]);
-        registry.register(Box::new(events.clone()))?;
-        registry.register(Box::new(prevented_runs.clone()))?;
-        registry.register(Box::new(prevented_value.clone()))?;
         Ok(Self {
             events: EVENTS.iter().map(|event| events.with_label_values(&[event])).collect(),
-            prevented_runs,
+            prevented_runs: register(registry, prevented_runs)?,
             prevented_value,
             currencies: Mutex::default(),
         })

@@ -19,7 +19,29 @@ pub use operations::Operations;
 use crate::anomaly::{Counts, Finding, Signal};
 use hapax_core::ErrorCode;
 use hapax_raft::observe::Anomaly;
-use prometheus::{Encoder as _, Gauge, GaugeVec, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder};
+use prometheus::core::Collector;
+use prometheus::{
+    Encoder as _, Gauge, GaugeVec, IntCounter, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,
+};
+
+/// Registers a metric, and returns it for updates.
+pub(crate) fn register<M: Collector + Clone + 'static>(
+    registry: &Registry,
+    metric: M,
+) -> prometheus::Result<M> {
+    registry.register(Box::new(metric.clone()))?;
+    Ok(metric)
+}
+
+/// Creates and registers a counter with labels.
+pub(crate) fn counter_vec(
+    registry: &Registry,
+    name: &str,
+    help: &str,
+    labels: &[&str],
+) -> prometheus::Result<IntCounterVec> {
+    register(registry, IntCounterVec::new(Opts::new(name, help), labels)?)
+}
 
 /// The metrics of a node.
 pub struct Metrics {
@@ -29,8 +51,8 @@ pub struct Metrics {
     /// Protocol events and prevented runs.
     pub events: Events,
     anomalies: IntCounterVec,
-    proposed_entries: prometheus::IntCounter,
-    proposed_commands: prometheus::IntCounter,
+    proposed_entries: IntCounter,
+    proposed_commands: IntCounter,
     connections: IntGaugeVec,
     closed: IntCounterVec,
     score: GaugeVec,
@@ -44,33 +66,20 @@ impl Metrics {
     /// If two metrics had the same name. The names are fixed, and tests ensure that this never happens.
     pub fn new(version: &str) -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
-        let build = GaugeVec::new(Opts::new("hapax_build_info", "1, with the version"), &["version"])?;
-        build.with_label_values(&[version]).set(1.0);
-        registry.register(Box::new(build))?;
-        let start = Gauge::new("hapax_up", "1 while the process runs")?;
-        start.set(1.0);
-        registry.register(Box::new(start))?;
-        let counter_vec = |name: &str, help: &str, labels: &[&str]| {
-            let metric = IntCounterVec::new(Opts::new(name, help), labels)?;
-            registry.register(Box::new(metric.clone()))?;
-            Ok::<_, prometheus::Error>(metric)
-        };
-        let counter = |name: &str, help: &str| {
-            let metric = prometheus::IntCounter::new(name, help)?;
-            registry.register(Box::new(metric.clone()))?;
-            Ok::<_, prometheus::Error>(metric)
-        };
+        let counter = |name: &str, help: &str| register(&registry, IntCounter::new(name, help)?);
         let gauge_vec = |name: &str, help: &str, labels: &[&str]| {
-            let metric = GaugeVec::new(Opts::new(name, help), labels)?;
-            registry.register(Box::new(metric.clone()))?;
-            Ok::<_, prometheus::Error>(metric)
+            register(&registry, GaugeVec::new(Opts::new(name, help), labels)?)
         };
-        let connections =
-            IntGaugeVec::new(Opts::new("hapax_connections", "Open connections by kind of peer"), &["kind"])?;
-        registry.register(Box::new(connections.clone()))?;
+        gauge_vec("hapax_build_info", "1, with the version", &["version"])?
+            .with_label_values(&[version])
+            .set(1.0);
+        register(&registry, Gauge::new("hapax_up", "1 while the process runs")?)?.set(1.0);
+        let connections = Opts::new("hapax_connections", "Open connections by kind of peer");
+        let connections = register(&registry, IntGaugeVec::new(connections, &["kind"])?)?;
         let anomalies =
-            counter_vec("hapax_node_anomalies_total", "Things that should not happen", &["what"])?;
+            counter_vec(&registry, "hapax_node_anomalies_total", "Things that should not happen", &["what"])?;
         let closed = counter_vec(
+            &registry,
             "hapax_connections_closed_total",
             "Client connections that the node closed, by error code",
             &["code"],

@@ -2,8 +2,9 @@
 //!
 //! The counters of all verbs and replies are created in advance: updating one takes an index and an atomic operation.
 
+use super::{counter_vec, register};
 use hapax_core::{ErrorCode, Refusal, Reply};
-use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
+use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Registry};
 
 /// The verbs, by their stable names.
 const VERBS: [&str; 8] = ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list"];
@@ -42,25 +43,24 @@ pub struct Operations {
 
 impl Operations {
     pub(super) fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let operations = IntCounterVec::new(
-            Opts::new("hapax_operations_total", "Operations answered to clients, by verb and reply"),
+        let operations = counter_vec(
+            registry,
+            "hapax_operations_total",
+            "Operations answered to clients, by verb and reply",
             &["verb", "reply"],
         )?;
-        let latency = HistogramVec::new(
-            HistogramOpts::new(
-                "hapax_operation_duration_seconds",
-                "The time from an operation's arrival at this node to its answer, including waits",
-            )
-            .buckets(LATENCY_BUCKETS.to_vec()),
-            &["verb"],
-        )?;
-        let errors = IntCounterVec::new(
-            Opts::new("hapax_errors_total", "Operations answered with an error, by code"),
+        let latency = HistogramOpts::new(
+            "hapax_operation_duration_seconds",
+            "The time from an operation's arrival at this node to its answer, including waits",
+        );
+        let latency = latency.buckets(LATENCY_BUCKETS.to_vec());
+        let latency = register(registry, HistogramVec::new(latency, &["verb"])?)?;
+        let errors = counter_vec(
+            registry,
+            "hapax_errors_total",
+            "Operations answered with an error, by code",
             &["code", "definite"],
         )?;
-        registry.register(Box::new(operations.clone()))?;
-        registry.register(Box::new(latency.clone()))?;
-        registry.register(Box::new(errors.clone()))?;
         let verbs = VERBS.iter().zip(REPLIES).map(|(verb, replies)| Verb {
             replies: replies
                 .iter()

@@ -1,6 +1,7 @@
 //! The files of a security directory, read at one moment.
 
-use super::{hex, sha256};
+use super::sha256;
+use crate::values::show_hex;
 use anyhow::Context as _;
 use hapax_core::{Access, AccessTable};
 use hapax_tls::{Directory, Files, Tls};
@@ -39,7 +40,7 @@ impl Contents {
         vec![
             ("access_sha256", sha256(self.access.as_bytes())),
             ("ca_sha256", sha256(&self.files.ca)),
-            ("certificate", hex(&tls.credentials().digest)),
+            ("certificate", show_hex(&tls.credentials().digest)),
         ]
     }
 }

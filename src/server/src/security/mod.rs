@@ -12,6 +12,7 @@ pub(crate) use callers::{Identified, OVER_RATE, identify};
 use crate::audit::{Audit, Change};
 use crate::config::Config;
 use crate::metrics::{Families, Kind as MetricKind};
+use crate::values::show_hex;
 use anyhow::{Context as _, bail};
 use contents::Contents;
 use hapax_raft::env::{self, Env};
@@ -207,10 +208,5 @@ pub(crate) fn beside(file: Option<&Path>, dir: &Path) -> PathBuf {
 
 /// The SHA-256 of the bytes, as hex digits.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
-}
-
-/// Bytes as hex digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    show_hex(&Sha256::digest(bytes))
 }

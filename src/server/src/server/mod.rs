@@ -27,7 +27,6 @@ pub(crate) use logging::start as start_log;
 pub use ports::Ports;
 pub(crate) use restore::Restore;
 pub use startup::Running;
-pub use stop::Stop;
 pub(crate) use stop::on_signals;
 pub use world::{Ended, Fatal, Tuning, World, Writers};
 
@@ -67,7 +66,7 @@ pub fn run(mut config: Config, world: World, end_with_stdin: bool) -> anyhow::Re
             tracing::info!("stopped before the cluster was complete");
             return Ok(());
         };
-        stop.requested().await;
+        stop.raised().await;
         running.stop().await
     });
     // Only a compaction may still be running, which can take minutes. Interrupting it loses nothing.

@@ -3,9 +3,9 @@
 //! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes last, and
 //! a node refuses a directory with replicas but no map: a part of a backup is never served.
 
+use super::World;
 use super::health::NodeHealth;
 use super::storage::Storage;
-use super::{Stop, World};
 use crate::backup::{Backup, Manifest, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
@@ -14,6 +14,7 @@ use hapax_raft::config::FJALL_REPLICAS_MAX;
 use hapax_raft::map::{Map, MapNode, Row, Site, Standing, current};
 use hapax_raft::security::Security;
 use hapax_raft::seed::SeedWriter;
+use hapax_raft::stop::StopFlag;
 use hapax_wire::ClusterId;
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ impl Restore<'_> {
         progress(format!("verifying {} records", self.manifest.records()));
         self.manifest.shards.iter().try_for_each(|file| self.backup.verify(file))?;
         let health = NodeHealth::new("restoring", Arc::clone(&world.disk), config, None);
-        let opened = Storage::open(config, world, (&health, &Security::open()), &Stop::new()).await?;
+        let opened = Storage::open(config, world, (&health, &Security::open()), &StopFlag::new()).await?;
         let storage = opened.context("the restore was stopped")?;
         ensure!(storage.dir.is_new(), "node.data_dir: a node was started there in the meantime");
         let (id, name) = (storage.node(), config.node.name.clone());

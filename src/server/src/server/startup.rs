@@ -3,7 +3,7 @@
 use super::health::NodeHealth;
 use super::layout::{first_layout, node_config};
 use super::storage::{CLOSE_WITHIN, Storage};
-use super::{Ports, Stop, VERSION, World};
+use super::{Ports, VERSION, World};
 use crate::anomaly::{Finding, Settings as AnomalySettings, Watch};
 use crate::api;
 use crate::audit::{Audit, Audited, Change};
@@ -24,6 +24,7 @@ use hapax_raft::node::{Node, Stored};
 use hapax_raft::observe::{Anomaly, Observer};
 use hapax_raft::peer::acceptor::PeerAcceptor;
 use hapax_raft::security::Security;
+use hapax_raft::stop::StopFlag;
 use hapax_store::disk::Disk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,7 +56,7 @@ impl Running {
         config: Config,
         world: World,
         ports: Ports,
-        stop: Stop,
+        stop: StopFlag,
     ) -> anyhow::Result<Option<Self>> {
         tracing::info!(name = config.node.name, version = VERSION, "starting");
         let metrics = Arc::new(Metrics::new(VERSION).context("metrics")?);
@@ -167,12 +168,12 @@ impl Running {
 /// Ends a node whose data directory its peers have refused, after it has reported that for a while. The refusal is stored first, so
 /// a restart does no harm. A copy that only waits for the original is not ended: at each start it would serve the shards whose
 /// only voter it has, until a peer answers.
-async fn stop_once_refused(context: Arc<Context>, stop: Stop) {
+async fn stop_once_refused(context: Arc<Context>, stop: StopFlag) {
     context.lives.refused().wait().await;
     loop {
         tokio::time::sleep(Duration::from_millis(context.config.timing.refused_ms)).await;
         if context.lives.save().await.is_ok() {
-            return stop.request();
+            return stop.raise();
         }
     }
 }
@@ -206,7 +207,7 @@ async fn join(
     storage: &Storage,
     metrics: &Arc<Metrics>,
     health: &NodeHealth,
-    stop: &Stop,
+    stop: &StopFlag,
 ) -> anyhow::Result<Option<Arc<Node>>> {
     let disk = world.disk.as_ref();
     // Must happen before anything is written to the log, and before a peer is accepted.
@@ -216,7 +217,7 @@ async fn join(
     let acceptor = PeerAcceptor::start(listener, told, world.env.clone(), lives);
     let formed = tokio::select! {
         formed = form(config, told, &acceptor, disk, storage, recalled, health) => formed.map(Some),
-        () = stop.requested() => Ok(None),
+        () = stop.raised() => Ok(None),
     };
     let checked = formed.and_then(|map| {
         map.as_ref().map_or(Ok(()), |map| check_map(config, map))?;

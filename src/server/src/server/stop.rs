@@ -1,42 +1,13 @@
 //! Stop requests.
 
+use hapax_raft::stop::StopFlag;
 use std::io::Read as _;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
-
-/// A stop request, made at most once; clones share it.
-#[derive(Clone, Debug)]
-pub struct Stop(watch::Sender<bool>);
-
-impl Stop {
-    /// No request yet.
-    #[must_use]
-    pub fn new() -> Self {
-        Self(watch::Sender::new(false))
-    }
-
-    /// Requests the stop.
-    pub fn request(&self) {
-        self.0.send_replace(true);
-    }
-
-    /// Waits for the request.
-    pub async fn requested(&self) {
-        // This handle keeps the channel open.
-        let _told = self.0.subscribe().wait_for(|told| *told).await.is_ok();
-    }
-}
-
-impl Default for Stop {
-    fn default() -> Self {
-        Self::new()
-    }
-}
 
 /// A stop request triggered by SIGTERM, SIGINT or the end of standard input. A second signal ends the process
 /// immediately. SIGHUP, from a closed terminal or a log rotation that signals all processes, is ignored.
-pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<Stop> {
-    let stop = Stop::new();
+pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<StopFlag> {
+    let stop = StopFlag::new();
     let (mut terms, mut interrupts) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let mut hangups = signal(SignalKind::hangup())?;
     hapax_raft::task::spawn(async move {
@@ -52,7 +23,7 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<Stop> {
                 _ = interrupts.recv() => {}
             }
             if first {
-                told.request();
+                told.raise();
             } else {
                 tracing::warn!("second signal to stop: stopping immediately");
                 std::process::exit(1);
@@ -65,7 +36,7 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<Stop> {
         std::thread::Builder::new().name("hapax-stdin".to_owned()).spawn(move || {
             let mut discarded = [0; 64];
             while std::io::stdin().lock().read(&mut discarded).is_ok_and(|read| read > 0) {}
-            told.request();
+            told.raise();
         })?;
     }
     Ok(stop)

@@ -1,13 +1,14 @@
 //! The data directory: lock, identity, log and records, with the threads that write them.
 
+use super::health::NodeHealth;
 use super::records::{self, Opened};
 use super::world::{Ended, World};
-use super::{Stop, health::NodeHealth};
 use crate::config::Config;
 use anyhow::Context as _;
 use hapax_raft::env::Env;
 use hapax_raft::ids::NodeId;
 use hapax_raft::security::Security;
+use hapax_raft::stop::StopFlag;
 use hapax_store::identity::{DataDir, Expected};
 use hapax_store::log::{Log, LogConfig, LogError, LogWriter};
 use hapax_store::records::RecordStore;
@@ -32,7 +33,7 @@ impl Storage {
         config: &Config,
         world: &World,
         (health, security): (&NodeHealth, &Arc<Security>),
-        stop: &Stop,
+        stop: &StopFlag,
     ) -> anyhow::Result<Option<Self>> {
         let disk = &world.disk;
         let path = &config.node.data_dir;
@@ -46,7 +47,7 @@ impl Storage {
         let node = NodeId::from_u64(dir.identity().node_id);
         let opened = tokio::select! {
             opened = records::open(config, world, &log, node, (health, security)) => opened?,
-            () = stop.requested() => return Ok(None),
+            () = stop.raised() => return Ok(None),
         };
         let Opened { store: records, writer, was_damaged } = opened;
         let writers_ended = world.writers.start(log_writer, writer, &world.env)?;

@@ -11,6 +11,7 @@ use hapax_core::{Outcome, OutcomeClass, Payload, PolicyTable};
 use hapax_raft::ids::NodeId;
 use hapax_raft::map::edit::EditError;
 use hapax_raft::map::{Change, SettingsUpdate};
+use hapax_raft::stop::StopFlag;
 use hapax_wire::peer::{KnownLife, Life, Lives};
 use std::path::Path;
 use std::time::Duration;
@@ -66,7 +67,7 @@ async fn start(config: Config, ports: Ports) -> anyhow::Result<Running> {
     let mut world = World::real();
     // So that records are in tables soon.
     world.tuning.records.engine.table_bytes_min = 1;
-    let started = Running::start(config, world, ports, Stop::new()).await?;
+    let started = Running::start(config, world, ports, StopFlag::new()).await?;
     Ok(started.expect("nobody told it to stop"))
 }
 
@@ -234,7 +235,7 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
     let (config, ports) = node(dir.path()).await;
     drop(ports);
     for is_first in [true, false] {
-        let ((config, ports), mut world, stop) = (again(&config).await, World::real(), Stop::new());
+        let ((config, ports), mut world, stop) = (again(&config).await, World::real(), StopFlag::new());
         world.tuning.timing.refused_ms = 0;
         let running = Running::start(config, world, ports, stop.clone()).await.unwrap().unwrap();
         if is_first {
@@ -244,7 +245,7 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
             let known = vec![KnownLife { node: context.config.node.as_u64(), life }];
             context.lives.receive(NodeId::from_u64(7 << 20), &Lives { known, ..Lives::default() }).await;
         }
-        tokio::time::timeout(Duration::from_secs(30), stop.requested()).await.expect("it stops itself");
+        tokio::time::timeout(Duration::from_secs(30), stop.raised()).await.expect("it stops itself");
         let text = format!("{:#}", running.stop().await.unwrap_err());
         assert!(text.contains("this data directory is older"), "{text}");
     }
@@ -341,7 +342,7 @@ async fn a_node_that_waits_for_others_says_so_and_can_be_stopped() {
     }
     config.cluster.replication = Some(3);
     let http = ports.http.local_addr().unwrap();
-    let stop = Stop::new();
+    let stop = StopFlag::new();
     let starting = tokio::spawn(Running::start(config, World::real(), ports, stop.clone()));
     let told = async {
         loop {
@@ -354,7 +355,7 @@ async fn a_node_that_waits_for_others_says_so_and_can_be_stopped() {
         }
     };
     tokio::time::timeout(Duration::from_secs(30), told).await.expect("it tells whom it waits for");
-    stop.request();
+    stop.raise();
     let ended = tokio::time::timeout(Duration::from_secs(30), starting).await.expect("it stops").unwrap();
     assert!(ended.unwrap().is_none());
 }

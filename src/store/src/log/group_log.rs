@@ -325,7 +325,8 @@ fn append_bytes(entries: &[LogEntry]) -> usize {
     entries.iter().map(|entry| record_bytes(entry.payload.len())).sum::<usize>() + WRITE_HEADER_SHARE_BYTES
 }
 
-fn signal() -> (Done, oneshot::Receiver<Result<(), LogError>>) {
+/// A callback for the writer, and the receiver of its result.
+pub(super) fn signal() -> (Done, oneshot::Receiver<Result<(), LogError>>) {
     let (sender, receiver) = oneshot::channel();
     let done = move |result| {
         // The caller may have stopped waiting.

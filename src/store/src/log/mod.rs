@@ -38,7 +38,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::RwLock;
-use tokio::sync::oneshot;
 
 use crate::disk::{Disk, SpaceNeeded};
 
@@ -223,13 +222,9 @@ impl Log {
     /// # Errors
     /// [`LogError::Io`] if the log has failed, [`LogError::Stopped`] if it was already stopped.
     pub async fn flush_and_stop(&self) -> Result<(), LogError> {
-        let (sender, receiver) = oneshot::channel();
-        let done = move |result| {
-            // The caller may have stopped waiting.
-            let _gone = sender.send(result);
-        };
-        self.alive.0.queue.push(Op::Stop, Some(Box::new(done)), 0, None)?;
-        receiver.await.unwrap_or(Err(LogError::Stopped))
+        let (done, stopped) = group_log::signal();
+        self.alive.0.queue.push(Op::Stop, Some(done), 0, None)?;
+        stopped.await.unwrap_or(Err(LogError::Stopped))
     }
 }
 

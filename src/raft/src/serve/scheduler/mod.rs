@@ -591,10 +591,10 @@ impl Scheduler {
     }
 
     fn refuse(&mut self, id: CallId, refusal: Refusal) {
-        self.answer(id, Answer { reply: Reply::Error(refusal), witness: None }, None);
+        self.answer(id, Answer::refused(refusal), None);
     }
 }
 
 fn refuse(call: QueuedCall, refusal: Refusal) -> Action {
-    Action::Answer(call, Answer { reply: Reply::Error(refusal), witness: None }, None)
+    Action::Answer(call, Answer::refused(refusal), None)
 }

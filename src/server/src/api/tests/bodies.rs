@@ -2,7 +2,7 @@
 
 use super::*;
 use hapax_core::request::Ask;
-use hapax_core::{Blob, Fingerprint, Payload, Token};
+use hapax_core::{Blob, Fingerprint, Nonce, Payload, Token};
 
 const AT: &str = r#""operation":"payments.charge","key":"order-991""#;
 const UUID_4: &str = "6f1c4a52-9d7e-4c0b-8f3a-2b1d0e9c8a77";

@@ -1,10 +1,9 @@
 //! Answers and errors as text for people.
 
-use super::Shown;
+use super::{Shown, plain_table};
 use crate::cli::paste;
 use crate::times::{span, utc};
 use crate::values::{show_hex, show_money};
-use comfy_table::{Table, presets};
 use hapax_core::outcome::Metadata;
 use hapax_core::reply::{Ended, Granted, InDoubtReply, Replayed};
 use hapax_core::view::{Row, View};
@@ -37,11 +36,10 @@ pub(in crate::cli) struct Columns {
 
 /// Records as a table.
 pub(in crate::cli) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
-    let mut table = Table::new();
     let first = [columns.tenant.then_some("TENANT"), columns.operation.then_some("OPERATION")];
     let first = first.into_iter().flatten();
-    let header = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]);
-    table.load_style(presets::NOTHING).set_header(header);
+    let header: Vec<&str> = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]).collect();
+    let mut table = plain_table(&header);
     for Row { address, view } in rows {
         let time = |time: Option<LogTime>| time.map_or(String::new(), |time| utc(time.0));
         let state = match view.class {

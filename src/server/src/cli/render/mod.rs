@@ -11,6 +11,7 @@ use human::{answer as human_answer, error as human_error, rows as human_rows};
 pub(super) use json::text as json_text;
 use json::{answer as json_answer, error as json_error, page as json_page};
 
+use comfy_table::{Table, presets};
 use hapax_core::view::Row;
 use hapax_core::{Answer, ErrorCode};
 use std::io::{self, Write};
@@ -71,14 +72,31 @@ impl Screen {
         self.out(human_rows(rows, more, columns).as_bytes())
     }
 
+    /// Prints a result in the chosen format.
+    pub(super) fn show(self, json: &serde_json::Value, text: &str) -> io::Result<()> {
+        if self.json { self.json(json) } else { self.out(text.as_bytes()) }
+    }
+
     /// Writes one JSON object and a newline.
     pub(super) fn json(self, value: &serde_json::Value) -> io::Result<()> {
         self.out(format!("{value}\n").as_bytes())
     }
 }
 
+/// An empty table without borders.
+pub(super) fn plain_table(titles: &[&str]) -> Table {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_header(titles);
+    table
+}
+
 fn quiet(mut out: impl Write, text: &[u8]) -> io::Result<()> {
-    match out.write_all(text).and_then(|()| out.flush()) {
+    ignore_broken_pipe(out.write_all(text).and_then(|()| out.flush()))
+}
+
+/// It is not an error if the reader has gone.
+pub(super) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
     }

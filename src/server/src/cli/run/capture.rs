@@ -1,5 +1,6 @@
 //! The command's output: passed through as it arrives, and captured up to a limit.
 
+use crate::cli::render::ignore_broken_pipe;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -39,7 +40,7 @@ impl Streams {
 impl Own {
     /// Writes and flushes; the command continues if the reader has gone.
     pub(super) fn write(self, bytes: &[u8]) -> io::Result<()> {
-        no_reader(match self {
+        ignore_broken_pipe(match self {
             Self::Out => write_all(io::stdout().lock(), bytes),
             Self::Err => write_all(io::stderr().lock(), bytes),
         })
@@ -66,14 +67,6 @@ fn write_all(mut to: impl Write + AsFd, mut bytes: &[u8]) -> io::Result<()> {
             }
             Err(error) => return Err(error),
         }
-    }
-}
-
-/// It is not an error if the reader has gone.
-fn no_reader(written: io::Result<()>) -> io::Result<()> {
-    match written {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written,
     }
 }
 
@@ -137,7 +130,7 @@ pub(super) async fn copy(
         };
         if let Err(error) = passed_on {
             to = None;
-            if let Err(error) = no_reader(Err(error)) {
+            if let Err(error) = ignore_broken_pipe(Err(error)) {
                 capture.is_cut = true;
                 let text = format!("hapax: the command's output can no longer be shown: {error}\n");
                 // This may be the very stream that cannot be written.

@@ -231,7 +231,7 @@ impl RunArgs {
             self.command.iter().flat_map(|word| [word.as_bytes(), b"\0"].concat()).collect();
         if let Some(digest) = input {
             request.extend_from_slice(b"\0stdin:");
-            request.extend(digest.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()));
+            request.extend(crate::values::show_hex(&digest).bytes());
         }
         request
     }
