@@ -6,12 +6,12 @@
 //! **Definite or not**: an error is returned as definite only if no copy of the call was
 //! left without a definite answer.
 
+use crate::backoff::Backoff;
 use crate::client::Inner;
 use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::fork;
 use crate::link::{Link, Purpose};
-use crate::pause::Pause;
 use crate::routes::Addr;
 use hapax_core::request::{ClaimAsk, GetAsk};
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, limits};
@@ -63,7 +63,7 @@ impl Inner {
         }
         let shard = request.ask.shard(self.routes.shards());
         let mut request = Arc::new(request);
-        let mut pause = Pause::new(self.config.retry_backoff);
+        let mut pause = Backoff::new(self.config.retry_backoff);
         let (mut hops, mut tries, mut avoid) = (0, 0, None);
         // The error of an earlier copy is more useful than "no time left for another".
         let mut met: Option<Error> = None;

@@ -1,5 +1,6 @@
 //! The client: a handle on a cluster.
 
+use crate::backoff::Backoff;
 use crate::cache::Cache;
 use crate::call::Until;
 use crate::config::ClientConfig;
@@ -7,7 +8,6 @@ use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::execute::Slots;
 use crate::fork::Home;
-use crate::pause::Pause;
 use crate::pool::Pool;
 use crate::routes::{Addr, Routes};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -348,7 +348,7 @@ impl Inner {
     /// # Errors
     /// Always definite.
     pub(crate) async fn learn_first(&self, deadline: Instant) -> Result<(), Error> {
-        let mut pause = Pause::new(self.config.retry_backoff);
+        let mut pause = Backoff::new(self.config.retry_backoff);
         loop {
             let error = match self.refresh(deadline).await {
                 Ok(()) => {

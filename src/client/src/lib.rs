@@ -69,6 +69,7 @@
 //! target system reject a holder that was replaced, and [`Execution::checkpoint`] lets the next attempt continue where
 //! the last one stopped.
 
+mod backoff;
 mod batch;
 mod cache;
 mod call;
@@ -86,7 +87,6 @@ pub mod keys;
 pub mod layer;
 mod link;
 mod listing;
-mod pause;
 mod pool;
 mod reply;
 mod routes;

@@ -1,11 +1,11 @@
 //! One connection to each node, opened on first use and reopened when lost.
 
+use crate::backoff::Backoff;
 use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::fork::Home;
 use crate::link::{Link, dial};
-use crate::pause::Pause;
 use crate::routes::{Addr, Routes};
 use hapax_core::ErrorCode;
 use hapax_wire::ClusterId;
@@ -42,7 +42,7 @@ struct Node {
 }
 
 struct Dial {
-    pause: Pause,
+    pause: Backoff,
     not_before: Option<Instant>,
 }
 
@@ -121,7 +121,7 @@ impl Pool {
             return Err(Error::definite(ErrorCode::Unavailable, "too many node addresses"));
         }
         let fresh = || {
-            let dial = Dial { pause: Pause::new(self.shared.config.connect_backoff), not_before: None };
+            let dial = Dial { pause: Backoff::new(self.shared.config.connect_backoff), not_before: None };
             Arc::new(Node { link: RwLock::new(None), dial: Arc::new(Mutex::new(dial)) })
         };
         Ok(Arc::clone(nodes.entry(Arc::clone(addr)).or_insert_with(fresh)))

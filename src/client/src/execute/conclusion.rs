@@ -7,10 +7,10 @@
 use super::guard::Running;
 use super::holding::{Holding, Mark};
 use super::payload::omit_result;
+use crate::backoff::Backoff;
 use crate::client::Client;
 use crate::env;
 use crate::error::Error;
-use crate::pause::Pause;
 use crate::reply::{CompleteReply, Replied};
 use hapax_core::request::{CompleteAsk, ReleaseAsk};
 use hapax_core::{Answer, ErrorCode, Reason, Reply};
@@ -123,7 +123,7 @@ pub(super) async fn deliver(mut running: Running, mut conclusion: Conclusion) ->
 async fn offer(holding: &Holding, mut conclusion: Conclusion) {
     let (env, address) = (holding.client().env(), holding.address());
     let until = env::after(env.now(), OFFERED_FOR);
-    let mut pause = Pause::new(OFFER_PAUSE);
+    let mut pause = Backoff::new(OFFER_PAUSE);
     loop {
         env::sleep(pause.next(env)).await;
         match conclusion.send(holding).await.map(|answer| answer.reply) {

@@ -6,10 +6,10 @@
 //! notified to stop.
 
 use super::ending::{Fresh, HoldError};
+use crate::backoff::Backoff;
 use crate::claim::ClaimRequest;
 use crate::client::Client;
 use crate::env::{self, Env, Instant, Task};
-use crate::pause::Pause;
 use crate::reply::{RenewReply, act_until};
 use hapax_core::reply::{Granted, Renewed};
 use hapax_core::request::RenewAsk;
@@ -251,7 +251,7 @@ impl Holding {
 
     /// Waits for the next heartbeat and renews, unless a checkpoint has renewed the lease meanwhile. Retries after a
     /// backoff until the lease is lost.
-    async fn beat(&self, pause: &mut Pause) {
+    async fn beat(&self, pause: &mut Backoff) {
         let (beat_at, act_until) = self.lease.lock().times();
         env::sleep_until(self.env().timer(beat_at)).await;
         if self.lease.lock().beat_at > beat_at {
@@ -292,7 +292,7 @@ fn times(sent: Instant, lease_left_ms: u64) -> (Instant, Instant) {
 
 /// Renews a lease until its holder stops, and reports the lease as lost if renewing fails for too long.
 async fn beat(holding: Arc<Holding>) {
-    let mut pause = Pause::new(holding.client.inner().config.retry_backoff);
+    let mut pause = Backoff::new(holding.client.inner().config.retry_backoff);
     while !holding.was_lost() {
         let (_, act_until) = holding.lease.lock().times();
         let _in_time = env::by(holding.env().timer(act_until), holding.beat(&mut pause)).await;

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 /// The backoff state of one operation.
 #[derive(Clone, Debug)]
-pub(crate) struct Pause {
+pub(crate) struct Backoff {
     first: Duration,
     longest: Duration,
     next: Duration,
 }
 
-impl Pause {
+impl Backoff {
     /// A backoff from `first` to `longest`.
     pub(crate) fn new((first, longest): (Duration, Duration)) -> Self {
         Self { first, longest, next: first }
@@ -38,8 +38,8 @@ mod tests {
     #[test]
     fn it_doubles_up_to_its_longest_and_begins_again() {
         let env = Env::real();
-        let mut pause = Pause::new((Duration::from_millis(10), Duration::from_millis(35)));
-        let within = |pause: &mut Pause, length_ms: u64| {
+        let mut pause = Backoff::new((Duration::from_millis(10), Duration::from_millis(35)));
+        let within = |pause: &mut Backoff, length_ms: u64| {
             let taken = pause.next(&env);
             let length = Duration::from_millis(length_ms);
             assert!(taken >= length / 2 && taken <= length, "{taken:?} for {length:?}");
