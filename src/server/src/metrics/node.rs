@@ -52,7 +52,7 @@ pub fn of_disk(families: &mut Families, free_bytes: u64, reserve_bytes: u64, mer
     families.single(Kind::Gauge, "hapax_disk_free_bytes", help, float(free_bytes));
     let help = "storage.reserve_bytes: new claims are refused while less than this plus hapax_disk_merge_bytes is free";
     families.single(Kind::Gauge, "hapax_disk_reserve_bytes", help, float(reserve_bytes));
-    let help = "Bytes that the next merge of the record store may write before the old tables are deleted";
+    let help = "Bytes that the record store is about to write: its pending changes, and its next merge";
     families.single(Kind::Gauge, "hapax_disk_merge_bytes", help, float(merge_bytes));
 }
 

@@ -1,22 +1,33 @@
-//! Free space that one component of a node is about to use.
+//! Free space that the record store is about to use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Free space, in bytes, that one component of a node is about to use and the others must leave free. Clones share the
+/// Free space, in bytes, that the record store is about to use and other components must leave free. Clones share the
 /// value.
 #[derive(Clone, Debug, Default)]
-pub struct SpaceNeeded(Arc<AtomicU64>);
+pub struct SpaceNeeded(Arc<Parts>);
+
+#[derive(Debug, Default)]
+struct Parts {
+    merge_bytes: AtomicU64,
+    batch_bytes: AtomicU64,
+}
 
 impl SpaceNeeded {
-    /// Sets the value.
-    pub fn set(&self, bytes: u64) {
-        self.0.store(bytes, Ordering::Relaxed);
+    /// Sets what the next merge needs.
+    pub fn set_merge(&self, bytes: u64) {
+        self.0.merge_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// The current value.
+    /// Replaces what one shard needs to write its pending changes.
+    pub fn replace_batch(&self, old_bytes: u64, new_bytes: u64) {
+        self.0.batch_bytes.fetch_add(new_bytes.wrapping_sub(old_bytes), Ordering::Relaxed);
+    }
+
+    /// What the next merge and the pending changes of all shards need together.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.merge_bytes.load(Ordering::Relaxed).saturating_add(self.0.batch_bytes.load(Ordering::Relaxed))
     }
 }

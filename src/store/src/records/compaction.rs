@@ -5,17 +5,17 @@
 
 use super::engine::RESERVED_FROM;
 use crate::codec::record::{decode_record, encode_record_at, peek_review_at};
-use hapax_core::{LogTime, State};
+use hapax_core::{LogTime, Record, State};
 
-/// What to do with a row.
+/// What to do with a row, or with a record in memory.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
+pub(crate) enum Decision<Smaller = Vec<u8>> {
     /// It is still needed, or cannot be decoded: reads detect damage, and reclaiming must not hide it.
     Keep,
     /// The record is absent.
     Drop,
-    /// The record is spent: only its memory is left, encoded in this value.
-    Shrink(Vec<u8>),
+    /// The record is spent: only this, its memory, is left.
+    Shrink(Smaller),
 }
 
 /// Decides about a row at the log time `before`.
@@ -29,11 +29,20 @@ pub(crate) fn decide(key: &[u8], value: &[u8], before: LogTime) -> Decision {
     let Ok(record) = decode_record(key, value) else {
         return Decision::Keep;
     };
+    match decide_record(&record, before) {
+        Decision::Keep => Decision::Keep,
+        Decision::Drop => Decision::Drop,
+        Decision::Shrink(spent) => Decision::Shrink(encode_record_at(key, &spent)),
+    }
+}
+
+/// Decides about a record at the log time `before`.
+pub(crate) fn decide_record(record: &Record, before: LogTime) -> Decision<Record> {
     let was_completed = matches!(record.state, State::Completed(_));
     match record.settle(before) {
         None => Decision::Drop,
         Some(spent) if was_completed && matches!(spent.state, State::Spent(_)) => {
-            Decision::Shrink(encode_record_at(key, &spent))
+            Decision::Shrink(spent.into_owned())
         }
         Some(_) => Decision::Keep,
     }

@@ -70,12 +70,12 @@ pub struct RecordConfig {
     pub sync_bytes: usize,
     /// …or once the oldest unsynced batch reaches this age, ms.
     pub sync_ms: u64,
-    /// If the file system has less free space than this, nothing is written, because a failed write stops the engine.
-    /// Applied changes wait in memory, and are in the log; 0 always writes. Must be less than the log's reserve, so
-    /// that the log refuses first.
+    /// If the file system has less free space than this, the disk counts as full. Batches leave a quarter of it, because
+    /// a failed write stops the engine; their changes wait in memory, and are in the log. 0 always writes. Must be less
+    /// than the log's reserve, so that the log refuses first.
     pub reserve_bytes: u64,
-    /// Through this the store reports how much the engine's next merge may write, so that other components keep it
-    /// free.
+    /// Through this the store reports how much its pending changes and the engine's next merge may write, so that other
+    /// components keep it free.
     pub space_needed: SpaceNeeded,
     /// For engines that do not reclaim by themselves: the interval between two steps of the sweep, ms.
     pub sweep_ms: u64,

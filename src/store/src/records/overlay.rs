@@ -10,9 +10,11 @@
 //! The code that proposes entries limits the changes (see `ShardRecords::has_room`); the cache has a size limit.
 
 use super::cache::Cache;
+use super::compaction::{Decision, decide_record};
+use super::room::BatchSize;
 use super::scan::{PendingRows, merge_newest};
 use crate::address_map::AddressMap;
-use hapax_core::{Address, Record};
+use hapax_core::{Address, LogTime, Record};
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
@@ -119,6 +121,34 @@ impl Overlay {
         self.writing_bytes = std::mem::take(&mut self.changed_bytes);
         self.writing = Some(Arc::clone(&job));
         job
+    }
+
+    /// Reduces the changes to what is left of them at the log time `before`, as a compaction would, and returns the size
+    /// of everything that is pending then.
+    pub(crate) fn reclaim(&mut self, before: LogTime) -> BatchSize {
+        let mut size = BatchSize { record_bytes: self.writing_bytes, removal_bytes: 0 };
+        self.changed_bytes = 0;
+        for (address, record) in &mut self.changed {
+            match record.as_deref().map(|record| decide_record(record, before)) {
+                None | Some(Decision::Keep) => {}
+                Some(Decision::Drop) => *record = None,
+                Some(Decision::Shrink(spent)) => *record = Some(Arc::new(spent)),
+            }
+            let bytes = footprint(address, record.as_deref());
+            self.changed_bytes += bytes;
+            match record {
+                Some(_) => size.record_bytes += bytes,
+                None => size.removal_bytes += address.canonical().len(),
+            }
+        }
+        size
+    }
+
+    /// The size of the changes that [`Overlay::reclaim`] would reduce at the log time `before`, bytes.
+    pub(crate) fn reclaimable_bytes(&self, before: LogTime) -> usize {
+        let records = self.changed.iter().filter_map(|(address, record)| Some((address, record.as_deref()?)));
+        let ended = records.filter(|(_, record)| decide_record(record, before) != Decision::Keep);
+        ended.map(|(address, record)| footprint(address, Some(record))).sum()
     }
 
     /// Moves a part of the written job into the cache. Until [`Overlay::retire`], the job itself still takes

@@ -3,12 +3,30 @@
 //! A failed write stops the engine, so little is written below the reserve. But some writes are needed: the log is
 //! purged, and ended records are reclaimed, only up to what the engine has on disk. If the store wrote nothing until
 //! there was space, it would wait for something that waits for it.
+//!
+//! A shard's pending changes can only be written together. Claims therefore leave room for them ([`batch_needs`]). If
+//! something else has taken that room, the writer leaves out the records that end meanwhile, so the batch fits at last.
 
 /// Below this, not even a position is written: it takes one or two blocks in several files.
 const LEAST_BYTES: u64 = 1 << 20;
 
-/// How many copies of a batch may be on disk at the same time: in the journal, in a table, and in a merged table.
-const COPIES: u64 = 4;
+/// How many copies of a batch may be on disk at the same time: in the journal and in a table, or in a table and in a
+/// merged table.
+const COPIES: u64 = 2;
+
+/// The space that a batch of this size needs.
+pub(super) fn batch_needs(bytes: usize) -> u64 {
+    (bytes as u64).saturating_mul(COPIES)
+}
+
+/// The size of a batch, bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct BatchSize {
+    /// Of its records.
+    pub(super) record_bytes: usize,
+    /// Of the keys that it removes.
+    pub(super) removal_bytes: usize,
+}
 
 /// The space that merges must leave to the writer; 0 if there is no reserve.
 pub(super) fn left_by_merges(reserve_bytes: u64) -> u64 {
@@ -36,8 +54,15 @@ impl Room {
 
     /// Whether a batch with this many bytes of records may be written; 0 means only a position.
     pub(super) fn takes(self, record_bytes: usize) -> bool {
-        let needed = (record_bytes as u64).saturating_mul(COPIES).saturating_add(self.reserve_bytes / 4);
-        self.is_enough() || (self.is_there() && (record_bytes == 0 || self.free_bytes >= needed))
+        self.takes_batch(BatchSize { record_bytes, removal_bytes: 0 })
+    }
+
+    /// Whether a batch may be written. Records leave a quarter of the reserve; removals, which free space, may use it.
+    pub(super) fn takes_batch(self, size: BatchSize) -> bool {
+        let (records, removals) = (batch_needs(size.record_bytes), batch_needs(size.removal_bytes));
+        let has_room_for_records = records == 0 || self.free_bytes >= records + self.reserve_bytes / 4;
+        let has_room_for_all = removals == 0 || self.free_bytes >= records + removals + LEAST_BYTES;
+        self.is_there() && has_room_for_records && has_room_for_all
     }
 }
 
@@ -45,14 +70,23 @@ impl Room {
 mod tests {
     use super::*;
 
+    fn room(free_mib: u64) -> Room {
+        Room { reserve_bytes: 128 << 20, free_bytes: free_mib << 20 }
+    }
+
     #[test]
     fn a_position_is_written_almost_always_and_records_leave_a_quarter_of_the_reserve() {
-        let room = |free_mib: u64| Room { reserve_bytes: 128 << 20, free_bytes: free_mib << 20 };
-        assert!(room(128).takes(usize::MAX));
-        assert!(room(127).takes(23 << 20) && !room(127).takes(24 << 20));
-        assert!(room(33).takes(1 << 18) && !room(32).takes(1));
+        assert!(room(128).takes(48 << 20) && !room(128).takes(49 << 20), "also if the reserve is free");
+        assert!(room(33).takes(1 << 19) && !room(32).takes(1));
         assert!(room(1).takes(0) && !room(0).takes(0) && !room(0).is_there());
         let unbounded = Room { reserve_bytes: 0, free_bytes: u64::MAX };
-        assert!(unbounded.takes(usize::MAX) && unbounded.is_there());
+        assert!(unbounded.takes(1 << 30) && unbounded.is_there());
+    }
+
+    #[test]
+    fn removals_may_use_the_last_quarter() {
+        let removals = BatchSize { record_bytes: 0, removal_bytes: 4 << 20 };
+        assert!(room(9).takes_batch(removals) && !room(8).takes_batch(removals));
+        assert!(!room(9).takes_batch(BatchSize { record_bytes: 1, ..removals }));
     }
 }

@@ -40,6 +40,8 @@ pub struct RecordWriter {
     sweep: Sweep,
     /// When to check the engine's merges again.
     merges_next_ms: u64,
+    /// The last step in which ended records were left out of batches without room.
+    reclaimed_at_ms: Option<u64>,
 }
 
 /// The position of the sweep.
@@ -74,6 +76,7 @@ impl RecordWriter {
             rests: false,
             sweep: Sweep::default(),
             merges_next_ms: 0,
+            reclaimed_at_ms: None,
         }
     }
 
@@ -224,7 +227,7 @@ impl RecordWriter {
             return Ok(Due::In(left_ms));
         }
         // Checked before each batch: the previous one may have used up the space.
-        if !self.shared.room().takes(pending.pending_bytes) {
+        if !self.has_room_for(shard, &pending, now_ms) {
             // A full disk must not delay a shutdown.
             return Ok(if closing { Due::No } else { Due::In(IDLE_MS) });
         }
@@ -242,6 +245,20 @@ impl RecordWriter {
         self.waiting_since_ms.remove(&shard.id());
         // If the batch had been delayed, newer changes are still pending; write them too before closing.
         if closing && shard.pending().has_moved { Ok(Due::In(0)) } else { Ok(Due::No) }
+    }
+
+    /// Whether the disk has room for a shard's batch, if need be without the records that have ended.
+    fn has_room_for(&mut self, shard: &ShardRecords, pending: &Pending, now_ms: u64) -> bool {
+        let room = self.shared.room();
+        if room.takes(pending.pending_bytes) {
+            return true;
+        }
+        // It reads all changes under the shard's lock: not in every step.
+        if self.reclaimed_at_ms.is_some_and(|at| at < now_ms && now_ms < at + IDLE_MS) {
+            return false;
+        }
+        self.reclaimed_at_ms = Some(now_ms);
+        room.takes_batch(shard.reclaim_pending())
     }
 
     /// Whether a caller waits for a batch, its end or a sync, or a shard has collected half of its next batch: if the

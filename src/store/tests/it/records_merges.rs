@@ -1,8 +1,9 @@
 //! Merges of the engine on a small disk: their room is kept free, and they give back what they replaced.
 
-use crate::records_support::{Home, Replica, batch, claim, complete, disk_bytes, token};
-use hapax_store::disk::{Disk, DiskFile, DiskLock, OpenMode, RealDisk, SpaceNeeded};
-use hapax_store::records::EngineKind;
+use crate::records_support::{Home, Replica, at, batch, claim, complete, disk_bytes, release, token};
+use hapax_core::LogTime;
+use hapax_store::disk::{Disk, DiskFile, DiskLock, OpenMode, RealDisk, SimDisk, SpaceNeeded};
+use hapax_store::records::{EngineKind, MemoryEngine};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -121,6 +122,52 @@ fn a_merge_takes_nothing_of_the_reserve_where_claims_are_refused_in_time() {
     let least = disk.least_free.load(Ordering::Relaxed);
     assert!(least >= RESERVE / 2, "{least} bytes were left after {stored} MiB");
     keep_a_mib(&mut replica, 999);
+}
+
+/// Completes `keys` keys with 10 kB each, for a second, and writes nothing.
+fn keep_pending(replica: &mut Replica, keys: u32) {
+    let index = replica.state.index + 1;
+    replica.apply(&batch(1, (0..keys).map(|key| claim(key.into(), 1, 1_000)).collect()));
+    let done = (0..keys).map(|key| complete(key.into(), token(index, key), &[7; 10_400], 1_000));
+    replica.apply(&batch(1, done.collect()));
+}
+
+/// Claims once took the room of a large batch, and the writer then waited for the log, which waited for the writer.
+#[test]
+fn claims_leave_room_for_the_changes_that_wait_to_be_written() {
+    let (home, _, needed) = small_home();
+    let mut replica = home.replica();
+    keep_pending(&mut replica, 200);
+    assert!(needed.bytes() >= 4 * MIB, "{} bytes for a table and its merge", needed.bytes());
+    replica.sync();
+    assert!(needed.bytes() < 3 * MIB, "{} bytes for the merge alone", needed.bytes());
+}
+
+#[test]
+fn a_batch_without_room_is_written_once_its_records_have_ended() {
+    let disk = SimDisk::new();
+    let mut home = Home::memory(MemoryEngine::new(), disk.clone());
+    home.config.reserve_bytes = RESERVE;
+    let mut replica = home.replica();
+    // An older version of one of the records.
+    replica.apply(&batch(1, vec![claim(0, 9, 1_000_000), release(0, token(1, 0))]));
+    replica.sync();
+    keep_pending(&mut replica, 200);
+    disk.limit_capacity(Some(disk.used() + 3 * MIB / 2));
+    (0..10).for_each(|_| replica.write());
+    assert_eq!((replica.shard.durable(), replica.contents().len()), (at(1), 200), "they wait in memory");
+
+    let due_bytes = |ms| replica.shard.look_for_expired(LogTime(ms)).expect("no error").due_bytes;
+    assert!(due_bytes(900) == 0 && due_bytes(1_100) > MIB, "the leader learns that log time must advance");
+    replica.apply(&batch(1_100, Vec::new()));
+    (0..3).for_each(|_| replica.write());
+    assert_eq!(replica.settled(LogTime(1_100)).len(), 200, "their memory is left");
+    assert!(replica.shard.stats().pending_bytes < 200_000, "and only that");
+    replica.apply(&batch(5_000, Vec::new()));
+    replica.sync();
+    drop(replica);
+    let replica = home.replica();
+    assert_eq!((replica.contents().len(), replica.shard.stats().counts.total()), (0, 0));
 }
 
 /// What was merged stands on the disk twice until the engine lets go of the old tables. It does when it flushes a memtable,

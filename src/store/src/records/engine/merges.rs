@@ -79,7 +79,7 @@ impl Merges {
 
     /// Reports the space still needed, without what running merges have already written.
     fn report(&self, state: &State) {
-        self.needed.set(state.next_bytes.saturating_sub(state.written_bytes));
+        self.needed.set_merge(state.next_bytes.saturating_sub(state.written_bytes));
     }
 
     /// Starts a merge. Never waits, because the engine holds its locks here.

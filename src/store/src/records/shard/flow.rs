@@ -11,6 +11,7 @@ use crate::records::keys;
 use crate::records::ledger::Ledger;
 use crate::records::overlay::Changed;
 use crate::records::pace::Pace;
+use crate::records::room::BatchSize;
 use bytes::{Bytes, BytesMut};
 use hapax_core::{Address, LogTime, Record};
 use std::collections::BTreeSet;
@@ -77,6 +78,16 @@ impl ShardRecords {
             replacement_waits: self.replacing.load(Ordering::Relaxed),
             unsynced: state.written.sequence > durable,
         }
+    }
+
+    /// Leaves the records that have ended out of the next batch, and returns its size then. The batch has the position at
+    /// which they had ended, or a later one, so no entry is ever replayed without them.
+    pub(in crate::records) fn reclaim_pending(&self) -> BatchSize {
+        let mut guard = self.state.lock();
+        let state = &mut *guard;
+        let size = state.overlay.reclaim(state.applied.time);
+        self.note_lag(state.overlay.pending_bytes());
+        size
     }
 
     /// Writes everything applied so far as one batch and returns its size in bytes; a batch that the engine could not

@@ -26,6 +26,7 @@ use super::keys;
 use super::ledger::Ledger;
 use super::overlay::{Found, Overlay};
 use super::removal::{Fresh, Replacement};
+use super::room::batch_needs;
 use super::scan::{self, Ranges, ScanPage};
 use super::snapshot::{SnapshotSink, SnapshotSource};
 use super::store::Shared;
@@ -293,6 +294,7 @@ impl ShardRecords {
         let before = self.lag_bytes.swap(bytes, Ordering::Relaxed);
         self.shared.lags.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.shared.lags.bytes.fetch_sub(before, Ordering::Relaxed);
+        self.shared.config.space_needed.replace_batch(batch_needs(before), batch_needs(bytes));
     }
 
     /// The position up to which the records are known to be on disk: the log may be purged up to here.
