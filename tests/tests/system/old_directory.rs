@@ -22,8 +22,7 @@ async fn completed_charges_do_not_run_again_after_a_directory_was_set_back() -> 
     copy(&data, &old)?;
     cluster.launch(1)?;
     cluster.all_ready().await?;
-    // Gracefully: killed at once, node 3 might not have stored yet that node 2 was started again.
-    cluster.stop(2).await?;
+    cluster.kill(2)?;
     let client = cluster.client().await?;
     for n in 0..KEYS {
         keep(&client, &format!("order-{n}")).await?;

@@ -36,10 +36,15 @@ use parking_lot::Mutex;
 use record::{Addresses, Findings, Record, RecordError};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
 /// The group under which the record is stored in the log; no shard has this number.
 const SHARD: u32 = u32::MAX;
+
+/// How long after a peer's new life was first reported its further reports wait until that is durable.
+const SAVE_WAIT: Duration = Duration::from_secs(2);
 
 /// Reported by a process that has to wait for another one of its node.
 const DISPLACED: &str = "another process of this node is connected to its peers, and this one takes no part \
@@ -85,6 +90,8 @@ struct State {
     lacking: HashMap<NodeId, u64>,
     /// Whether a peer has accepted this life since its count last rose.
     is_witnessed: bool,
+    /// When a new life of each peer was first reported.
+    met_at: HashMap<NodeId, Instant>,
 }
 
 impl Lives {
@@ -112,6 +119,7 @@ impl Lives {
                 connected: HashMap::new(),
                 lacking: HashMap::new(),
                 is_witnessed: false,
+                met_at: HashMap::new(),
             }),
             saving: tokio::sync::Mutex::default(),
             refused: StopFlag::new(),
@@ -129,6 +137,7 @@ impl Lives {
         let mut state = self.state.lock();
         state.now.make_room(self.me, &nodes);
         self.displaced_at.send_modify(|peers| peers.retain(|peer| nodes.contains(peer)));
+        state.met_at.retain(|peer, _| nodes.contains(peer));
         state.nodes = nodes;
     }
 
@@ -206,23 +215,27 @@ impl Lives {
         let here = report.own.first().copied().unwrap_or_default();
         let Findings { peer_lacks, own_lacks, is_new } = {
             let mut state = self.state.lock();
-            let State { now, nodes, connected, is_witnessed, .. } = &mut *state;
+            let State { now, nodes, connected, is_witnessed, met_at, .. } = &mut *state;
             // It may run on a copy of a directory that is in use: it waits until that process has ended.
             if connected.get(&from).is_some_and(|connected| *connected != here.id) {
                 return Standing::Taken;
             }
             let me = (self.me.as_u64(), now.now().id);
             *is_witnessed |= report.known.iter().any(|known| (known.node, known.life.id) == me);
-            now.merge(self.me, from, report, nodes)
+            let findings = now.merge(self.me, from, report, nodes);
+            if findings.is_new {
+                met_at.insert(from, Instant::now());
+            }
+            findings
         };
         if own_lacks.is_some() {
             self.refuse();
         }
         // A life that was accepted must not be forgotten, and neither must a refusal, whichever peers are up at the
         // next start.
-        if (own_lacks.is_some() || is_new)
-            && let Err(error) = self.save().await
-        {
+        let saved =
+            if own_lacks.is_some() || is_new { self.save().await } else { self.join_save(from).await };
+        if let Err(error) = saved {
             tracing::warn!(%error, "could not save what peers have reported of their lives");
         }
         let Some(seen) = peer_lacks else { return Standing::Newest(here.id) };
@@ -234,6 +247,20 @@ impl Lives {
             );
         }
         Standing::Lacks
+    }
+
+    /// Waits for the save that an earlier report of a peer's life began: two nodes greet each other at the same time. A disk
+    /// that takes longer than [`SAVE_WAIT`] must not keep the nodes apart; it stores no vote or entry meanwhile either.
+    async fn join_save(&self, peer: NodeId) -> Result<(), LogError> {
+        let until = {
+            let state = self.state.lock();
+            let id = |record: &Record| record.life_of(peer).map(|life| life.id);
+            state.met_at.get(&peer).filter(|_| id(&state.durable) != id(&state.now)).map(|at| *at + SAVE_WAIT)
+        };
+        match until.filter(|until| Instant::now() < *until) {
+            Some(until) => timeout_at(until, self.save()).await.unwrap_or(Ok(())),
+            None => Ok(()),
+        }
     }
 
     /// Whether a life of a node is the newest one known.

@@ -1,14 +1,18 @@
 //! Data directories that were set back in time or copied, and nodes that moved to another address.
 
 use crate::asks::{ask_node, claim, complete, token_of};
+use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::{Home, Storage, TestNode};
 use crate::planning::set;
+use futures_util::FutureExt as _;
 use hapax_core::{META_SHARD, Reply};
 use hapax_raft::config::Timing;
-use hapax_raft::lives::exchange;
+use hapax_raft::lives::{Standing, exchange};
 use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
+use hapax_wire::peer::Life;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -312,4 +316,28 @@ async fn a_node_that_comes_back_at_another_address_is_found_there() {
     let table = cluster.node(0).node.table();
     let entry = table.nodes.iter().find(|node| node.id == id).unwrap();
     assert_eq!(entry.client_addr, "client-of-node-1-elsewhere", "clients are sent there, too");
+}
+
+/// Two nodes greet each other at the same time. The second greeting once passed before the first had stored the new life, and a
+/// witness that was killed then knew nothing against an older directory.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_greeting_ends_before_a_new_life_is_stored() {
+    let mut cluster = Cluster::form(3).await;
+    let mut report = cluster.node(1).node.context().lives.report().await.unwrap();
+    cluster.stop(1).await;
+    let (peer, lives) = (cluster.homes[1].id, &cluster.node(0).node.context().lives);
+    let last = Life { written: report.own[0].written + 100, ..report.own[0] };
+    report.own = vec![Life { start: last.start + 1, id: 77, ..last }, last];
+    lives.set_connected(peer, None);
+
+    let Storage::Simulated(disk, _) = &cluster.homes[0].storage else { panic!("a simulated disk") };
+    let gate = Arc::new(Gate::default());
+    let held = Arc::clone(&gate);
+    disk.stall_with(move |_| held.pass());
+    gate.set(true);
+    let (mut first, mut second) = (pin!(lives.receive(peer, &report)), pin!(lives.receive(peer, &report)));
+    let waits = [first.as_mut().now_or_never().is_none(), second.as_mut().now_or_never().is_none()];
+    gate.set(false);
+    assert_eq!(waits, [true; 2]);
+    assert_eq!(tokio::join!(first, second), (Standing::Newest(77), Standing::Newest(77)));
 }
