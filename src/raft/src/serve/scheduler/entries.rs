@@ -3,6 +3,7 @@
 use super::waiting::{CallId, Stage};
 use super::{Action, AppliedEntry, EntryError, Now, Scheduler, refusals};
 use crate::serve::call::{QueuedCall, Work};
+use crate::serve::group_commit::Backlog;
 use crate::serve::window::NextEntry;
 use crate::types::Proposal;
 use hapax_core::{
@@ -79,7 +80,8 @@ impl Scheduler {
             let next = NextEntry::new(self.ready.len(), self.ready.lengths(), self.window.share(now.at));
             let present =
                 if next.commands == 0 { 0 } else { self.ready.len() + self.confirmations.replies() };
-            let delayed_until = self.group_commit.delay_until(present, now.at);
+            let backlog = Backlog { ready: present, has_entry: !self.entries.is_empty() };
+            let delayed_until = self.group_commit.delay_until(backlog, now.at);
             let is_tick_due = self.is_tick_wanted && self.tick_retry_at.is_none_or(|at| now.at >= at);
             if next.commands == 0 && !is_tick_due {
                 return;
