@@ -116,7 +116,7 @@ impl Health {
     }
 
     /// The load that this node, which is `me`, reports. The node on which leaders gather speaks for all, also for peers that it
-    /// no longer reaches. The others speak only for themselves, or a wish would be echoed for ever.
+    /// no longer reaches. The others report only their own load: nodes that repeated each other would never gather again.
     #[must_use]
     pub fn reported_load(&self, me: NodeId, gathering: Option<NodeId>) -> Load {
         let mut load = self.load();

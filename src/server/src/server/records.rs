@@ -32,7 +32,7 @@ const UNFINISHED_MAX: u64 = 5;
 /// The interval between requests to the other nodes.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// How often the log repeats what the node is waiting for.
-const TELL_EVERY: Duration = Duration::from_secs(60);
+const LOG_EVERY: Duration = Duration::from_secs(60);
 /// How often to check whether a store that was set aside has been replaced.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
@@ -95,15 +95,15 @@ fn others(
     node: NodeId,
     security: &Arc<Security>,
 ) -> anyhow::Result<(NodeConfig, bool)> {
-    let mut told = node_config(config, &world.tuning, node, security);
-    let map = current::load(world.disk.as_ref(), &config.node.data_dir, told.cluster);
-    let Some(map) = map.context("node.data_dir")? else { return Ok((told, config.replication() == 1)) };
-    told.peers = map.nodes.iter().filter_map(|node| PeerConfig::of(node, &told.peers)).collect();
+    let mut settings = node_config(config, &world.tuning, node, security);
+    let map = current::load(world.disk.as_ref(), &config.node.data_dir, settings.cluster);
+    let Some(map) = map.context("node.data_dir")? else { return Ok((settings, config.replication() == 1)) };
+    settings.peers = map.nodes.iter().filter_map(|node| PeerConfig::of(node, &settings.peers)).collect();
     let is_only_copy = map.replicas_on(node).any(|(row, own)| {
         // A replica that is still arriving may have nothing yet.
         row.members.iter().all(|it| *it == own || it.replica.incarnation() >= row.arrived)
     });
-    Ok((told, is_only_copy))
+    Ok((settings, is_only_copy))
 }
 
 /// The location and configuration of the record store.
@@ -233,13 +233,13 @@ async fn until_replaceable(
     health: &NodeHealth,
 ) {
     let dir = place.dir.display();
-    let mut told: Option<(String, Instant)> = None;
+    let mut logged: Option<(String, Instant)> = None;
     while let Err(missing) = sources::find(peers, wanted).await {
         let text =
             format!("{error}. {dir} is left unchanged until other nodes can supply its data; {missing}");
-        if told.as_ref().is_none_or(|(last, at)| *last != text || at.elapsed() >= TELL_EVERY) {
+        if logged.as_ref().is_none_or(|(last, at)| *last != text || at.elapsed() >= LOG_EVERY) {
             tracing::error!("{text}");
-            told = Some((text.clone(), Instant::now()));
+            logged = Some((text.clone(), Instant::now()));
         }
         health.starting(text);
         sleep(ASK_EVERY).await;
@@ -248,7 +248,7 @@ async fn until_replaceable(
 
 /// Removes a store that was set aside once all of it is replaced; returns when there is none.
 pub(super) async fn remove_set_aside(store: RecordStore, log: Log) {
-    let mut told = None;
+    let mut logged = None;
     loop {
         match blocking(|| store.remove_set_aside(&log)) {
             Ok(SetAside::Nothing) => return,
@@ -257,14 +257,14 @@ pub(super) async fn remove_set_aside(store: RecordStore, log: Log) {
                 return;
             }
             Ok(SetAside::Kept(waiting)) => {
-                if told != Some(waiting.len()) {
+                if logged != Some(waiting.len()) {
                     let shards: Vec<u32> = waiting.iter().map(|id| id.shard).collect();
                     tracing::warn!(
                         ?shards,
                         "the damaged record store is kept until these shards are replaced"
                     );
                 }
-                told = Some(waiting.len());
+                logged = Some(waiting.len());
             }
             Err(error) => tracing::warn!(%error, "failed to remove the damaged record store"),
         }

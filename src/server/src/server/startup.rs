@@ -90,8 +90,8 @@ impl Running {
             }
             None => None,
         };
-        let told = node_config(&config, &world.tuning, storage.node(), &security);
-        let joined = join((&config, &told), &world, ports.peer, &storage, &metrics, &health, &stop).await;
+        let own = node_config(&config, &world.tuning, storage.node(), &security);
+        let joined = join((&config, &own), &world, ports.peer, &storage, &metrics, &health, &stop).await;
         let Ok(Some(node)) = joined else {
             http.abort();
             storage.close().await?;

@@ -15,7 +15,7 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<StopFlag> {
             tracing::info!("ignored SIGHUP: the configuration is read only at start");
         }
     });
-    let told = stop.clone();
+    let requested = stop.clone();
     hapax_raft::task::spawn(async move {
         for first in [true, false] {
             tokio::select! {
@@ -23,7 +23,7 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<StopFlag> {
                 _ = interrupts.recv() => {}
             }
             if first {
-                told.raise();
+                requested.raise();
             } else {
                 tracing::warn!("second signal to stop: stopping immediately");
                 std::process::exit(1);
@@ -31,12 +31,12 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<StopFlag> {
         }
     });
     if end_with_stdin {
-        let told = stop.clone();
+        let requested = stop.clone();
         // On a separate thread, because a blocking read of standard input cannot be cancelled.
         std::thread::Builder::new().name("hapax-stdin".to_owned()).spawn(move || {
             let mut discarded = [0; 64];
             while std::io::stdin().lock().read(&mut discarded).is_ok_and(|read| read > 0) {}
-            told.raise();
+            requested.raise();
         })?;
     }
     Ok(stop)
