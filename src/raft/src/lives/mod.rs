@@ -43,7 +43,7 @@ use tokio::time::{Instant, timeout_at};
 /// The group under which the record is stored in the log; no shard has this number.
 const SHARD: u32 = u32::MAX;
 
-/// How long after a peer's new life was first reported its further reports wait until that is durable.
+/// How long the reports of a peer wait until its life, which is already known, is durable.
 const SAVE_WAIT: Duration = Duration::from_secs(2);
 
 /// Reported by a process that has to wait for another one of its node.
@@ -90,8 +90,8 @@ struct State {
     lacking: HashMap<NodeId, u64>,
     /// Whether a peer has accepted this life since its count last rose.
     is_witnessed: bool,
-    /// When a new life of each peer was first reported.
-    met_at: HashMap<NodeId, Instant>,
+    /// The last life of each peer whose report waited for a save, and until when its reports wait.
+    awaited: HashMap<NodeId, (u64, Instant)>,
 }
 
 impl Lives {
@@ -119,7 +119,7 @@ impl Lives {
                 connected: HashMap::new(),
                 lacking: HashMap::new(),
                 is_witnessed: false,
-                met_at: HashMap::new(),
+                awaited: HashMap::new(),
             }),
             saving: tokio::sync::Mutex::default(),
             refused: StopFlag::new(),
@@ -137,7 +137,7 @@ impl Lives {
         let mut state = self.state.lock();
         state.now.make_room(self.me, &nodes);
         self.displaced_at.send_modify(|peers| peers.retain(|peer| nodes.contains(peer)));
-        state.met_at.retain(|peer, _| nodes.contains(peer));
+        state.awaited.retain(|peer, _| nodes.contains(peer));
         state.nodes = nodes;
     }
 
@@ -215,18 +215,14 @@ impl Lives {
         let here = report.own.first().copied().unwrap_or_default();
         let Findings { peer_lacks, own_lacks, is_new } = {
             let mut state = self.state.lock();
-            let State { now, nodes, connected, is_witnessed, met_at, .. } = &mut *state;
+            let State { now, nodes, connected, is_witnessed, .. } = &mut *state;
             // It may run on a copy of a directory that is in use: it waits until that process has ended.
             if connected.get(&from).is_some_and(|connected| *connected != here.id) {
                 return Standing::Taken;
             }
             let me = (self.me.as_u64(), now.now().id);
             *is_witnessed |= report.known.iter().any(|known| (known.node, known.life.id) == me);
-            let findings = now.merge(self.me, from, report, nodes);
-            if findings.is_new {
-                met_at.insert(from, Instant::now());
-            }
-            findings
+            now.merge(self.me, from, report, nodes)
         };
         if own_lacks.is_some() {
             self.refuse();
@@ -249,18 +245,24 @@ impl Lives {
         Standing::Lacks
     }
 
-    /// Waits for the save that an earlier report of a peer's life began: two nodes greet each other at the same time. A disk
-    /// that takes longer than [`SAVE_WAIT`] must not keep the nodes apart; it stores no vote or entry meanwhile either.
+    /// Waits until a peer's life is durable that an earlier report has brought: a third node's, or its own, since two nodes
+    /// greet each other at the same time. A disk that takes longer than [`SAVE_WAIT`] must not keep the nodes apart; it
+    /// stores no vote or entry meanwhile either.
     async fn join_save(&self, peer: NodeId) -> Result<(), LogError> {
         let until = {
-            let state = self.state.lock();
+            let mut state = self.state.lock();
             let id = |record: &Record| record.life_of(peer).map(|life| life.id);
-            state.met_at.get(&peer).filter(|_| id(&state.durable) != id(&state.now)).map(|at| *at + SAVE_WAIT)
+            let Some(life) = id(&state.now).filter(|life| id(&state.durable) != Some(*life)) else {
+                return Ok(());
+            };
+            let new = (life, Instant::now() + SAVE_WAIT);
+            let awaited = state.awaited.entry(peer).or_insert(new);
+            if awaited.0 != life {
+                *awaited = new;
+            }
+            awaited.1
         };
-        match until.filter(|until| Instant::now() < *until) {
-            Some(until) => timeout_at(until, self.save()).await.unwrap_or(Ok(())),
-            None => Ok(()),
-        }
+        if Instant::now() < until { timeout_at(until, self.save()).await.unwrap_or(Ok(())) } else { Ok(()) }
     }
 
     /// Whether a life of a node is the newest one known.
