@@ -11,6 +11,8 @@ use tokio::time::Instant;
 const STALL: Duration = Duration::from_secs(2);
 /// How long the disk must be healthy before it is trusted again.
 const RECOVERY: Duration = Duration::from_secs(3);
+/// The same after a shortage: longer than the record store collects a batch, with which the space that it needs rises and falls.
+const RECOVERY_FROM_SHORT: Duration = Duration::from_secs(5);
 
 /// The state of the disk, by what it allows this node to do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,7 +20,7 @@ pub enum Disk {
     /// Everything.
     #[default]
     Writes,
-    /// The reserve is in use, or the space that the record store's next merge needs: new claims are refused.
+    /// The reserve is in use, or the space that the record store is about to use: new claims are refused.
     Short,
     /// There is no space for another segment of the log: nothing is written.
     Full,
@@ -31,7 +33,7 @@ impl fmt::Display for Disk {
         f.write_str(match self {
             Self::Writes => "the disk is healthy",
             Self::Short => {
-                "the disk has less free space than storage.reserve_bytes and the next merge of the record store need: \
+                "the disk has less free space than storage.reserve_bytes and the record store need: \
                  new claims are refused"
             }
             Self::Full => "the disk has no space for another segment of the log: nothing is written",
@@ -89,9 +91,10 @@ impl DiskWatch {
         } else {
             Disk::Writes
         };
+        let recovery = if self.disk == Disk::Short { RECOVERY_FROM_SHORT } else { RECOVERY };
         if found != Disk::Writes {
             (self.disk, self.trouble_at) = (found, now);
-        } else if now - self.trouble_at >= RECOVERY {
+        } else if now - self.trouble_at >= recovery {
             self.disk = Disk::Writes;
         }
     }
@@ -132,9 +135,9 @@ mod tests {
         use Disk::{Full, Short, Writes};
         let (short, full) = (Reading { is_short: true, ..WELL }, Reading { waits_for_room: true, ..WELL });
         assert_eq!(follow(&[WELL, short, full, short]), [Writes, Short, Full, Short]);
-        let mut seen = follow(&[[short].as_slice(), &[WELL; 7]].concat());
-        assert_eq!(seen.split_off(6), [Writes, Writes]);
-        assert_eq!(seen, [Short; 6], "it may fall below again the next moment");
+        let mut seen = follow(&[[short].as_slice(), &[WELL; 11]].concat());
+        assert_eq!(seen.split_off(10), [Writes, Writes]);
+        assert_eq!(seen, [Short; 10], "it may fall below again the next moment");
     }
 
     #[test]

@@ -20,6 +20,12 @@ impl SpaceNeeded {
         self.0.merge_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    /// What the next merge needs.
+    #[must_use]
+    pub fn merge_bytes(&self) -> u64 {
+        self.0.merge_bytes.load(Ordering::Relaxed)
+    }
+
     /// Replaces what one shard needs to write its pending changes.
     pub fn replace_batch(&self, old_bytes: u64, new_bytes: u64) {
         self.0.batch_bytes.fetch_add(new_bytes.wrapping_sub(old_bytes), Ordering::Relaxed);
@@ -28,6 +34,6 @@ impl SpaceNeeded {
     /// What the next merge and the pending changes of all shards need together.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.0.merge_bytes.load(Ordering::Relaxed).saturating_add(self.0.batch_bytes.load(Ordering::Relaxed))
+        self.merge_bytes().saturating_add(self.0.batch_bytes.load(Ordering::Relaxed))
     }
 }

@@ -14,7 +14,7 @@ use super::compaction::{Decision, decide_record};
 use super::room::BatchSize;
 use super::scan::{PendingRows, merge_newest};
 use crate::address_map::AddressMap;
-use hapax_core::{Address, LogTime, Record};
+use hapax_core::{Address, LogTime, Record, State};
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
@@ -26,6 +26,8 @@ pub(crate) type Changed = AddressMap<Option<Arc<Record>>>;
 pub(crate) struct Overlay {
     changed: Changed,
     changed_bytes: usize,
+    /// What [`Overlay::reclaim`] has taken out of the changes, as rows.
+    ended_bytes: usize,
     writing: Option<Arc<Changed>>,
     writing_bytes: usize,
     cache: Cache,
@@ -50,6 +52,7 @@ impl Overlay {
         Self {
             changed: Changed::default(),
             changed_bytes: 0,
+            ended_bytes: 0,
             writing: None,
             writing_bytes: 0,
             cache: Cache::new(cache_bytes_max),
@@ -119,29 +122,29 @@ impl Overlay {
         let next = Changed::with_capacity_and_hasher(self.changed.len(), self.changed.hasher().clone());
         let job = Arc::new(std::mem::replace(&mut self.changed, next));
         self.writing_bytes = std::mem::take(&mut self.changed_bytes);
+        self.ended_bytes = 0;
         self.writing = Some(Arc::clone(&job));
         job
     }
 
     /// Reduces the changes to what is left of them at the log time `before`, as a compaction would, and returns the size
-    /// of everything that is pending then.
+    /// on disk of everything that is pending then.
     pub(crate) fn reclaim(&mut self, before: LogTime) -> BatchSize {
-        let mut size = BatchSize { record_bytes: self.writing_bytes, removal_bytes: 0 };
+        let mut bytes = self.writing_bytes;
         self.changed_bytes = 0;
         for (address, record) in &mut self.changed {
+            let whole_bytes = stored_bytes(address, record.as_deref());
             match record.as_deref().map(|record| decide_record(record, before)) {
                 None | Some(Decision::Keep) => {}
                 Some(Decision::Drop) => *record = None,
                 Some(Decision::Shrink(spent)) => *record = Some(Arc::new(spent)),
             }
-            let bytes = footprint(address, record.as_deref());
-            self.changed_bytes += bytes;
-            match record {
-                Some(_) => size.record_bytes += bytes,
-                None => size.removal_bytes += address.canonical().len(),
-            }
+            let left_bytes = stored_bytes(address, record.as_deref());
+            bytes += left_bytes;
+            self.ended_bytes += whole_bytes.saturating_sub(left_bytes);
+            self.changed_bytes += footprint(address, record.as_deref());
         }
-        size
+        BatchSize { bytes, ended_bytes: self.ended_bytes }
     }
 
     /// The size of the changes that [`Overlay::reclaim`] would reduce at the log time `before`, bytes.
@@ -232,17 +235,24 @@ fn first_rows(
 
 /// The estimated memory use of an entry, bytes.
 pub(crate) fn footprint(address: &Address, record: Option<&Record>) -> usize {
-    use hapax_core::State;
-    let payload = record.map_or(0, |record| {
-        512 + match &record.state {
-            State::Claimed(claimed) => claimed.checkpoint.len(),
-            State::Open(open) => open.checkpoint.len(),
-            State::InDoubt(doubt) => doubt.checkpoint.len(),
-            State::Completed(completed) => completed.outcome.size_bytes(),
-            State::Spent(_) => 0,
-        } + record.fields.as_slice().len() * 64
-    });
-    128 + address.canonical().len() + payload
+    128 + address.canonical().len() + record.map_or(0, |record| 512 + payload_bytes(record))
+}
+
+/// The estimated size of an entry's row, bytes.
+fn stored_bytes(address: &Address, record: Option<&Record>) -> usize {
+    address.canonical().len() + record.map_or(0, |record| 160 + payload_bytes(record))
+}
+
+/// The size of the parts of a record that vary in length, bytes.
+fn payload_bytes(record: &Record) -> usize {
+    let state_bytes = match &record.state {
+        State::Claimed(claimed) => claimed.checkpoint.len(),
+        State::Open(open) => open.checkpoint.len(),
+        State::InDoubt(doubt) => doubt.checkpoint.len(),
+        State::Completed(completed) => completed.outcome.size_bytes(),
+        State::Spent(_) => 0,
+    };
+    state_bytes + record.fields.as_slice().len() * 64
 }
 
 #[cfg(test)]

@@ -10,22 +10,21 @@
 /// Below this, not even a position is written: it takes one or two blocks in several files.
 const LEAST_BYTES: u64 = 1 << 20;
 
-/// How many copies of a batch may be on disk at the same time: in the journal and in a table, or in a table and in a
-/// merged table.
-const COPIES: u64 = 2;
+/// How many copies of a batch must fit once the reserve is in use: in the journal, in a table, and in a merged table.
+const COPIES: u64 = 4;
 
-/// The space that a batch of this size needs.
+/// The space that claims leave for pending changes of this size: for a table, and for its merge.
 pub(super) fn batch_needs(bytes: usize) -> u64 {
-    (bytes as u64).saturating_mul(COPIES)
+    2 * bytes as u64
 }
 
 /// The size of a batch, bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BatchSize {
-    /// Of its records.
-    pub(super) record_bytes: usize,
-    /// Of the keys that it removes.
-    pub(super) removal_bytes: usize,
+    /// Of its rows.
+    pub(super) bytes: usize,
+    /// Of what it leaves out because it has ended. The log still has that, until the batch is written.
+    pub(super) ended_bytes: usize,
 }
 
 /// The space that merges must leave to the writer; 0 if there is no reserve.
@@ -54,15 +53,14 @@ impl Room {
 
     /// Whether a batch with this many bytes of records may be written; 0 means only a position.
     pub(super) fn takes(self, record_bytes: usize) -> bool {
-        self.takes_batch(BatchSize { record_bytes, removal_bytes: 0 })
+        self.takes_batch(BatchSize { bytes: record_bytes, ended_bytes: 0 })
     }
 
-    /// Whether a batch may be written. Records leave a quarter of the reserve; removals, which free space, may use it.
+    /// Whether a batch may be written. It leaves a quarter of the reserve, unless it frees more than it writes.
     pub(super) fn takes_batch(self, size: BatchSize) -> bool {
-        let (records, removals) = (batch_needs(size.record_bytes), batch_needs(size.removal_bytes));
-        let has_room_for_records = records == 0 || self.free_bytes >= records + self.reserve_bytes / 4;
-        let has_room_for_all = removals == 0 || self.free_bytes >= records + removals + LEAST_BYTES;
-        self.is_there() && has_room_for_records && has_room_for_all
+        let written = (size.bytes as u64).saturating_mul(if self.is_enough() { 1 } else { COPIES });
+        let left = if size.ended_bytes > size.bytes { LEAST_BYTES } else { self.reserve_bytes / 4 };
+        self.is_there() && (size.bytes == 0 || self.free_bytes >= written.saturating_add(left))
     }
 }
 
@@ -76,17 +74,18 @@ mod tests {
 
     #[test]
     fn a_position_is_written_almost_always_and_records_leave_a_quarter_of_the_reserve() {
-        assert!(room(128).takes(48 << 20) && !room(128).takes(49 << 20), "also if the reserve is free");
-        assert!(room(33).takes(1 << 19) && !room(32).takes(1));
+        assert!(room(128).takes(96 << 20) && !room(128).takes(97 << 20), "also if the reserve is free");
+        assert!(room(127).takes(23 << 20) && !room(127).takes(24 << 20));
+        assert!(room(33).takes(1 << 18) && !room(32).takes(1));
         assert!(room(1).takes(0) && !room(0).takes(0) && !room(0).is_there());
         let unbounded = Room { reserve_bytes: 0, free_bytes: u64::MAX };
         assert!(unbounded.takes(1 << 30) && unbounded.is_there());
     }
 
     #[test]
-    fn removals_may_use_the_last_quarter() {
-        let removals = BatchSize { record_bytes: 0, removal_bytes: 4 << 20 };
-        assert!(room(9).takes_batch(removals) && !room(8).takes_batch(removals));
-        assert!(!room(9).takes_batch(BatchSize { record_bytes: 1, ..removals }));
+    fn a_batch_that_frees_more_than_it_writes_may_use_the_last_quarter() {
+        let size = BatchSize { bytes: 2 << 20, ended_bytes: 3 << 20 };
+        assert!(room(9).takes_batch(size) && !room(8).takes_batch(size));
+        assert!(!room(9).takes_batch(BatchSize { ended_bytes: 2 << 20, ..size }));
     }
 }

@@ -283,7 +283,7 @@ impl Shared {
     /// records, or one of `merge_bytes`.
     pub(super) fn has_room_for_merges(&self, merge_bytes: u64) -> bool {
         let Room { reserve_bytes, free_bytes } = self.room();
-        free_bytes >= reserve_bytes.saturating_add(merge_bytes.max(self.config.space_needed.bytes()))
+        free_bytes >= reserve_bytes.saturating_add(merge_bytes.max(self.config.space_needed.merge_bytes()))
     }
 
     /// The space available for writes.

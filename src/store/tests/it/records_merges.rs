@@ -143,8 +143,8 @@ fn claims_leave_room_for_the_changes_that_wait_to_be_written() {
     assert!(needed.bytes() < 3 * MIB, "{} bytes for the merge alone", needed.bytes());
 }
 
-#[test]
-fn a_batch_without_room_is_written_once_its_records_have_ended() {
+/// The rows and the counted records after a restart, if log time has reached `time_ms` while their batch did not fit.
+fn left_of_a_batch_without_room(time_ms: u64) -> (usize, u64) {
     let disk = SimDisk::new();
     let mut home = Home::memory(MemoryEngine::new(), disk.clone());
     home.config.reserve_bytes = RESERVE;
@@ -153,21 +153,39 @@ fn a_batch_without_room_is_written_once_its_records_have_ended() {
     replica.apply(&batch(1, vec![claim(0, 9, 1_000_000), release(0, token(1, 0))]));
     replica.sync();
     keep_pending(&mut replica, 200);
-    disk.limit_capacity(Some(disk.used() + 3 * MIB / 2));
+    replica.apply(&batch(1, vec![claim(999, 1, 1_000_000)]));
+    disk.limit_capacity(Some(disk.used() + 5 * MIB / 4));
     (0..10).for_each(|_| replica.write());
-    assert_eq!((replica.shard.durable(), replica.contents().len()), (at(1), 200), "they wait in memory");
+    assert_eq!((replica.shard.durable(), replica.contents().len()), (at(1), 201), "they wait in memory");
 
     let due_bytes = |ms| replica.shard.look_for_expired(LogTime(ms)).expect("no error").due_bytes;
     assert!(due_bytes(900) == 0 && due_bytes(1_100) > MIB, "the leader learns that log time must advance");
-    replica.apply(&batch(1_100, Vec::new()));
-    (0..3).for_each(|_| replica.write());
-    assert_eq!(replica.settled(LogTime(1_100)).len(), 200, "their memory is left");
-    assert!(replica.shard.stats().pending_bytes < 200_000, "and only that");
-    replica.apply(&batch(5_000, Vec::new()));
+    replica.apply(&batch(time_ms, Vec::new()));
     replica.sync();
     drop(replica);
     let replica = home.replica();
-    assert_eq!((replica.contents().len(), replica.shard.stats().counts.total()), (0, 0));
+    (replica.contents().len(), replica.shard.stats().counts.total())
+}
+
+#[test]
+fn a_batch_without_room_is_written_once_its_records_have_ended() {
+    assert_eq!(left_of_a_batch_without_room(1_100), (201, 201), "their memory is left");
+    assert_eq!(left_of_a_batch_without_room(5_000), (1, 1), "only the long claim is left");
+}
+
+/// Small records take far more memory than disk space. A follower stops applying when too many wait, so its batch must fit.
+#[test]
+fn a_batch_is_judged_by_its_size_on_disk() {
+    let disk = SimDisk::new();
+    let mut home = Home::memory(MemoryEngine::new(), disk.clone());
+    home.config.reserve_bytes = 2 * MIB;
+    let mut replica = home.replica();
+    for keys in [0..1_000, 1_000..2_000, 2_000..3_000, 3_000..4_000] {
+        replica.apply(&batch(1, keys.map(|key| claim(key, 1, 1_000_000)).collect()));
+    }
+    disk.limit_capacity(Some(disk.used() + 2 * MIB));
+    assert!(replica.shard.stats().pending_bytes as u64 > 2 * MIB);
+    replica.sync();
 }
 
 /// What was merged stands on the disk twice until the engine lets go of the old tables. It does when it flushes a memtable,

@@ -74,6 +74,7 @@ impl ShardRecords {
         for key in space.parts(PARTS) {
             look(Bound::Included(&key), ROWS_OF_PART)?;
         }
+        drop(view);
         if !self.shared.room().takes(self.pending().pending_bytes) {
             // They wait for disk space, and may fit only when they have ended.
             expired.due_bytes += self.state.lock().overlay.reclaimable_bytes(now) as u64;
