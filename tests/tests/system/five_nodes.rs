@@ -139,7 +139,8 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
         Ok(replied) => anyhow::bail!("shard {shard}: {:?}", replied.reply),
         Err(error) => error,
     };
-    ensure!(error.code() == ErrorCode::Unavailable, "shard {shard}: {error}");
+    // The deadline may pass while the last attempt is under way.
+    ensure!([ErrorCode::Unavailable, ErrorCode::Deadline].contains(&error.code()), "shard {shard}: {error}");
     note!("shard {shard}: the node says {refusal}; the client says {error}");
     Ok(())
 }

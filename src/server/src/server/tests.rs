@@ -196,12 +196,25 @@ async fn what_does_not_fit_the_data_directory_is_refused_and_nothing_is_lost() {
     assert!(text.contains("identity file") && text.contains("damaged"), "{text}");
 }
 
+/// Binds a port of a node that has stopped. The task that listened there may still be ending.
+async fn bind_again(addr: &str) -> tokio::net::TcpListener {
+    let bound = async {
+        loop {
+            match tokio::net::TcpListener::bind(addr).await {
+                Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => tokio::task::yield_now().await,
+                bound => return bound.unwrap(),
+            }
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), bound).await.expect("the port is released")
+}
+
 /// A node's configuration and ports again, as after a restart of its process.
 async fn again(config: &Config) -> (Config, Ports) {
     let peer = &config.cluster.nodes[0];
     let ports = Ports {
-        client: tokio::net::TcpListener::bind(&peer.client).await.unwrap(),
-        peer: tokio::net::TcpListener::bind(&peer.peer).await.unwrap(),
+        client: bind_again(&peer.client).await,
+        peer: bind_again(&peer.peer).await,
         http: tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(),
         api: tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(),
     };
