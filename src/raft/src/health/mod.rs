@@ -33,6 +33,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// The name under which nodes compare their heartbeat and election times.
+pub const TIMING_SETTING: &str = "timing";
+
 /// The health of this node, and of its peers as far as it is known.
 pub struct Health {
     settings: Mutex<Vec<Setting>>,
@@ -125,12 +128,18 @@ impl Health {
         load
     }
 
-    /// The loads of this node, which is `me`, and of the connected peers that can lead.
+    /// The loads of this node, which is `me`, and of the connected peers that can lead. A peer with other timing is left out:
+    /// its heartbeats may be too rare for this node, which would take leadership back at once.
     #[must_use]
     pub fn loads(&self, me: NodeId, gathering: Option<NodeId>, links: &Links) -> Loads {
-        let peers = links.all().into_iter().filter(|link| link.is_up() && self.peer_can_lead(link.peer()));
+        let is_fit = |peer| self.peer_can_lead(peer) && !self.differs_in(peer, TIMING_SETTING);
+        let peers = links.all().into_iter().filter(|link| link.is_up() && is_fit(link.peer()));
         let peers = peers.map(|link| (link.peer(), self.peer_loads.lock().get(&link.peer()).copied()));
         peers.chain([(me, Some(self.reported_load(me, gathering)))]).collect()
+    }
+
+    fn differs_in(&self, peer: NodeId, setting: &str) -> bool {
+        self.peers.lock().get(&peer).is_some_and(|peer| peer.differing.iter().any(|name| name == setting))
     }
 
     /// Each setting, with the peers where it differs.

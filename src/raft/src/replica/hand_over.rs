@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::ids::ReplicaId;
 use crate::replica::Replica;
 use crate::replica::choose_leader::{choose, gathering_node};
+use crate::replica::election::Election;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use std::time::Duration;
@@ -40,7 +41,9 @@ impl HandOver {
         let (placement, health) = (replica.placement(), &context.health);
         let to = if health.can_lead() {
             let is_due = now - since >= LEADS_AT_LEAST;
-            better_leader(context, replica).filter(|to| is_due && is_caught_up(replica, *to))
+            let is_ready =
+                |to: &ReplicaId| is_caught_up(replica, *to) && has_just_answered(context, replica, *to);
+            better_leader(context, replica).filter(|to| is_due && is_ready(to))
         } else {
             successor(context, replica).filter(|to| health.peer_can_lead(to.node()))
         };
@@ -77,12 +80,29 @@ pub fn successor(context: &Context, replica: &Replica) -> Option<ReplicaId> {
     let health = &context.health;
     let mut ready = replica.voters().by_preference(&context.map.row(placement.shard)?);
     ready.retain(|voter| *voter != placement.replica && is_caught_up(replica, *voter));
+    ready.sort_by_key(|voter| !has_just_answered(context, replica, *voter));
     ready.iter().find(|voter| health.peer_can_lead(voter.node())).or(ready.first()).copied()
+}
+
+/// Whether a replica answered one of the last rounds of heartbeats, which are less than half a lease apart. A hand-over to one
+/// that has just frozen stops the shard until the next election.
+fn has_just_answered(context: &Context, replica: &Replica, follower: ReplicaId) -> bool {
+    let timing = &context.config.timing;
+    let lately = Duration::from_millis(Election::of(timing).timeout_max / 2 + timing.heartbeat_ms);
+    silence_of(replica, follower).is_some_and(|silence| silence < lately)
+}
+
+/// The time since the last heartbeat that a replica answered was sent.
+fn silence_of(replica: &Replica, follower: ReplicaId) -> Option<Duration> {
+    let metrics = replica.raft().metrics();
+    let metrics = metrics.borrow_watched();
+    Some(metrics.heartbeat.as_ref()?.get(&follower.as_u64())?.as_ref()?.elapsed())
 }
 
 /// Whether a replica answers heartbeats and has nearly the whole log.
 #[must_use]
 pub fn is_caught_up(replica: &Replica, follower: ReplicaId) -> bool {
+    let alive = silence_of(replica, follower).is_some_and(|silence| silence < Duration::from_secs(1));
     let metrics = replica.raft().metrics();
     let metrics = metrics.borrow_watched();
     let last = metrics.last_log_index.unwrap_or(0);
@@ -91,11 +111,5 @@ pub fn is_caught_up(replica: &Replica, follower: ReplicaId) -> bool {
         .as_ref()
         .and_then(|replication| replication.get(&follower.as_u64()))
         .and_then(|id| id.as_ref().map(|id| id.index));
-    let alive = metrics
-        .heartbeat
-        .as_ref()
-        .and_then(|heartbeat| heartbeat.get(&follower.as_u64()))
-        .and_then(|at| at.as_ref().map(|at| at.elapsed() < Duration::from_secs(1)))
-        .unwrap_or(false);
     alive && matched.is_some_and(|matched| matched + 64 >= last)
 }

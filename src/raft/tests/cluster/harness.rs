@@ -29,6 +29,8 @@ pub(crate) struct Setup {
     pub(crate) spread_leaders: bool,
     /// What each node says that its policies are, where they are not alike.
     pub(crate) policy_digests: Vec<u8>,
+    /// The setting that those digests stand for.
+    pub(crate) digested: &'static str,
     /// On fjall and real directories.
     pub(crate) on_disk: bool,
     /// Nodes dial each other over wires that can be held.
@@ -59,6 +61,7 @@ impl Setup {
             },
             spread_leaders: true,
             policy_digests: Vec::new(),
+            digested: "policies",
             on_disk: false,
             wired: false,
             previous_version: false,
@@ -130,7 +133,7 @@ impl Cluster {
         let digest = self.setup.policy_digests.get(i).copied().unwrap_or_default();
         Plan {
             name: format!("node-{i}"),
-            settings: vec![Setting { name: "policies".to_owned(), digest: [digest; 16] }],
+            settings: vec![Setting { name: self.setup.digested.to_owned(), digest: [digest; 16] }],
             peers: (0..self.setup.nodes).map(peer).collect(),
             policies: self.setup.policies.clone(),
             limits: self.setup.limits,

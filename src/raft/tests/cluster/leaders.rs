@@ -4,6 +4,7 @@ use crate::asks::{ask_node, claim, key_in};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
+use hapax_raft::health::TIMING_SETTING;
 use hapax_store::disk::{DiskOp, SimDisk};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,6 +28,21 @@ async fn leaders_gather_again_when_their_node_is_back() {
     cluster.start(0).await;
     cluster.wait("leaders have gathered again", |cluster| cluster.leads() == [3, 0, 0]).await;
     cluster.check_agreement().await;
+}
+
+/// Its heartbeats may be too rare for the others, which once took leadership back and handed it over again without end.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_peer_with_other_timing_is_no_better_leader() {
+    let setup = Setup { policy_digests: vec![1, 0, 0], digested: TIMING_SETTING, ..Setup::of(3) };
+    let cluster = Cluster::form_with(setup).await;
+    let context = cluster.node(1).node.context();
+    let candidates = || context.health.loads(cluster.homes[1].id, None, &context.links);
+    let has_compared = |_: &Cluster| {
+        context.health.differing()[0].1 == [cluster.homes[0].id]
+            && candidates().contains_key(&cluster.homes[2].id)
+    };
+    cluster.wait("the settings are compared", has_compared).await;
+    assert!(context.links.is_up(cluster.homes[0].id) && !candidates().contains_key(&cluster.homes[0].id));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -15,7 +15,10 @@ impl Config {
     /// The sections that must be the same on all nodes, each with its digest.
     #[must_use]
     pub fn shared_settings(&self) -> Vec<Setting> {
-        let sections = [(hapax_raft::map::policies::SETTING, self.policies()), ("timing", self.timing())];
+        let sections = [
+            (hapax_raft::map::policies::SETTING, self.policies()),
+            (hapax_raft::health::TIMING_SETTING, self.timing()),
+        ];
         let setting = |(name, text): (&str, String)| {
             let fingerprint = fingerprint::bytes(text.as_bytes()).digest;
             let digest = std::array::from_fn(|at| fingerprint[at]);
