@@ -4,7 +4,8 @@ use anyhow::{Result, ensure};
 use hapax_tests::http::metric;
 use hapax_tests::previous::Ways;
 use hapax_tests::upgrade::{reads_what_was_omitted, roll, serves};
-use hapax_tests::{Spec, TestCluster, note, program};
+use hapax_tests::{Spec, TestCluster, note, program, until};
+use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_are_upgraded_one_by_one_lose_nothing_and_then_know_more() -> Result<()> {
@@ -26,5 +27,36 @@ async fn nodes_that_are_upgraded_one_by_one_lose_nothing_and_then_know_more() ->
         let format = metric(&cluster.metrics(i).await?, "hapax_command_format", &[]);
         ensure!(format == 2.0, "node {} says format {format}", i + 1);
     }
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_held_node_that_was_away_when_the_level_rose_says_what_to_do() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    cluster.kill(2)?;
+    cluster.command().succeeds(&["cluster", "set", "--moves", "3"]).await?;
+    let config = std::fs::read_to_string(cluster.config_file(2))?;
+    std::fs::write(
+        cluster.config_file(2),
+        config.replace("[cluster]\n", "[cluster]\nprotocol_version = 2\n"),
+    )?;
+    // Both others know the new level before they meet it.
+    for i in 0..2 {
+        until("the new map", Duration::from_secs(30), async || match cluster.metrics(i).await {
+            Ok(text) if metric(&text, "hapax_map_version", &[]) >= 2.0 => Ok(()),
+            other => Err(format!("{:?}", other.err())),
+        })
+        .await?;
+    }
+    cluster.launch(2)?;
+    until("the reason", Duration::from_secs(30), async || match cluster.readiness(2).await {
+        Ok((503, text)) if text.contains("remove cluster.protocol_version") => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await?;
+    cluster.kill(2)?;
+    std::fs::write(cluster.config_file(2), config)?;
+    cluster.launch(2)?;
+    cluster.all_ready().await?;
     cluster.finish()
 }

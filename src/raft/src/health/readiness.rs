@@ -8,6 +8,10 @@ use crate::map::Map;
 use crate::replicas::Replicas;
 use hapax_core::META_SHARD;
 
+/// Reported by a node that was away when the cluster's level rose.
+const OTHER_VERSION: &str = "peers refuse this node's protocol version: if the cluster has moved on, upgrade this node \
+    and remove cluster.protocol_version";
+
 /// Whether a node serves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Readiness {
@@ -59,6 +63,9 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
     // If everything is served, a peer has merely not noticed yet that an earlier process has ended.
     if let (Some(why), false) = (context.lives.displacement(), reasons.is_empty()) {
         reasons.insert(0, why.to_owned());
+    }
+    if !reasons.is_empty() && context.links.all().iter().any(|link| link.refuses_version()) {
+        reasons.insert(0, OTHER_VERSION.to_owned());
     }
     if reasons.is_empty() { Readiness::Ready } else { Readiness::NotReady { reasons } }
 }

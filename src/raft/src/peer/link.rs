@@ -119,6 +119,7 @@ pub struct PeerLink {
     up: Arc<AtomicBool>,
     knows_follows: Arc<AtomicBool>,
     knows_lives: Arc<AtomicBool>,
+    refuses_version: Arc<AtomicBool>,
     addr: Arc<Mutex<String>>,
     version: Arc<AtomicU16>,
     breaks: watch::Receiver<()>,
@@ -139,6 +140,7 @@ impl PeerLink {
         let up = Arc::new(AtomicBool::new(false));
         let knows_follows = Arc::new(AtomicBool::new(true));
         let knows_lives = Arc::new(AtomicBool::new(false));
+        let refuses_version = Arc::new(AtomicBool::new(false));
         let reached_at = Arc::new(Mutex::new(addr.clone()));
         let version = Arc::new(AtomicU16::new(0));
         let (broke, breaks) = watch::channel(());
@@ -154,6 +156,7 @@ impl PeerLink {
             up: Arc::clone(&up),
             knows_follows: Arc::clone(&knows_follows),
             knows_lives: Arc::clone(&knows_lives),
+            refuses_version: Arc::clone(&refuses_version),
             version: Arc::clone(&version),
             queued_bytes: Arc::clone(&queued_bytes),
             broke,
@@ -167,6 +170,7 @@ impl PeerLink {
             up,
             knows_follows,
             knows_lives,
+            refuses_version,
             version,
             addr,
             breaks,
@@ -196,6 +200,12 @@ impl PeerLink {
     #[must_use]
     pub fn knows_lives(&self) -> bool {
         self.knows_lives.load(Ordering::Relaxed)
+    }
+
+    /// Whether the peer refused the last attempt to connect because the nodes have no protocol version in common.
+    #[must_use]
+    pub fn refuses_version(&self) -> bool {
+        self.refuses_version.load(Ordering::Relaxed)
     }
 
     /// The newest command format that the peer supported when it last connected; `None` before the first time.
@@ -317,6 +327,12 @@ enum ConnectError {
     Greet(#[from] GreetError),
 }
 
+impl ConnectError {
+    fn is_version(&self) -> bool {
+        matches!(self, Self::Handshake(HandshakeError::Refused(it)) if it.code == hapax_core::ErrorCode::Version)
+    }
+}
+
 /// The size of a small request in the queue, bytes.
 const SMALL_BYTES: usize = 96;
 
@@ -337,6 +353,7 @@ struct LinkTask {
     /// False once this connection's peer turned out not to support the question whether a replica follows.
     knows_follows: Arc<AtomicBool>,
     knows_lives: Arc<AtomicBool>,
+    refuses_version: Arc<AtomicBool>,
     /// The version spoken on the last connection; 0 before the first.
     version: Arc<AtomicU16>,
     queued_bytes: Arc<AtomicUsize>,
@@ -357,6 +374,7 @@ impl LinkTask {
                         unreached.clear();
                         tracing::info!(peer = %self.peer, addr, "connected");
                         *self.reached_at.lock() = addr;
+                        self.refuses_version.store(false, Ordering::Relaxed);
                         self.knows_lives.store(life.is_some(), Ordering::Relaxed);
                         self.lives.set_connected(self.peer, life);
                         let served = self.serve(stream, decoder, &mut outgoing, &mut rpc).await;
@@ -369,6 +387,7 @@ impl LinkTask {
                         if matches!(error, ConnectError::Handshake(HandshakeError::WrongNode { .. })) {
                             pause = RETRY_LONGEST;
                         }
+                        self.refuses_version.store(error.is_version(), Ordering::Relaxed);
                         if why != unreached {
                             tracing::info!(peer = %self.peer, addr, why, "could not connect");
                             unreached = why;

@@ -13,8 +13,8 @@ use hapax_core::PolicyTable;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
-const NEVER_SET: &str =
-    "no policies were set yet: each node applies those of its configuration (`hapax server --dump-config`)";
+const NEVER_SET: &str = "no policies were set yet: each node applies those of its configuration. To begin, edit the output of \
+     `hapax server --config FILE --dump-config`, and pass it to `hapax policy set --replaces 0`";
 
 /// Show, compare and change the policies, without a restart
 ///
