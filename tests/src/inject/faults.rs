@@ -81,11 +81,13 @@ impl Faults {
     /// Holds the caller for as long as the disk is to be stalled, then for as long as it is to be slow.
     pub(super) fn hold(&self, is_sync: bool) {
         let mut state = self.state.lock();
-        if state.orders.disk.stalled {
-            state.counts.stalled += 1;
-            while state.orders.disk.stalled {
-                self.changed.wait(&mut state);
+        // Counted for each order: a stall may follow another so closely that the call hangs through both.
+        let mut counted_for = None;
+        while state.orders.disk.stalled {
+            if counted_for.replace(state.orders.number) != Some(state.orders.number) {
+                state.counts.stalled += 1;
             }
+            self.changed.wait(&mut state);
         }
         let slow_ms = state.orders.disk.slow_ms;
         if is_sync && slow_ms > 0 {

@@ -17,8 +17,8 @@ const SHOWS_WITHIN: Duration = Duration::from_secs(30);
 const UNTOLD_WITHIN: Duration = Duration::from_secs(3);
 /// How long links are tried until one delivers late.
 const LATE_WITHIN: Duration = Duration::from_secs(120);
-/// How many leaders are cut off until one is replaced meanwhile.
-const LEADERS_CUT: u32 = 5;
+/// How long leaders are cut off until one is replaced meanwhile: longer than another fault keeps a second node away.
+const REPLACED_WITHIN: Duration = Duration::from_secs(180);
 
 impl Field {
     /// Cuts some directions for at least `span`, until bytes were held; none may pass meanwhile.
@@ -59,7 +59,8 @@ impl Field {
 
     pub(super) async fn split_leader(&self, rng: &mut Rng) -> Result<String> {
         // The others may lack a quorum because of another fault, and elect nobody in time.
-        for _ in 0..LEADERS_CUT {
+        let began = Instant::now();
+        while began.elapsed() < REPLACED_WITHIN {
             let (node, shard, term) = self.any_leader(rng).await?;
             let (ways, span) = (self.fleet.network.around(node), rng.span(2500, 6000));
             let elected = leader_above(&self.fleet, shard, term, span * 2);
