@@ -84,8 +84,9 @@ pub struct Timing {
     pub election_max_ms: u64,
     /// Timeout of one request to a peer, snapshots excepted.
     pub rpc_ms: u64,
-    /// How long a follower that has received a whole snapshot may take to install it. The transfer itself may take any
-    /// time, as long as it makes progress.
+    /// The shortest wait for the reply to a snapshot, after its last chunk: see [`crate::peer::snapshot_out`].
+    pub snapshot_reply_ms: u64,
+    /// The longest such wait. The transfer itself may take any time, as long as it makes progress.
     pub snapshot_ms: u64,
     /// Timeout of an attempt to connect to a peer.
     pub connect_ms: u64,
@@ -112,6 +113,7 @@ impl Default for Timing {
             election_min_ms: 500,
             election_max_ms: 1_000,
             rpc_ms: 2_000,
+            snapshot_reply_ms: 10_000,
             snapshot_ms: 600_000,
             connect_ms: 1_000,
             maintain_ms: 1_000,

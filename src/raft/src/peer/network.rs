@@ -9,7 +9,7 @@ use crate::peer::link::PeerLink;
 use crate::peer::link_error::LinkError;
 use crate::peer::links::Links;
 use crate::peer::pipeline::{Transport, pipeline};
-use crate::peer::snapshot_out;
+use crate::peer::snapshot_out::{self, ReplyTimeout, SnapshotError};
 use crate::replica::held::HeldLog;
 use crate::replica::snapshot::SnapshotData;
 use crate::stop::StopFlag;
@@ -60,7 +60,8 @@ impl NetworkFactory {
     }
 
     fn client(&self, target: u64, heartbeat: bool) -> Network {
-        Network { group: self.clone(), target: ReplicaId::from_u64(target), heartbeat }
+        let snapshot_reply = ReplyTimeout::new(&self.timing);
+        Network { group: self.clone(), target: ReplicaId::from_u64(target), heartbeat, snapshot_reply }
     }
 }
 
@@ -82,6 +83,8 @@ pub struct Network {
     group: NetworkFactory,
     target: ReplicaId,
     heartbeat: bool,
+    /// openraft keeps one client for all attempts at a snapshot, so this grows until one succeeds.
+    snapshot_reply: ReplyTimeout,
 }
 
 impl Network {
@@ -280,7 +283,7 @@ impl RaftNetworkV2<Types> for Network {
             addr: link.addr(),
             me: self.group.links.me().clone(),
             connect: Duration::from_millis(self.group.timing.connect_ms),
-            installing: Duration::from_millis(self.group.timing.snapshot_ms),
+            reply: self.snapshot_reply,
             breaks,
             transfers: Arc::clone(self.group.links.transfers()),
         };
@@ -294,6 +297,9 @@ impl RaftNetworkV2<Types> for Network {
                 }
                 result.map(SnapshotResponse::new).map_err(|error| {
                     tracing::warn!(shard = self.group.shard, to = %self.target, %error, "could not send a snapshot");
+                    if let SnapshotError::NoReply(waited) = error {
+                        self.snapshot_reply = self.snapshot_reply.doubled(waited);
+                    }
                     if error.is_damage() {
                         self.group.damaged.raise();
                     }

@@ -2,8 +2,13 @@
 //!
 //! A large one may take hours. So there are deadlines for each chunk and for the installation at the end, but not for
 //! the whole.
+//!
+//! Nothing else is sent to the follower until its reply arrives, and a lost reply looks like a slow installation. So the
+//! first wait is short, in proportion to the transfer, and it doubles with each reply that did not come: a lost reply
+//! costs seconds, and a slow follower gets its time in the end.
 
 use crate::codec;
+use crate::config::Timing;
 use crate::env;
 use crate::ids::ReplicaId;
 use crate::peer::connection::{HandshakeError, Introduction, dial, next_frame, write_out};
@@ -21,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWrite;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Timeout for writing one chunk.
 const CHUNK: Duration = Duration::from_secs(30);
@@ -45,11 +50,39 @@ pub struct Route {
     /// Timeout for connecting.
     pub connect: Duration,
     /// Timeout for the installation.
-    pub installing: Duration,
+    pub reply: ReplyTimeout,
     /// Notifies when the link to the follower's node breaks. The link was up when this was created.
     pub breaks: watch::Receiver<()>,
     /// This node's rate limit.
     pub transfers: Arc<Transfers>,
+}
+
+/// How long the reply to a snapshot is waited for, after its last chunk.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplyTimeout {
+    shortest: Duration,
+    longest: Duration,
+}
+
+impl ReplyTimeout {
+    /// For the first snapshot to a follower.
+    #[must_use]
+    pub fn new(timing: &Timing) -> Self {
+        Self {
+            shortest: Duration::from_millis(timing.snapshot_reply_ms),
+            longest: Duration::from_millis(timing.snapshot_ms),
+        }
+    }
+
+    /// For the next snapshot, after this one's reply did not come within `waited`.
+    #[must_use]
+    pub fn doubled(self, waited: Duration) -> Self {
+        Self { shortest: waited.saturating_mul(2), ..self }
+    }
+
+    fn after(self, transfer: Duration) -> Duration {
+        self.shortest.saturating_add(transfer).min(self.longest)
+    }
 }
 
 /// The reason why a snapshot was not installed.
@@ -67,16 +100,19 @@ pub enum SnapshotError {
     /// The link to the follower's node broke before it reported that it had installed the snapshot.
     #[error("the link to the follower broke before it answered")]
     LinkBroke,
-    /// It took too long to accept a chunk or to install the snapshot.
+    /// It took too long to accept a chunk.
     #[error("the follower timed out")]
     Timeout,
+    /// No reply came within this time after the last chunk.
+    #[error("no reply within {} s after the last chunk: it was lost, or the follower's disk is slow", .0.as_secs())]
+    NoReply(Duration),
     /// The follower refused it.
     #[error("the follower refused: {0}")]
     Refused(String),
 }
 
 impl SnapshotError {
-    /// Whether the records here are damaged: sending them again would fail at the same to_position.
+    /// Whether the records here are damaged: sending them again would fail at the same position.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Store(error) if error.is_damage())
@@ -101,12 +137,13 @@ pub async fn send(
         Ends { shard: route.shard, from: route.from.as_u64(), to: route.to.as_u64(), ballot: ballot(leader) };
     let mut breaks = route.breaks.clone();
     let sending = async {
+        let began = Instant::now();
         write_snapshot(&mut write, RPC, &ends, &snapshot.meta, &source, &route.transfers).await?;
-        // A node that vanished never answers here, but its link is used every second. Nothing else is sent to the
-        // follower until this ends.
-        match timeout(route.installing, breaks.changed()).await {
+        let within = route.reply.after(began.elapsed());
+        // A node that vanished never answers here, but its link is used every second.
+        match timeout(within, breaks.changed()).await {
             Ok(_gone_with_its_link) => Err::<SnapshotReply, _>(SnapshotError::LinkBroke),
-            Err(_) => Err(SnapshotError::Timeout),
+            Err(_) => Err(SnapshotError::NoReply(within)),
         }
     };
     let replying = async {
@@ -192,4 +229,19 @@ async fn write_frame<W: AsyncWrite + Unpin>(
     frame.put(&mut out).map_err(|fault| io::Error::other(fault.to_string()))?;
     timeout(CHUNK, write_out(write, &out)).await.map_err(|_| SnapshotError::Timeout)??;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wait_for_a_reply_grows_with_the_transfer_and_with_each_miss_up_to_its_limit() {
+        let first = ReplyTimeout::new(&Timing::default());
+        assert_eq!(first.after(Duration::from_secs(50)).as_secs(), 60);
+        assert_eq!(first.after(Duration::from_secs(3_600)).as_secs(), 600);
+        let next = |it: &ReplyTimeout| Some(it.doubled(it.after(Duration::ZERO)));
+        let waits = std::iter::successors(Some(first), next).map(|it| it.after(Duration::ZERO).as_secs());
+        assert_eq!(waits.take(8).collect::<Vec<_>>(), [10, 20, 40, 80, 160, 320, 600, 600]);
+    }
 }

@@ -57,6 +57,8 @@ impl Setup {
                 rpc_ms: 1_000,
                 maintain_ms: 200,
                 replaced_ms: 500,
+                // Tests hold snapshots for as long as they need.
+                snapshot_reply_ms: 600_000,
                 ..Timing::default()
             },
             spread_leaders: true,

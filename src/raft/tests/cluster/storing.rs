@@ -133,6 +133,30 @@ async fn a_follower_that_is_gone_before_it_answers_a_snapshot_is_not_waited_for(
     cluster.check_agreement().await;
 }
 
+/// The follower's node stays, so its link does not break. Found by seed 8001784 of the simulator.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_whose_reply_to_a_snapshot_is_lost_catches_up() {
+    let mut setup = Setup { wired: true, ..keeps_little(3, 1) };
+    setup.timing.snapshot_reply_ms = 500;
+    let mut cluster = Cluster::form_with(setup).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let away = (leader + 1) % 3;
+    cluster.stop(away).await;
+    let left_at = cluster.replica(leader, 0).unwrap().applied_index;
+    fill(&cluster, leader, 0, "meanwhile", 100).await;
+    purged(&cluster, leader, 0, left_at + 1).await;
+    cluster.lose_snapshot_answers(away, true);
+    cluster.start(away).await;
+    cluster
+        .wait("a snapshot came", |cluster| {
+            cluster.replica(away, 0).is_some_and(|replica| replica.purged_index > left_at)
+        })
+        .await;
+    cluster.lose_snapshot_answers(away, false);
+    fill(&cluster, leader, 0, "after", 20).await;
+    cluster.check_agreement().await;
+}
+
 /// The log goes on meanwhile by more than is kept for followers that are away. Purged behind the snapshot, it would have the
 /// follower need the next one at once, for ever.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
