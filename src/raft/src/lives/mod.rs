@@ -246,8 +246,8 @@ impl Lives {
     }
 
     /// Waits until a peer's life is durable that an earlier report has brought: a third node's, or its own, since two nodes
-    /// greet each other at the same time. A disk that takes longer than [`SAVE_WAIT`] must not keep the nodes apart; it
-    /// stores no vote or entry meanwhile either.
+    /// greet each other at the same time. A disk that takes longer than [`SAVE_WAIT`] must not keep the nodes apart. The
+    /// peer's entries may then be stored before its life, which a power cut before the next save would lose.
     async fn join_save(&self, peer: NodeId) -> Result<(), LogError> {
         let until = {
             let mut state = self.state.lock();

@@ -39,6 +39,8 @@ use tokio::time::timeout;
 
 /// How long a peer may be silent before it counts as gone; every node asks its peers for their clocks each second.
 const SILENCE: Duration = Duration::from_secs(30);
+/// How long a snapshot that a peer has asked for waits for pending changes; well below the peer's timeout.
+const FLUSH: Duration = Duration::from_secs(10);
 
 /// Serves a control connection until it ends.
 ///
@@ -134,7 +136,8 @@ async fn give_snapshot(
     let router = host.router().ok_or_else(|| refused("the node has no such replica"))?;
     let replica = router.replicas().by_id(ask.shard, ask.to);
     let replica = replica.ok_or_else(|| refused("the node has no such replica"))?;
-    replica.state().records.flush().await?;
+    // On a full disk a flush may never end, and each request would keep a connection. What is on disk may be enough.
+    timeout(FLUSH, replica.state().records.flush()).await.unwrap_or(Ok(None))?;
     let source = replica.state().records.view()?;
     let meta = crate::replica::snapshot::meta_of(&source)?;
     if meta.last_log_id.as_ref().map(to_position) < ask.least {

@@ -21,6 +21,8 @@ use tokio::time::timeout;
 
 /// Timeout for the next chunk.
 const CHUNK: Duration = Duration::from_secs(30);
+/// How long a snapshot waits for the installation of an earlier one. This also spaces out the leader's attempts.
+const EARLIER: Duration = Duration::from_secs(1);
 
 /// Receives one snapshot after its opening, and returns the reply.
 ///
@@ -38,6 +40,10 @@ pub async fn receive(
     let (Some(router), Some(replica)) = (router, replica) else {
         return Ok(refused(Ballot::default(), "the node has no such replica"));
     };
+    // A leader that gets no reply sends again. More copies would only load a disk that is already slow.
+    if timeout(EARLIER, replica.state().installing.lock()).await.is_err() {
+        return Ok(refused(Ballot::default(), "an earlier snapshot is still being installed"));
+    }
     let mut sink = match env::blocking(|| replica.state().records.install()) {
         Ok(sink) => sink,
         Err(error) => return Ok(refused(Ballot::default(), &error.to_string())),
@@ -72,6 +78,7 @@ async fn install(replica: &Replica, open: &SnapshotOpen, sink: SnapshotSink) -> 
     let meta = SnapshotMeta { last_log_id: open.last.map(to_log_id), last_membership: membership };
     let snapshot = Snapshot { meta, snapshot: SnapshotData::Received(Box::new(sink)) };
     let leader: Vote = vote(open.ballot);
+    let _installing = replica.state().installing.lock().await;
     match replica.raft().install_full_snapshot(leader, snapshot).await {
         Ok(response) => SnapshotReply { ballot: ballot(&response.vote), refusal: None },
         Err(error) => refused(Ballot::default(), &error.to_string()),

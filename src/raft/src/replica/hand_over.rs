@@ -45,7 +45,8 @@ impl HandOver {
                 |to: &ReplicaId| is_caught_up(replica, *to) && has_just_answered(context, replica, *to);
             better_leader(context, replica).filter(|to| is_due && is_ready(to))
         } else {
-            successor(context, replica).filter(|to| health.peer_can_lead(to.node()))
+            successor(context, replica)
+                .filter(|to| health.peer_can_lead(to.node()) && has_just_answered(context, replica, *to))
         };
         let Some(to) = to else { return };
         self.handed_over_at = Some(now);

@@ -141,6 +141,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         leader_contact: parking_lot::Mutex::default(),
         is_orphaned: AtomicBool::new(false),
         damaged: StopFlag::new(),
+        installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
         differs: StopFlag::new(),
         counted: parking_lot::Mutex::new(CountedPairs::new(counted)),

@@ -72,6 +72,8 @@ pub struct ReplicaState {
     pub is_orphaned: AtomicBool,
     /// Raised when stored data was found damaged: the replica must stop and be rebuilt.
     pub damaged: StopFlag,
+    /// Held while a received snapshot is being installed.
+    pub installing: tokio::sync::Mutex<()>,
     /// The log that followers need after their snapshots.
     pub held: Arc<HeldLog>,
     /// Raised when the peers' digests show that this replica is or may be wrong: it must stop.

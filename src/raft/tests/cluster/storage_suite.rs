@@ -137,6 +137,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         leader_contact: Mutex::default(),
         is_orphaned: false.into(),
         damaged: StopFlag::new(),
+        installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),

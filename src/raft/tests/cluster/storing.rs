@@ -189,17 +189,12 @@ async fn a_follower_whose_snapshot_takes_long_goes_on_from_where_it_ends() {
     purged(&cluster, leader, 0, sent_at).await;
 }
 
-/// Installing a snapshot takes as long as the disk takes. A replica that was started meanwhile would have its records
-/// replaced under it.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only_after_that() {
-    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let away = (leader + 1) % 3;
+/// Makes a follower need a snapshot, and holds its installation at the gate that is returned.
+async fn hold_installation(cluster: &mut Cluster, leader: usize, away: usize) -> Arc<Gate> {
     cluster.stop(away).await;
     let left_at = cluster.replica(leader, 0).unwrap().applied_index;
-    fill(&cluster, leader, 0, "meanwhile", 100).await;
-    purged(&cluster, leader, 0, left_at + 1).await;
+    fill(cluster, leader, 0, "meanwhile", 100).await;
+    purged(cluster, leader, 0, left_at + 1).await;
     cluster.hold_snapshots(away, true);
     cluster.start(away).await;
     cluster.wait("a snapshot is under way", |cluster| cluster.snapshots_to(away) > 0).await;
@@ -215,6 +210,37 @@ async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only
     });
     cluster.hold_snapshots(away, false);
     cluster.wait("it is being installed", |_| gate.waiting() > 0).await;
+    gate
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_installs_slowly_takes_no_further_copies_meanwhile() {
+    let mut setup = Setup { wired: true, ..keeps_little(3, 1) };
+    setup.timing.snapshot_reply_ms = 2_000;
+    let mut cluster = Cluster::form_with(setup).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let away = (leader + 1) % 3;
+    let gate = hold_installation(&mut cluster, leader, away).await;
+    let received = || cluster.node(away).node.context().links.transfers().received();
+    let sent = cluster.snapshots_to(away);
+    cluster.wait("the leader tries again", |cluster| cluster.snapshots_to(away) > sent).await;
+    let before = received();
+    cluster.wait("and twice more", |cluster| cluster.snapshots_to(away) > sent + 2).await;
+    let after = received();
+    gate.set(false);
+    assert_eq!(after, before);
+    fill(&cluster, leader, 0, "after", 20).await;
+    cluster.check_agreement().await;
+}
+
+/// Installing a snapshot takes as long as the disk takes. A replica that was started meanwhile would have its records
+/// replaced under it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only_after_that() {
+    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let away = (leader + 1) % 3;
+    let gate = hold_installation(&mut cluster, leader, away).await;
     let group = cluster.node(away).node.replicas().running().remove(0);
     let raft = group.raft().clone();
     drop(group);

@@ -5,7 +5,8 @@
 //! there was space, it would wait for something that waits for it.
 //!
 //! A shard's pending changes can only be written together. Claims therefore leave room for them ([`batch_needs`]). If
-//! something else has taken that room, the writer leaves out the records that end meanwhile, so the batch fits at last.
+//! something else has taken that room, the writer leaves out the records that end meanwhile, so the batch can fit at last.
+//! Records end only as entries are applied: a replica that has too much pending to apply any needs space from outside.
 
 /// Below this, not even a position is written: it takes one or two blocks in several files.
 const LEAST_BYTES: u64 = 1 << 20;
