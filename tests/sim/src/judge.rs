@@ -13,9 +13,9 @@ const RATE_PERMILLE: i64 = 1050;
 const SLACK_MS: u64 = 20;
 /// Clocks may drift apart for so long until a follower is told its leader's time again, ms.
 const UNTOLD_MS: u64 = 1_500;
-/// Operations that must have succeeded before, during and after the faults: without them a run shows
-/// nothing. Few, since there are faults that leave a cluster without a quorum for long.
-const SUCCESSES: [(Phase, u64); 3] = [(Phase::WarmUp, 10), (Phase::Faults, 1), (Phase::Healed, 10)];
+/// Operations that must have succeeded before and after the faults: without them a seed shows nothing. During the faults
+/// a quorum may never last long enough; [`Verdict::is_starved`] says so, and a run allows few such seeds.
+const SUCCESSES: [(Phase, u64); 2] = [(Phase::WarmUp, 10), (Phase::Healed, 10)];
 
 /// The header of a plan's history.
 ///
@@ -87,6 +87,9 @@ pub fn judge(history: &History, final_scan: bool, verdict: &mut Verdict) {
     verdict.addresses = judged.addresses;
     verdict.indefinite = judged.indefinite;
     verdict.replies = judged.replies;
+    // A history that was cut may end before the faults have begun.
+    verdict.is_starved =
+        final_scan && !history.operations.iter().any(|it| it.phase == Phase::Faults && it.is_success());
     verdict.void.extend(judged.void);
     // Too many calls on one address of which nobody knows: nothing is wrong, and nothing shown.
     verdict.void.extend(judged.unknown.into_iter().map(|what| format!("undecided: {what}")));

@@ -60,6 +60,8 @@ pub struct Verdict {
     pub failures: Vec<String>,
     /// Faults that showed no effect.
     pub void: Vec<String>,
+    /// Whether no operation succeeded during the faults. All other checks still hold for such a seed.
+    pub is_starved: bool,
     /// What nodes complained of when they started or stopped.
     pub complaints: Vec<String>,
     /// The hash of everything that happened.

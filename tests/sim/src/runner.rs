@@ -38,6 +38,8 @@ pub struct Summary {
     pub failed: Vec<u64>,
     /// Of those, void.
     pub void: u64,
+    /// Of those, without a success during their faults.
+    starved: u64,
     simulated_ms: u64,
     cpu_ms: u64,
     checked_ms: u64,
@@ -180,6 +182,7 @@ impl Summary {
     fn add(&mut self, verdict: &Verdict, seconds: u64) {
         self.seeds += 1;
         self.void += u64::from(!verdict.void.is_empty());
+        self.starved += u64::from(verdict.is_starved);
         self.simulated_ms += verdict.simulated_ms;
         self.cpu_ms += verdict.cpu_ms;
         self.checked_ms += verdict.checked_ms;
@@ -204,6 +207,9 @@ impl Summary {
             sum.proved += kind.proved;
             sum.skipped += kind.skipped;
         }
+        if verdict.is_starved {
+            say(&format!("starved: seed {}: no operation succeeded during its faults", verdict.seed));
+        }
         for void in &verdict.void {
             say(&format!("void: seed {}: {void}", verdict.seed));
         }
@@ -223,21 +229,23 @@ impl Summary {
 
     fn line(&self, elapsed: Duration) -> String {
         format!(
-            "{:>6.0} s: {} seeds, {:.2} simulated hours, {} void, {} failed, {:.2} CPU-s a seed, {} operations judged",
+            "{:>6.0} s: {} seeds, {:.2} simulated hours, {} void, {} starved, {} failed, {:.2} CPU-s a seed, {} operations judged",
             elapsed.as_secs_f64(),
             self.seeds,
             self.simulated_ms as f64 / 3_600_000.0,
             self.void,
+            self.starved,
             self.failed.len(),
             self.cpu_ms as f64 / 1000.0 / self.seeds.max(1) as f64,
             self.operations,
         )
     }
 
-    /// Whether a seed proves nothing, or there was none.
+    /// Whether a seed proves nothing, or there was none, or more starved than chance explains. Two of the first 3,200 did:
+    /// their only shard had a quorum for less than 3 s at a time.
     #[must_use]
     pub fn is_void(&self) -> bool {
-        self.seeds == 0 || self.void > 0
+        self.seeds == self.starved || self.void > 0 || self.starved > 1 + self.seeds / 200
     }
 
     /// Says what came of it.
@@ -280,5 +288,18 @@ impl Summary {
             each(self.checked_ms as f64),
             self.failed
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_allows_few_starved_seeds_and_no_void_one() {
+        let is_void = |seeds, starved, void| Summary { seeds, starved, void, ..Summary::default() }.is_void();
+        assert!(!is_void(100, 1, 0) && !is_void(1_000, 6, 0));
+        assert!(is_void(100, 2, 0) && is_void(1_000, 7, 0));
+        assert!(is_void(0, 0, 0) && is_void(1, 1, 0) && is_void(1_000, 0, 1));
     }
 }
