@@ -17,7 +17,7 @@ const SHOWS_WITHIN: Duration = Duration::from_secs(30);
 const UNTOLD_WITHIN: Duration = Duration::from_secs(3);
 /// How long links are tried until one delivers late.
 const LATE_WITHIN: Duration = Duration::from_secs(120);
-/// How long leaders are cut off until one is replaced meanwhile: longer than another fault keeps a second node away.
+/// How long leaders are cut off until one is replaced meanwhile: longer than other faults take a quorum away.
 const REPLACED_WITHIN: Duration = Duration::from_secs(180);
 
 impl Field {
@@ -58,18 +58,30 @@ impl Field {
     }
 
     pub(super) async fn split_leader(&self, rng: &mut Rng) -> Result<String> {
-        // The others may lack a quorum because of another fault, and elect nobody in time.
+        if let Some(proof) = self.cut_leader(rng).await? {
+            return Ok(proof);
+        }
+        // The others lacked a quorum because of another fault. If that keeps a node away until the log has gone on, more
+        // cuts would keep it from ending.
+        let _away = self.fleet.away.lock().await;
         let began = Instant::now();
         while began.elapsed() < REPLACED_WITHIN {
-            let (node, shard, term) = self.any_leader(rng).await?;
-            let (ways, span) = (self.fleet.network.around(node), rng.span(2500, 6000));
-            let elected = leader_above(&self.fleet, shard, term, span * 2);
-            let (held, elected) = tokio::join!(self.cut(&ways, span), elected);
-            let (held, Ok((next, now))) = (held?, elected) else { continue };
-            let led = format!("node {} leads shard {shard} in term {now} after {term}", next + 1);
-            return Ok(format!("node {}: {held}; {led}", node + 1));
+            if let Some(proof) = self.cut_leader(rng).await? {
+                return Ok(proof);
+            }
         }
         bail!("no leader that was cut off was replaced")
+    }
+
+    /// Cuts off a leader once; returns the proof if the others elected another one meanwhile.
+    async fn cut_leader(&self, rng: &mut Rng) -> Result<Option<String>> {
+        let (node, shard, term) = self.any_leader(rng).await?;
+        let (ways, span) = (self.fleet.network.around(node), rng.span(2500, 6000));
+        let elected = leader_above(&self.fleet, shard, term, span * 2);
+        let (held, elected) = tokio::join!(self.cut(&ways, span), elected);
+        let (held, Ok((next, now))) = (held?, elected) else { return Ok(None) };
+        let led = format!("node {} leads shard {shard} in term {now} after {term}", next + 1);
+        Ok(Some(format!("node {}: {held}; {led}", node + 1)))
     }
 
     pub(super) async fn one_way(&self, rng: &mut Rng, out: bool) -> Result<String> {
