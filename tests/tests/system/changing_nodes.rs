@@ -26,8 +26,13 @@ async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
     let drained = cluster.command().run(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
     ensure!(drained.status == 0, "{drained:?}");
     cluster.settled(&[1, 2, 3]).await?;
-    let removed = cluster.command().run(&["node", "list"]).await?.text();
-    ensure!(!removed.contains("node-1"), "{removed}");
+    // The removed node may be the one that answers. Its peers refuse its reads, so it shows its own map until it next polls.
+    until("node-1 to be no longer listed", Duration::from_secs(20), async || {
+        let listed =
+            cluster.command().run(&["node", "list"]).await.map_err(|error| error.to_string())?.text();
+        if listed.contains("node-4") && !listed.contains("node-1") { Ok(()) } else { Err(listed) }
+    })
+    .await?;
     cluster.kill(0)?;
 
     // The other two lose their disks, one after the other.
