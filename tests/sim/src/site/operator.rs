@@ -140,6 +140,8 @@ impl Site<'_> {
         for (i, id) in self.members() {
             if map.node(id).is_none() {
                 self.happened("left the map", i);
+                // If the nodes that know this are lost, a recovery must be told that this one is gone, too.
+                self.operator.dead.entry(id).or_insert(now);
                 self.switch_off(i);
             } else if now >= self.plan.heal_at_ms
                 && self.machines[i].node().is_some_and(|node| self.needs_wipe(id, &node))
