@@ -242,7 +242,7 @@ impl Summary {
     }
 
     /// Whether a seed proves nothing, or there was none, or more starved than chance explains. Two of the first 3,200 did:
-    /// their only shard had a quorum for less than 3 s at a time.
+    /// their only shard had a leader for less than 3 s at a time.
     #[must_use]
     pub fn is_void(&self) -> bool {
         self.seeds == self.starved || self.void > 0 || self.starved > 1 + self.seeds / 200

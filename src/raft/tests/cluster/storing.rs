@@ -110,15 +110,14 @@ async fn a_follower_that_the_log_no_longer_reaches_comes_back_by_a_snapshot() {
     cluster.check_agreement().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_is_gone_before_it_answers_a_snapshot_is_not_waited_for() {
-    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
+/// Makes a follower install a snapshot, and drops its replies. Returns the leader and that follower.
+async fn lose_reply_to_snapshot(cluster: &mut Cluster) -> (usize, usize) {
     let leader = cluster.leader_of(0).unwrap();
     let away = (leader + 1) % 3;
     cluster.stop(away).await;
     let left_at = cluster.replica(leader, 0).unwrap().applied_index;
-    fill(&cluster, leader, 0, "meanwhile", 100).await;
-    purged(&cluster, leader, 0, left_at + 1).await;
+    fill(cluster, leader, 0, "meanwhile", 100).await;
+    purged(cluster, leader, 0, left_at + 1).await;
     cluster.lose_snapshot_answers(away, true);
     cluster.start(away).await;
     cluster
@@ -126,6 +125,13 @@ async fn a_follower_that_is_gone_before_it_answers_a_snapshot_is_not_waited_for(
             cluster.replica(away, 0).is_some_and(|replica| replica.purged_index > left_at)
         })
         .await;
+    (leader, away)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_is_gone_before_it_answers_a_snapshot_is_not_waited_for() {
+    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
+    let (leader, away) = lose_reply_to_snapshot(&mut cluster).await;
     cluster.cut_power(away, 1);
     cluster.lose_snapshot_answers(away, false);
     cluster.start(away).await;
@@ -139,19 +145,7 @@ async fn a_follower_whose_reply_to_a_snapshot_is_lost_catches_up() {
     let mut setup = Setup { wired: true, ..keeps_little(3, 1) };
     setup.timing.snapshot_reply_ms = 500;
     let mut cluster = Cluster::form_with(setup).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let away = (leader + 1) % 3;
-    cluster.stop(away).await;
-    let left_at = cluster.replica(leader, 0).unwrap().applied_index;
-    fill(&cluster, leader, 0, "meanwhile", 100).await;
-    purged(&cluster, leader, 0, left_at + 1).await;
-    cluster.lose_snapshot_answers(away, true);
-    cluster.start(away).await;
-    cluster
-        .wait("a snapshot came", |cluster| {
-            cluster.replica(away, 0).is_some_and(|replica| replica.purged_index > left_at)
-        })
-        .await;
+    let (leader, away) = lose_reply_to_snapshot(&mut cluster).await;
     cluster.lose_snapshot_answers(away, false);
     fill(&cluster, leader, 0, "after", 20).await;
     cluster.check_agreement().await;

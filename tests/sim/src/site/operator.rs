@@ -140,7 +140,7 @@ impl Site<'_> {
         for (i, id) in self.members() {
             if map.node(id).is_none() {
                 self.happened("left the map", i);
-                // If the nodes that know this are lost, a recovery must be told that this one is gone, too.
+                // If the nodes that know this are lost, the operator must list this one as lost, too.
                 self.operator.dead.entry(id).or_insert(now);
                 self.switch_off(i);
             } else if now >= self.plan.heal_at_ms
