@@ -40,8 +40,7 @@ pub async fn heal(context: &Context, placement: &Placement, halted: &Halted) -> 
         }
     }
     let sources: Vec<ReplicaId> = right.into_iter().collect();
-    rebuild::replace(context, &sources, &log, "their digest differed from that of the other replicas")
-        .await?;
+    rebuild::replace(context, &sources, &log, halted.index).await?;
     // Only once the replacement is durable: a replica killed before this starts over.
     context.halts.clear(placement.shard);
     Ok(())

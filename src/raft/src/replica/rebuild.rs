@@ -25,6 +25,21 @@ use tokio::time::timeout;
 /// Timeout for the next chunk.
 const CHUNK: Duration = Duration::from_secs(30);
 
+/// How far a snapshot must reach.
+#[derive(Clone, Copy)]
+struct Needed {
+    /// The position after which the replica's own log continues.
+    log_start: LogPosition,
+    /// The index at which the replica's digest differed. Its own entries up to there must not be applied again.
+    differed_at: Option<u64>,
+}
+
+impl Needed {
+    fn is_met_by(self, snapshot: LogPosition) -> bool {
+        snapshot >= self.log_start && self.differed_at.is_none_or(|index| snapshot.index >= index)
+    }
+}
+
 /// Replaces a replica's records. `why` says what is wrong with them.
 ///
 /// # Errors
@@ -37,7 +52,7 @@ pub async fn rebuild(
     why: &str,
 ) -> Result<Arc<ShardRecords>, OpenError> {
     let shard = placement.shard;
-    let Some(needed) = context.records.needed(log)? else {
+    let Some(log_start) = context.records.needed(log)? else {
         context.observer.anomaly(shard, Anomaly::RecordsDamaged);
         tracing::error!(shard, why, "the records are damaged and are rebuilt from the log");
         if let Some(whole) = context.records.whole_log(log)? {
@@ -51,11 +66,11 @@ pub async fn rebuild(
     if others.is_empty() {
         return Err(OpenError::Lost(why.to_owned()));
     }
-    replace_from(context, &others, log, needed, why).await
+    replace_from(context, &others, log, Needed { log_start, differed_at: None }, why).await
 }
 
 /// Replaces a replica's records with those of one of the `sources`, even if its own log reaches back far enough: that
-/// log may be what made them differ.
+/// log may be what made them differ. So the snapshot must reach `differed_at`, the index of the differing digest.
 ///
 /// # Errors
 /// As [`rebuild`].
@@ -63,17 +78,18 @@ pub async fn replace(
     context: &Context,
     sources: &[ReplicaId],
     log: &GroupLog,
-    why: &str,
+    differed_at: u64,
 ) -> Result<Arc<ShardRecords>, OpenError> {
-    let needed = context.records.needed(log)?.unwrap_or(LogPosition { term: 0, index: 0 });
-    replace_from(context, sources, log, needed, why).await
+    let log_start = context.records.needed(log)?.unwrap_or(LogPosition { term: 0, index: 0 });
+    let needed = Needed { log_start, differed_at: Some(differed_at) };
+    replace_from(context, sources, log, needed, "their digest differed from that of the other replicas").await
 }
 
 async fn replace_from(
     context: &Context,
     sources: &[ReplicaId],
     log: &GroupLog,
-    needed: LogPosition,
+    needed: Needed,
     why: &str,
 ) -> Result<Arc<ShardRecords>, OpenError> {
     let shard = log.id().shard;
@@ -83,7 +99,7 @@ async fn replace_from(
     fetch(context, sources, &records, needed, why).await?;
     // The committed hint may refer to entries that were applied before and no longer are.
     log.save_committed(records.applied().position)?;
-    Ok(context.records.shard_from(log.id(), Some(needed))?)
+    Ok(context.records.shard_from(log.id(), Some(needed.log_start))?)
 }
 
 /// Asks the sources in turn until one has provided a snapshot that reaches to `needed`.
@@ -91,7 +107,7 @@ async fn fetch(
     context: &Context,
     sources: &[ReplicaId],
     records: &Arc<ShardRecords>,
-    needed: LogPosition,
+    needed: Needed,
     why: &str,
 ) -> Result<(), OpenError> {
     let mut reasons = Vec::new();
@@ -124,7 +140,7 @@ enum FetchError {
 async fn fetch_from(
     context: &Context,
     records: &Arc<ShardRecords>,
-    needed: LogPosition,
+    needed: Needed,
     source: ReplicaId,
 ) -> Result<(), FetchError> {
     let unknown = || FetchError::Connection("its address is not known".to_owned());
@@ -133,7 +149,7 @@ async fn fetch_from(
     let (mut stream, mut decoder, _) = dial(&addr, context.links.me(), Channel::Snapshot, connect)
         .await
         .map_err(|error| FetchError::Connection(error.to_string()))?;
-    let least = Position { term: needed.term, index: needed.index };
+    let least = Position { term: needed.log_start.term, index: needed.log_start.index };
     let ask = SnapshotAsk { shard: records.id().shard, to: source.as_u64(), least: Some(least) };
     let mut out = BytesMut::new();
     let frame = PeerFrame { rpc: 1, body: ask.into() };
@@ -154,7 +170,7 @@ async fn fetch_from(
             }
             PeerBody::SnapshotEnd(_) => {
                 // The received data decides how far the snapshot reaches, whatever was announced.
-                if sink.position() < Some(needed) {
+                if !sink.position().is_some_and(|position| needed.is_met_by(position)) {
                     return Err(FetchError::Connection("its snapshot does not reach far enough".to_owned()));
                 }
                 env::blocking(|| sink.finish())?;

@@ -110,6 +110,23 @@ async fn where_no_majority_agrees_the_whole_shard_stops_and_stays_stopped() {
     assert!(refusal_of(&ask_node(cluster.node(2), claim("later", 1, 0), 1_000).await).definite);
 }
 
+/// A source's snapshot is old if it cannot flush, or has just restarted. The stopped replica would apply the rest from its own
+/// log, which may be what differs.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    fill(&cluster, 0, "before").await;
+    let index = cluster.replica(0, 0).unwrap().applied_index + 2 * EVERY;
+    let majority = [1, 2].map(|i| cluster.homes[i].id.replica(0).as_u64()).into();
+    cluster.node(0).node.context().halts.halt(Halted { shard: 0, index, majority });
+    cluster.cut_power(0, 7);
+    cluster.start(0).await;
+    cluster.wait("it refuses old snapshots", |cluster| waits(cluster, 0, "does not reach far enough")).await;
+    fill(&cluster, 1, "after").await;
+    cluster.wait_ready().await;
+    cluster.check_agreement().await;
+}
+
 /// It was one of two that differed while the third was away, say. Nobody else has to decide once the others agree.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_nobody_outvoted_waits_until_the_others_agree_on_what_was_open() {
