@@ -10,8 +10,10 @@
 
 use super::edit::{edit, prove};
 use super::{Change, Map, Row};
+use crate::context::Context;
 use crate::ids::ReplicaId;
 use crate::replica::Replica;
+use crate::replica::hand_over::has_just_answered;
 use crate::replica::mover::{Group, Step, next};
 use crate::replica::voters::Voters;
 use crate::router::Router;
@@ -59,7 +61,9 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
             let is_due =
                 map.row(shard).is_some_and(|row| !is_settled(row, &replica)) && !steps.contains_key(&shard);
             let before = committed.remove(&shard);
-            let Some(decision) = is_due.then(|| Decision::new(&replica, &map, before)).flatten() else {
+            let Some(decision) =
+                is_due.then(|| Decision::new(router.context(), &replica, &map, before)).flatten()
+            else {
                 continue;
             };
             committed.insert(shard, committed_index(&replica));
@@ -113,9 +117,10 @@ async fn attempt(router: Arc<Router>, decision: Decision, reports: mpsc::Sender<
 
 /// What the leader knows of its group; caught up are the replicas that have all entries up to `committed`, and the
 /// membership.
-fn look(replica: &Replica, voters: &Voters, committed: Option<u64>) -> Group {
+fn look(context: &Context, replica: &Replica, voters: &Voters, committed: Option<u64>) -> Group {
     let needed = committed.zip(voters.set_at()).map(|(committed, set_at)| committed.max(set_at.index));
     let me = replica.placement().replica;
+    let silent = voters.iter().filter(|it| *it != me && !has_just_answered(context, replica, *it)).collect();
     let metrics = replica.raft().metrics();
     let metrics = metrics.borrow_watched();
     let answers = |voter: &u64| {
@@ -136,6 +141,7 @@ fn look(replica: &Replica, voters: &Voters, committed: Option<u64>) -> Group {
         learners: voters.learners(),
         is_committed: *metrics.committed_membership_config.log_id() == voters.set_at(),
         caught_up: caught_up.collect(),
+        silent,
     }
 }
 
@@ -154,14 +160,14 @@ impl Decision {
     /// Decides the next step towards the map; none unless the replica leads. `committed` is the commit index at the previous
     /// look, if there was one.
     #[must_use]
-    pub fn new(replica: &Arc<Replica>, map: &Map, committed: Option<u64>) -> Option<Self> {
+    pub fn new(context: &Context, replica: &Arc<Replica>, map: &Map, committed: Option<u64>) -> Option<Self> {
         let leader = CommittedLeader::new(replica.state().lead()?.term);
         let (row, voters) = (map.row(replica.placement().shard)?.clone(), replica.voters());
         // It is about to be stopped, and must not take the replicas of the recovered group into its own.
         if row.is_old(replica.placement().replica) {
             return None;
         }
-        let step = next(&row.staying(), &look(replica, &voters, committed));
+        let step = next(&row.staying(), &look(context, replica, &voters, committed));
         Some(Self { step, replica: Arc::clone(replica), leader, voters, row, version: map.version })
     }
 

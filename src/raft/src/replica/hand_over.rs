@@ -73,8 +73,11 @@ fn better_leader(context: &Context, replica: &Replica) -> Option<ReplicaId> {
     Some(choose(&staying, me, gathering, &loads)).filter(|chosen| *chosen != me)
 }
 
-/// The replica that should lead instead of this one: of those that have the whole log, one whose node can lead, the
-/// preferred one first; otherwise any.
+/// The replica that should lead instead of this one: of those that have the whole log, one whose node can lead;
+/// otherwise any. Those that have just answered come first, then the preferred one.
+///
+/// A silent replica remains a last resort, because a stopping node must be able to repeat a hand-over that failed: openraft
+/// sends no heartbeats during one, so all replicas then look silent.
 #[must_use]
 pub fn successor(context: &Context, replica: &Replica) -> Option<ReplicaId> {
     let placement = replica.placement();
@@ -87,7 +90,8 @@ pub fn successor(context: &Context, replica: &Replica) -> Option<ReplicaId> {
 
 /// Whether a replica answered one of the last rounds of heartbeats, which are less than half a lease apart. A hand-over to one
 /// that has just frozen stops the shard until the next election.
-fn has_just_answered(context: &Context, replica: &Replica, follower: ReplicaId) -> bool {
+#[must_use]
+pub fn has_just_answered(context: &Context, replica: &Replica, follower: ReplicaId) -> bool {
     let timing = &context.config.timing;
     let lately = Duration::from_millis(Election::of(timing).timeout_max / 2 + timing.heartbeat_ms);
     silence_of(replica, follower).is_some_and(|silence| silence < lately)

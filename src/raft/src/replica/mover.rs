@@ -26,6 +26,8 @@ pub struct Group {
     pub is_committed: bool,
     /// The replicas that answer and have all that was committed at the previous look; the leader is one.
     pub caught_up: BTreeSet<ReplicaId>,
+    /// The voters that missed the last heartbeats, and may have just frozen.
+    pub silent: BTreeSet<ReplicaId>,
 }
 
 /// The next thing to do.
@@ -92,11 +94,13 @@ pub fn next(wanted: &BTreeSet<ReplicaId>, group: &Group) -> Step {
 }
 
 impl Group {
-    /// Who should lead instead, if the leader is not among the next voters and one that votes now is ready.
+    /// Who should lead instead, if the leader is not among the next voters and one that votes now is ready. A silent one
+    /// is the last resort: a distant replica may always look silent, and the move must end.
     fn successor_in(&self, next: &BTreeSet<ReplicaId>) -> Option<ReplicaId> {
         let votes = |replica: &ReplicaId| self.voters.iter().all(|set| set.contains(replica));
         let ready = |replica: &&ReplicaId| votes(replica) && self.caught_up.contains(replica);
-        if next.contains(&self.me) { None } else { next.iter().find(ready).copied() }
+        let best = next.iter().filter(ready).min_by_key(|replica| self.silent.contains(replica));
+        best.filter(|_| !next.contains(&self.me)).copied()
     }
 }
 
@@ -115,6 +119,7 @@ mod tests {
             learners: set(learners),
             is_committed: true,
             caught_up: set(caught_up),
+            silent: BTreeSet::new(),
         }
     }
 
@@ -147,6 +152,18 @@ mod tests {
         // A single replica moves: there is none to hand over to.
         assert_eq!(next(&set(&[4]), &group(&[&[1]], &[4], &[1, 4])), Step::Vote(set(&[4])));
         assert_eq!(next(&set(&[4]), &group(&[&[1], &[4]], &[], &[1, 4])), Step::Finish);
+    }
+
+    #[test]
+    fn a_silent_voter_is_handed_leadership_only_if_no_other_is_ready() {
+        let step = |silent: &[u64]| {
+            next(
+                &set(&[2, 3, 4]),
+                &Group { silent: set(silent), ..group(&[&[1, 2, 3]], &[4], &[1, 2, 3, 4]) },
+            )
+        };
+        assert_eq!(step(&[2]), Step::HandOver(ReplicaId::from_u64(3)));
+        assert_eq!(step(&[2, 3]), Step::HandOver(ReplicaId::from_u64(2)));
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::asks::{claim, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_raft::ids::ReplicaId;
 use hapax_raft::map::moves::Decision;
-use hapax_raft::map::{Change, Row, join};
+use hapax_raft::map::{Change, Map, Row, join};
 use hapax_raft::replica::Replica;
 use hapax_raft::replica::mover::{Step, Waiting};
 use hapax_wire::peer::{JoinAsk, PeerBody};
@@ -28,6 +28,11 @@ fn replica(cluster: &Cluster, i: usize) -> Arc<Replica> {
 
 fn row(cluster: &Cluster, i: usize) -> Row {
     cluster.node(i).node.map().row(SHARD).unwrap().clone()
+}
+
+/// The next step of node 0, by this map.
+fn decide(cluster: &Cluster, map: &Map, committed: Option<u64>) -> Decision {
+    Decision::new(cluster.node(0).node.context(), &replica(cluster, 0), map, committed).unwrap()
 }
 
 fn exchange(cluster: &Cluster, from: usize, to: usize) -> Change {
@@ -64,7 +69,7 @@ async fn a_leader_changes_nothing_by_an_old_map() {
     let old_map = cluster.node(0).node.map();
     order(&cluster, 2, 3).await;
     moved(&cluster).await;
-    let decision = Decision::new(&replica(&cluster, 0), &old_map, None).unwrap();
+    let decision = decide(&cluster, &old_map, None);
     assert_eq!(decision.step, Step::Add([cluster.homes[2].id.replica(0)].into()));
     assert!(decision.take(cluster.node(0).node.router()).await.is_err(), "a destroyed replica was added");
 }
@@ -73,7 +78,7 @@ async fn a_leader_changes_nothing_by_an_old_map() {
 async fn a_move_is_reported_only_after_a_tick_of_the_same_term() {
     let cluster = four_nodes().await;
     let (node, leader) = (&cluster.node(0).node, replica(&cluster, 0));
-    let decision = Decision::new(&leader, &node.map(), None).unwrap();
+    let decision = decide(&cluster, &node.map(), None);
     assert_eq!(decision.step, Step::Done);
     let before = cluster.replica(0, SHARD).unwrap();
     decision.take(node.router()).await.unwrap();
@@ -97,7 +102,7 @@ async fn a_replica_that_returns_to_a_node_has_a_new_id() {
 async fn a_replica_without_the_log_gets_no_vote() {
     let mut cluster = four_nodes().await;
     let new = stalled_move(&mut cluster).await;
-    let decision = Decision::new(&replica(&cluster, 0), &cluster.node(0).node.map(), Some(0)).unwrap();
+    let decision = decide(&cluster, &cluster.node(0).node.map(), Some(0));
     assert_eq!(decision.step, Step::Wait(Waiting::Learners([new].into())));
 }
 

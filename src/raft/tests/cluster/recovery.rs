@@ -83,8 +83,8 @@ async fn an_old_leader_and_the_map_of_another_recovery_change_nothing() {
     let (founded, leader) = (node.map(), node.replicas().of(0).unwrap());
     let recovered = founded.with(&[order(&cluster, 0)]).unwrap().unwrap();
     assert!(
-        Decision::new(&leader, &founded, None).is_some()
-            && Decision::new(&leader, &recovered, None).is_none()
+        Decision::new(node.context(), &leader, &founded, None).is_some()
+            && Decision::new(node.context(), &leader, &recovered, None).is_none()
     );
 
     let [own, other] = [1, 2].map(|random| founded.recovered(id, LogTime(1), random).unwrap());
