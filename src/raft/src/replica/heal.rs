@@ -6,6 +6,7 @@ use crate::ids::ReplicaId;
 use crate::placement::Placement;
 use crate::replica::digests::EVERY;
 use crate::replica::halts::Halted;
+use crate::replica::open::drop_overtaken;
 use crate::replica::open_error::OpenError;
 use crate::replica::rebuild;
 use crate::replica::voters::Voters;
@@ -40,7 +41,12 @@ pub async fn heal(context: &Context, placement: &Placement, halted: &Halted) -> 
         }
     }
     let sources: Vec<ReplicaId> = right.into_iter().collect();
-    rebuild::replace(context, &sources, &log, halted.index).await?;
+    let records = rebuild::replace(context, &sources, &log, halted.index).await?;
+    // The entry that differs may be in this log: it must never be sent to a follower, nor applied in a rebuild.
+    if let Some(position) = records.applied().position {
+        drop_overtaken(&log, position).await?;
+        log.purge_to(position).await?;
+    }
     // Only once the replacement is durable: a replica killed before this starts over.
     context.halts.clear(placement.shard);
     Ok(())

@@ -35,6 +35,13 @@ struct Needed {
 }
 
 impl Needed {
+    fn check(self, snapshot: Option<LogPosition>) -> Result<(), FetchError> {
+        if snapshot.is_some_and(|snapshot| self.is_met_by(snapshot)) {
+            return Ok(());
+        }
+        Err(FetchError::Connection("its snapshot does not reach far enough".to_owned()))
+    }
+
     fn is_met_by(self, snapshot: LogPosition) -> bool {
         snapshot >= self.log_start && self.differed_at.is_none_or(|index| snapshot.index >= index)
     }
@@ -163,16 +170,17 @@ async fn fetch_from(
         let frame = frame.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
         let part = PeerFrame::take(&frame).map_err(|fault| FetchError::Connection(fault.to_string()))?;
         match part.body {
-            PeerBody::SnapshotOpen(_) => {}
+            // Refuse early what would be refused at the end.
+            PeerBody::SnapshotOpen(open) => {
+                needed.check(open.last.map(|last| LogPosition { term: last.term, index: last.index }))?;
+            }
             PeerBody::SnapshotChunk(chunk) => {
                 receiving.chunk(chunk.bytes.len()).await;
                 env::blocking(|| sink.write(chunk.bytes.as_slice()))?;
             }
             PeerBody::SnapshotEnd(_) => {
                 // The received data decides how far the snapshot reaches, whatever was announced.
-                if !sink.position().is_some_and(|position| needed.is_met_by(position)) {
-                    return Err(FetchError::Connection("its snapshot does not reach far enough".to_owned()));
-                }
+                needed.check(sink.position())?;
                 env::blocking(|| sink.finish())?;
                 return Ok(());
             }

@@ -125,6 +125,7 @@ async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
     fill(&cluster, 1, "after").await;
     cluster.wait_ready().await;
     cluster.check_agreement().await;
+    assert!(cluster.replica(0, 0).unwrap().purged_index >= index, "it kept its suspect entries");
 }
 
 /// It was one of two that differed while the third was away, say. Nobody else has to decide once the others agree.
