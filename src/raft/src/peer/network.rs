@@ -10,6 +10,7 @@ use crate::peer::link_error::LinkError;
 use crate::peer::links::Links;
 use crate::peer::pipeline::{Transport, pipeline};
 use crate::peer::snapshot_out::{self, ReplyTimeout, SnapshotError};
+use crate::replica::dispute::{DISPUTED, Dispute};
 use crate::replica::held::HeldLog;
 use crate::replica::snapshot::SnapshotData;
 use crate::stop::StopFlag;
@@ -41,12 +42,13 @@ pub struct NetworkFactory {
     timing: crate::config::Timing,
     damaged: StopFlag,
     held: Arc<HeldLog>,
+    dispute: Arc<Dispute>,
 }
 
 impl NetworkFactory {
     /// For the group of `shard`, in which this node has the replica `me`. `damaged` is raised when a snapshot cannot be
     /// read here: every further one would fail at the same row, and its follower would stay behind. `held` keeps the
-    /// log that followers need after their snapshots.
+    /// log that followers need after their snapshots. No snapshot is sent while `dispute` is open.
     #[must_use]
     pub fn new(
         shard: u32,
@@ -55,8 +57,9 @@ impl NetworkFactory {
         timing: crate::config::Timing,
         damaged: StopFlag,
         held: Arc<HeldLog>,
+        dispute: Arc<Dispute>,
     ) -> Self {
-        Self { shard, me, links, timing, damaged, held }
+        Self { shard, me, links, timing, damaged, held, dispute }
     }
 
     fn client(&self, target: u64, heartbeat: bool) -> Network {
@@ -269,6 +272,9 @@ impl RaftNetworkV2<Types> for Network {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        if self.group.dispute.is_open(tokio::time::Instant::now()) {
+            return Err(StreamingError::Unreachable(Unreachable::from_string(DISPUTED)));
+        }
         let link = self.link()?;
         // The link shows whether the follower's node is still there, so it must be up from the beginning.
         let mut breaks = link.breaks();

@@ -16,6 +16,7 @@ use crate::peer::replies::{Replies, STARTING, WRITE, write_replies};
 use crate::peer::snapshot_in;
 use crate::peer::snapshot_out::{Ends, SnapshotError, write_snapshot};
 use crate::replica::choose_leader::gathering_node;
+use crate::replica::dispute::DISPUTED;
 use crate::replica::{compare, followers};
 use crate::replicas::Replicas;
 use crate::router::Router;
@@ -35,7 +36,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// How long a peer may be silent before it counts as gone; every node asks its peers for their clocks each second.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -138,6 +139,9 @@ async fn give_snapshot(
     let replica = replica.ok_or_else(|| refused("the node has no such replica"))?;
     // On a full disk a flush may never end, and each request would keep a connection. What is on disk may be enough.
     timeout(FLUSH, replica.state().records.flush()).await.unwrap_or(Ok(None))?;
+    if replica.state().dispute.is_open(Instant::now()) {
+        return Err(refused(DISPUTED));
+    }
     let source = replica.state().records.view()?;
     let meta = crate::replica::snapshot::meta_of(&source)?;
     if meta.last_log_id.as_ref().map(to_position) < ask.least {

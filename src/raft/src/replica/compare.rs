@@ -190,6 +190,11 @@ async fn judge_group(
     let judged = known.judge(places, &answers, group.len());
     let stops = known.must_stop(judged.as_ref().map(|judged| judged.judgement), Instant::now());
     let Some(Judged { index, judgement, majority }) = judged else { return };
+    if judgement == Judgement::OthersDiffer {
+        shard.dispute.settle();
+    } else {
+        shard.dispute.note(Instant::now());
+    }
     if !was_open {
         tracing::error!(
             shard = placement.shard,

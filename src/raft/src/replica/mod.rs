@@ -3,6 +3,7 @@
 pub mod choose_leader;
 pub mod compare;
 pub mod digests;
+pub mod dispute;
 pub mod election;
 pub mod expiry;
 pub mod followers;
@@ -89,6 +90,7 @@ impl Replica {
             context.config.timing,
             shard.damaged.clone(),
             Arc::clone(&shard.held),
+            Arc::clone(&shard.dispute),
         );
         let (machine, machine_released) = StateMachine::new(Arc::clone(&shard));
         let config = Arc::new(raft_config(context, placement.shard));

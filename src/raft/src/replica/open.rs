@@ -143,6 +143,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         damaged: StopFlag::new(),
         installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
+        dispute: Arc::default(),
         differs: StopFlag::new(),
         counted: parking_lot::Mutex::new(CountedPairs::new(counted)),
         disk_reads: Arc::clone(&context.disk_reads),

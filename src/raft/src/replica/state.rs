@@ -8,6 +8,7 @@ use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
 use crate::observe::Observer;
 use crate::replica::digests::DigestRing;
+use crate::replica::dispute::Dispute;
 use crate::replica::held::HeldLog;
 use crate::stop::StopFlag;
 use crate::types::StoredMembership;
@@ -78,6 +79,8 @@ pub struct ReplicaState {
     pub held: Arc<HeldLog>,
     /// Raised when the peers' digests show that this replica is or may be wrong: it must stop.
     pub differs: StopFlag,
+    /// Open while it is undecided whether this replica is wrong: it must give no snapshot.
+    pub dispute: Arc<Dispute>,
     /// The calls whose prevented value was counted recently.
     pub counted: Mutex<CountedPairs>,
     /// Limits this node's reads from its engine, for all shards together.

@@ -10,7 +10,7 @@ use hapax_raft::replica::halts::Halted;
 use hapax_wire::status::{ShardRole, ShardStatus};
 
 /// As if a bit of applied state had flipped.
-fn corrupt(cluster: &Cluster, i: usize, by: u128) {
+pub(crate) fn corrupt(cluster: &Cluster, i: usize, by: u128) {
     for group in cluster.node(i).node.replicas().running() {
         group.state().applied.lock().state.digest ^= by;
     }
@@ -32,7 +32,7 @@ fn waits(cluster: &Cluster, i: usize, why: &str) -> bool {
     }
 }
 
-async fn is_stopped(cluster: &Cluster, i: usize) {
+pub(crate) async fn is_stopped(cluster: &Cluster, i: usize) {
     let is_stopped = |replica: ShardStatus| replica.role == ShardRole::Stopped;
     cluster.wait("the wrong one is stopped", |cluster| cluster.replica(i, 0).is_some_and(is_stopped)).await;
 }

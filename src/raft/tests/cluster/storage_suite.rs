@@ -139,6 +139,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         damaged: StopFlag::new(),
         installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
+        dispute: Arc::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
         disk_reads: hapax_raft::serve::disk_loads::permits(),

@@ -1,6 +1,7 @@
 //! Snapshots, purging, and replicas that lost something.
 
 use crate::asks::{ask_all, ask_node, claim, complete, get, key_in, refusal_of, token_of};
+use crate::digests::{corrupt, is_stopped};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
@@ -9,6 +10,7 @@ use hapax_core::{Ask, Basis, Payload, Reply, StateKind};
 use hapax_raft::config::NodeLimits;
 use hapax_raft::node::Readiness;
 use hapax_raft::observe::Anomaly;
+use hapax_raft::replica::digests::EVERY;
 use hapax_store::disk::Disk;
 use hapax_store::records::MemoryEngine;
 use hapax_wire::status::ShardRole;
@@ -380,6 +382,43 @@ async fn a_lone_node_that_lost_records_under_a_purged_log_stays_stopped_and_says
         assert!(refusal_of(&ask_node(cluster.node(0), claim("k-0", 9, 0), 1_000).await).definite);
         assert_eq!(cluster.replica(0, 0).unwrap().role, ShardRole::Stopped);
     }
+}
+
+/// Nodes 0 and 1 differ while node 2 needs a snapshot. With a copy of either, node 2 would decide which one is right.
+async fn check_that_no_disputed_replica_is_copied(meanwhile: fn(&Cluster)) {
+    let mut cluster = Cluster::form_with(keeps_little(3, 1)).await;
+    fill(&cluster, 0, 0, "before", 300).await;
+    purged(&cluster, 2, 0, 1).await;
+    cluster.stop(2).await;
+    meanwhile(&cluster);
+    let left_at = (0..2).map(|i| cluster.replica(i, 0).unwrap().applied_index).max().unwrap();
+    fill(&cluster, 0, 0, "meanwhile", 500).await;
+    for i in 0..2 {
+        purged(&cluster, i, 0, left_at + 2 * KEPT).await;
+    }
+    corrupt(&cluster, 0, 1);
+    for n in 0..2 * EVERY {
+        // The shard may stop in the middle.
+        ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
+    }
+    let both_know = |it: &Cluster| it.homes[..2].iter().all(|home| home.observer.has(Anomaly::DigestDiffers));
+    cluster.wait("both see the difference", both_know).await;
+    cluster.start(2).await;
+    for i in 0..2 {
+        is_stopped(&cluster, i).await;
+    }
+    let copied = cluster.replica(2, 0).filter(|it| it.applied_index > left_at + 2 * KEPT);
+    assert!(copied.is_none(), "{copied:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_digest_is_in_dispute_sends_no_snapshot() {
+    check_that_no_disputed_replica_is_copied(|_| {}).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lost_records_are_not_rebuilt_from_a_replica_whose_digest_is_in_dispute() {
+    check_that_no_disputed_replica_is_copied(|cluster| lose_records(cluster, 2)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
