@@ -6,6 +6,7 @@ use crate::ids::ReplicaId;
 use crate::placement::Placement;
 use crate::replica::digests::EVERY;
 use crate::replica::halts::Halted;
+use crate::replica::log_store::newest_stamped;
 use crate::replica::open::drop_overtaken;
 use crate::replica::open_error::OpenError;
 use crate::replica::rebuild;
@@ -42,6 +43,9 @@ pub async fn heal(context: &Context, placement: &Placement, halted: &Halted) -> 
     }
     let sources: Vec<ReplicaId> = right.into_iter().collect();
     let records = rebuild::replace(context, &sources, &log, halted.index).await?;
+    // The clock notes the log that this process found, before the purge: it shows that an earlier process was the leader.
+    let newest = newest_stamped(&log)?;
+    context.clocks.clock(placement.shard).lock().open(newest);
     // The entry that differs may be in this log: it must never be sent to a follower, nor applied in a rebuild.
     if let Some(position) = records.applied().position {
         drop_overtaken(&log, position).await?;
