@@ -101,6 +101,8 @@ struct Differences {
     outvoted: BTreeMap<u64, u64>,
     /// Start of a difference that replicas which have not answered could still decide.
     open_since: Option<Instant>,
+    /// Start of the rounds in a row that showed no difference.
+    unseen_since: Option<Instant>,
 }
 
 /// The judgement at the newest index where digests differ.
@@ -152,11 +154,14 @@ impl Differences {
         None
     }
 
-    /// Whether the replica must stop. Each open difference has its own timeout.
+    /// Whether the replica must stop. Each open difference has its own timeout. A round that does not show the difference
+    /// does not restart it, since an answer may just be late; as long a time without the difference does.
     fn must_stop(&mut self, judgement: Option<Judgement>, now: Instant) -> bool {
-        if judgement != Some(Judgement::Open) {
+        let is_gone = self.unseen_since.is_some_and(|since| now - since >= UNDECIDED_TIMEOUT);
+        if is_gone || judgement.is_some_and(|it| it != Judgement::Open) {
             self.open_since = None;
         }
+        self.unseen_since = judgement.is_none().then(|| self.unseen_since.unwrap_or(now));
         match judgement {
             Some(Judgement::InTheMinority | Judgement::NoMajority) => true,
             Some(Judgement::Open) => now - *self.open_since.get_or_insert(now) >= UNDECIDED_TIMEOUT,
@@ -278,6 +283,15 @@ mod tests {
         assert!(!known.must_stop(None, began + UNDECIDED_TIMEOUT / 2));
         assert!(!known.must_stop(open, began + 2 * UNDECIDED_TIMEOUT), "a new difference");
         assert!(known.must_stop(open, began + 3 * UNDECIDED_TIMEOUT));
+    }
+
+    #[test]
+    fn a_late_answer_does_not_restart_the_timeout_of_an_open_difference() {
+        let (mut known, began) = (Differences::default(), Instant::now());
+        let open = Some(Judgement::Open);
+        assert!(!known.must_stop(open, began));
+        assert!(!known.must_stop(None, began + UNDECIDED_TIMEOUT / 2));
+        assert!(known.must_stop(open, began + UNDECIDED_TIMEOUT));
     }
 
     #[test]
