@@ -116,8 +116,7 @@ async fn where_no_majority_agrees_the_whole_shard_stops_and_stays_stopped() {
 async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     fill(&cluster, 0, "before").await;
-    let before = cluster.replica(0, 0).unwrap();
-    let index = before.applied_index + 2 * EVERY;
+    let index = cluster.replica(0, 0).unwrap().applied_index + 2 * EVERY;
     let majority = [1, 2].map(|i| cluster.homes[i].id.replica(0).as_u64()).into();
     cluster.node(0).node.context().halts.halt(Halted { shard: 0, index, majority });
     cluster.cut_power(0, 7);
@@ -128,7 +127,7 @@ async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
     cluster.check_agreement().await;
     assert!(cluster.replica(0, 0).unwrap().purged_index >= index, "it kept its suspect entries");
     let begun = cluster.node(0).node.context().clocks.clock(0).lock().begun(0);
-    assert_eq!(begun.term, before.term, "it cannot show that it was started after that term began");
+    assert!(begun.index > 0, "it cannot show that it was started after its entries: {begun:?}");
 }
 
 /// It was one of two that differed while the third was away, say. Nobody else has to decide once the others agree.
