@@ -83,6 +83,7 @@ struct Threads;
 impl Writers for Threads {
     fn start(&self, log: LogWriter, records: RecordWriter, env: &Env) -> anyhow::Result<Ended> {
         let clock = Arc::clone(&env.clock);
+        tokio::spawn(log.relay());
         let log = thread("hapax-log", move || log.run_blocking())?;
         let records = thread("hapax-records", move || {
             if let Err(error) = records.run_blocking(|| clock.boot_ms()) {

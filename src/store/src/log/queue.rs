@@ -81,6 +81,8 @@ struct Inner {
     closed: Option<LogError>,
     /// Whether [`Op::Stop`] has been queued.
     stopping: bool,
+    /// Whether [`Queue::relay`] wakes the writer's thread for appends.
+    is_relayed: bool,
 }
 
 pub(super) struct Queue {
@@ -100,6 +102,24 @@ pub(super) struct Room<'a> {
 impl Drop for Room<'_> {
     fn drop(&mut self) {
         self.queue.give_back(self.bytes);
+    }
+}
+
+/// Marks a queue as relayed while it lives.
+struct Relaying<'a>(&'a Queue);
+
+impl<'a> Relaying<'a> {
+    fn begin(queue: &'a Queue) -> Self {
+        queue.inner.lock().is_relayed = true;
+        Self(queue)
+    }
+}
+
+impl Drop for Relaying<'_> {
+    fn drop(&mut self) {
+        self.0.inner.lock().is_relayed = false;
+        // An append may have been queued since the last wake.
+        self.0.arrived.notify_one();
     }
 }
 
@@ -174,12 +194,27 @@ impl Queue {
             std::mem::forget(room);
             bytes
         });
+        let is_relayed = inner.is_relayed && matches!(op, Op::Append { .. });
         inner.stopping |= matches!(op, Op::Stop);
         inner.ops.push_back(Queued { op, done, record_bytes, room });
         drop(inner);
-        self.arrived.notify_one();
+        if !is_relayed {
+            self.arrived.notify_one();
+        }
         self.arrived_async.notify_one();
         Ok(())
+    }
+
+    /// Wakes the writer's thread for appends, in place of those who queue them, until the queue is closed.
+    pub(super) async fn relay(&self) {
+        let _relaying = Relaying::begin(self);
+        while !self.is_closed() {
+            self.arrived_async.notified().await;
+            // Let other tasks that are ready queue their appends first: one sync for all of them. A busy runtime
+            // returns here after at most 61 other polls.
+            tokio::task::yield_now().await;
+            self.arrived.notify_one();
+        }
     }
 
     /// Includes a group's commit position in the next write. Does not wake the writer.
@@ -250,6 +285,7 @@ impl Queue {
         let ops = std::mem::take(&mut inner.ops);
         drop(inner);
         self.room.close();
+        self.arrived_async.notify_one();
         ops.into()
     }
 }

@@ -42,20 +42,23 @@ pub(super) struct Current {
     written_to: u64,
 }
 
-/// How far a new file is filled with zeros in advance, and the size of those writes.
-const ZEROED_AHEAD: u64 = 4 << 20;
+/// How far a new file is filled with zeros in advance: for this many writes like the current one, up to a size. Appends wait
+/// meanwhile, so small writes must not cause a long fill.
+const ZEROED_WRITES: u64 = 64;
+const ZEROED_BYTES_MAX: u64 = 4 << 20;
+/// The size of one write of zeros.
 static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
 
 impl Current {
     /// Fills the file with zeros ahead of a write of `len` bytes, if that part is new. The first write to a block
     /// changes the file system's metadata, and the sync then waits for its journal: it takes twice as long, and
-    /// occasionally a hundred times. This pays for it once per thousand writes.
+    /// occasionally a hundred times. This pays for it once for many writes.
     fn zero_ahead(&mut self, len: u64) -> io::Result<()> {
         if self.offset + len <= self.written_to {
             return Ok(());
         }
         let mut at = self.offset;
-        let end = (at + len + ZEROED_AHEAD).min(self.bytes);
+        let end = (at + len + (len * ZEROED_WRITES).min(ZEROED_BYTES_MAX)).min(self.bytes);
         self.written_to = end;
         while at < end {
             let part = usize::try_from(end - at).map_or(ZEROS.len(), |left| left.min(ZEROS.len()));
@@ -166,6 +169,14 @@ impl LogWriter {
                 }
             }
         }
+    }
+
+    /// A task that wakes the thread of [`LogWriter::run_blocking`] for appends; it ends with the log. Without it, each append
+    /// wakes the thread at once, and the appends that other tasks are about to queue miss the sync. It may be dropped at
+    /// any time, and only one may run. Not for [`LogWriter::run_inline`], which is a task itself.
+    pub fn relay(&self) -> impl Future<Output = ()> + use<> {
+        let shared = Arc::clone(&self.shared);
+        async move { shared.queue.relay().await }
     }
 
     /// Runs as a task until the log is stopped or has failed. Disk calls happen inside `poll`, which suits a

@@ -49,6 +49,41 @@ fn a_mark_names_the_end_of_the_last_write_once_the_log_idles() {
     writer.join().expect("the writer ends");
 }
 
+#[tokio::test]
+async fn appends_are_written_with_a_relay_and_when_it_is_dropped() {
+    let config = LogConfig { empty_write_after: Duration::from_secs(3600), ..small() };
+    let (log, writer) = Log::open(Arc::new(SimDisk::new()), &dir(), config).expect("it opens");
+    let relays: Vec<_> = (0..100).map(|_| writer.relay()).collect();
+    let last_relay = writer.relay();
+    let writer = std::thread::spawn(move || writer.run_blocking());
+    let group = log.group(gid(1));
+    let written = async {
+        for (index, relay) in (1..).step_by(2).zip(relays) {
+            let mut relay = Box::pin(relay);
+            tokio::select! {
+                biased;
+                () = &mut relay => panic!("the relay ended before the log"),
+                done = append(&group, entries(gid(1), 1, index..index + 1, 10)) => done.expect("appended"),
+            }
+            // The relay is not polled again, so only its drop can wake the writer.
+            let (done, ()) = tokio::join!(biased; append(&group, entries(gid(1), 1, index + 1..index + 2, 10)), async { drop(relay) });
+            done.expect("appended");
+        }
+        let ((), stopped) = tokio::join!(last_relay, log.flush_and_stop());
+        stopped.expect("stopped");
+    };
+    tokio::time::timeout(Duration::from_secs(60), written).await.expect("no wake is lost");
+    writer.join().expect("the writer ends");
+}
+
+#[tokio::test]
+async fn a_relay_ends_with_a_writer_that_never_ran() {
+    let (_log, writer) = Log::open(Arc::new(SimDisk::new()), &dir(), small()).expect("it opens");
+    let relay = tokio::time::timeout(Duration::from_secs(60), writer.relay());
+    let (ended, ()) = tokio::join!(biased; relay, async { drop(writer) });
+    ended.expect("it was woken");
+}
+
 #[test]
 fn latency_figures_come_from_the_clock_that_was_given() {
     let ticks = Arc::new(std::sync::atomic::AtomicU64::new(0));
