@@ -10,6 +10,7 @@ use crate::map::current::CurrentMap;
 use crate::observe::Observer;
 use crate::peer::links::Links;
 use crate::replica::halts::Halts;
+use crate::serve::group_commit::GroupCommit;
 use crate::serve::payloads::Payloads;
 use hapax_core::LeaderHint;
 use hapax_store::log::Log;
@@ -48,6 +49,10 @@ pub struct Context {
     pub clocks: Arc<ClockFile>,
     /// Calls of this node that wait for another caller's claim to end.
     pub waiters: Arc<AtomicUsize>,
+    /// Decides when the shards that this node leads propose their entries.
+    pub group_commit: Arc<Mutex<GroupCommit>>,
+    /// Changes when a wait of the group commit ends.
+    pub waves: watch::Sender<()>,
     /// Limits the memory for what callers send.
     pub payloads: Arc<Payloads>,
     /// Limits this node's reads from its engine.

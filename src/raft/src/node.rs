@@ -21,6 +21,7 @@ use crate::replica::{compare, followers, heartbeats, quotas};
 use crate::replicas::Replicas;
 use crate::router::Router;
 use crate::serve::disk_loads;
+use crate::serve::group_commit::GroupCommit;
 use crate::serve::payloads::Payloads;
 use crate::status;
 use crate::stop::StopFlag;
@@ -30,6 +31,7 @@ use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use hapax_wire::client::ShardTable;
 use hapax_wire::status::NodeStatus;
+use parking_lot::Mutex;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -96,6 +98,8 @@ impl Node {
             disk_reads: disk_loads::permits(),
             readings: Arc::default(),
             waiters: Arc::new(AtomicUsize::new(0)),
+            group_commit: Arc::new(Mutex::new(GroupCommit::new(map.now().shards()))),
+            waves: watch::Sender::new(()),
             uncounted: Arc::default(),
             hints: Arc::new(|_| None),
             leader_changes: watch::Sender::new(0),

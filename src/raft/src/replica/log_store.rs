@@ -16,6 +16,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Payload bytes that one read loads before they are passed on.
 const READ_BYTES: usize = 4 << 20;
@@ -229,7 +230,12 @@ impl RaftLogStorage<Types> for LogStore {
         let entries: Vec<Entry> = entries.into_iter().collect();
         self.note_log_time(&entries);
         let entries: Vec<_> = entries.iter().map(to_stored).collect();
-        let done = Box::new(move |result: Result<(), LogError>| callback.io_completed(result.map_err(to_io)));
+        let (appends, last) = (self.shard.appends.clone(), entries.last().map_or(0, |entry| entry.index));
+        appends.note_appended(last, Instant::now());
+        let done = Box::new(move |result: Result<(), LogError>| {
+            callback.io_completed(result.map_err(to_io));
+            appends.note_synced(last);
+        });
         // An append that is refused here ends the group's consensus. So the leader checks the disk reserve before it
         // proposes, and what was proposed may use that reserve.
         self.log.append_into_reserve(entries, done).await.map_err(to_io)

@@ -1,5 +1,6 @@
 //! One replica of one shard: its consensus, its applied state, and the tasks that serve it.
 
+pub mod appends;
 pub mod choose_leader;
 pub mod compare;
 pub mod digests;
@@ -130,7 +131,13 @@ impl Replica {
                 seeded: context.map.row(placement.shard).and_then(|row| Some(row.lineage.seed?.at)),
             },
             raft: raft.clone(),
-            scheduler: Scheduler::new(placement.shard, scheduler_limits, Arc::clone(&context.waiters)),
+            scheduler: Scheduler::new(
+                placement.shard,
+                scheduler_limits,
+                Arc::clone(&context.waiters),
+                Arc::clone(&context.group_commit),
+            ),
+            waves: context.waves.clone(),
             queue,
             events,
         };

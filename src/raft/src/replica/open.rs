@@ -8,6 +8,7 @@ use crate::codec;
 use crate::context::Context;
 use crate::observe::Anomaly;
 use crate::placement::Placement;
+use crate::replica::appends::Appends;
 use crate::replica::log_store::newest_stamped;
 use crate::replica::open_error::OpenError;
 use crate::replica::rebuild;
@@ -144,6 +145,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
         dispute: Arc::default(),
+        appends: Appends::default(),
         differs: StopFlag::new(),
         counted: parking_lot::Mutex::new(CountedPairs::new(counted)),
         disk_reads: Arc::clone(&context.disk_reads),

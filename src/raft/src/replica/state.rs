@@ -7,6 +7,7 @@ use crate::ids::{NodeId, ReplicaId};
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
 use crate::observe::Observer;
+use crate::replica::appends::Appends;
 use crate::replica::digests::DigestRing;
 use crate::replica::dispute::Dispute;
 use crate::replica::held::HeldLog;
@@ -81,6 +82,8 @@ pub struct ReplicaState {
     pub differs: StopFlag,
     /// Open while it is undecided whether this replica is wrong: it must give no snapshot.
     pub dispute: Arc<Dispute>,
+    /// How far the log is appended and synced.
+    pub appends: Appends,
     /// The calls whose prevented value was counted recently.
     pub counted: Mutex<CountedPairs>,
     /// Limits this node's reads from its engine, for all shards together.

@@ -210,6 +210,9 @@ impl RaftStateMachine<Types> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
+            if responder.is_none() && self.shard.lead().is_none() {
+                self.shard.appends.wait_for_next(entry.log_id.index).await;
+            }
             self.wait_for_engine().await?;
             let result = self.apply_entry(&entry)?;
             if let Some(responder) = responder {

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 /// Maximum number of events that the scheduler handles in one turn.
@@ -119,12 +120,15 @@ pub struct Server {
     pub queue: CallQueue,
     /// Receives the ends of loads, rounds and entries.
     pub events: UnboundedSender<Event>,
+    /// Changes when a wait of the node's group commit ends.
+    pub waves: watch::Sender<()>,
 }
 
 impl Server {
     /// Runs until `stop`.
     pub async fn run(mut self, mut events: UnboundedReceiver<Event>, mut stop: Stopping) {
         let mut lead = self.replica.shard.lead.subscribe();
+        let mut waves = self.waves.subscribe();
         let mut batch = Vec::new();
         let mut wake = None;
         let mut sleep = std::pin::pin!(sleep_until(Instant::now()));
@@ -140,8 +144,10 @@ impl Server {
                     }
                 }
                 changed = lead.changed() => if changed.is_err() { break },
+                _ = waves.changed(), if self.scheduler.is_delayed() => {}
                 () = &mut sleep, if wake.is_some() => {}
             }
+            waves.mark_unchanged();
             wake = self.turn(&mut batch).await;
             if let Some(at) = wake.filter(|at| *at != sleep.deadline() || sleep.is_elapsed()) {
                 sleep.as_mut().reset(at);
@@ -209,6 +215,7 @@ impl Server {
                     shard.observer.proposed(shard.shard, commands);
                     self.propose(entry, term, proposal).await;
                 }
+                Action::WakeShards => self.waves.send_replace(()),
                 Action::ConfirmLeadership(round, term) => self.confirm_leadership(round, term),
                 Action::LoadRecord(id, address, deadline) => records.push((id, address, deadline)),
                 Action::LoadPage(id, ask, deadline) => load_page(shard, (id, deadline), ask, &self.events),

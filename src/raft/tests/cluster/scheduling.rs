@@ -5,7 +5,7 @@
 //! holder; their deadline is 30 s. A lease lasts 5 s. Tokens need not be given. `applied` and
 //! `lost` are about the oldest entry on its way, `confirmed` about the last round. Calls of one command share a frame.
 //! `flood N` sends that many claims of another tenant, all named `noisy`; `flood N VERB/KEY` sends that call as often.
-//! Equal lines in a row are counted.
+//! `neighbour READY PROPOSED` is the report of another shard of the node to the group commit. Equal lines in a row are counted.
 
 use crate::asks::{address, claim_for, complete, get, list, release};
 use goldenscript::{Command as Line, Context, Runner};
@@ -20,6 +20,7 @@ use hapax_core::{
 use hapax_raft::call::{Caller, ReplySink};
 use hapax_raft::replica::leadership::Unconfirmed;
 use hapax_raft::serve::call::{QueuedCall, Work};
+use hapax_raft::serve::group_commit::{Backlog, GroupCommit};
 use hapax_raft::serve::scheduler::decide::Seen;
 use hapax_raft::serve::scheduler::waiting::CallId;
 use hapax_raft::serve::scheduler::{
@@ -28,6 +29,7 @@ use hapax_raft::serve::scheduler::{
 use hapax_raft::types::{Applied, Proposal};
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::Purpose;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::error::Error;
@@ -119,6 +121,7 @@ impl ReplicaView for Fake {
 
 struct Story {
     scheduler: Scheduler,
+    group_commit: Arc<Mutex<GroupCommit>>,
     replica: Fake,
     policies: Policies,
     names: Vec<String>,
@@ -131,9 +134,11 @@ struct Story {
 
 impl Story {
     fn new() -> Self {
+        let group_commit = Arc::new(Mutex::new(GroupCommit::new(2)));
         let limits = Limits { queued: 100, entries: 2, waiters_per_address: 3, waiters_per_node: 100 };
         Self {
-            scheduler: Scheduler::new(0, limits, Arc::default()),
+            scheduler: Scheduler::new(0, limits, Arc::default(), Arc::clone(&group_commit)),
+            group_commit,
             replica: Fake {
                 state: ShardState::new(0, 0),
                 records: BTreeMap::new(),
@@ -165,6 +170,7 @@ impl Story {
             "claim" => claim_for(key, id, wait_ms, Some(5_000)),
             "get" => get(key, wait_ms),
             "complete" => complete(key, token, "done"),
+            "complete-large" => complete(key, token, &"x".repeat(60_000)),
             "release" => release(key, token),
             "renew" => Ask::Renew(RenewAsk {
                 address: address(key),
@@ -224,6 +230,20 @@ impl Story {
         self.show(actions)
     }
 
+    /// Reports for another shard, which proposes as soon as it is due.
+    fn report_neighbour(&mut self, backlog: Backlog) -> String {
+        let advice = self.group_commit.lock().report(1, backlog, self.replica.started + self.replica.now);
+        let mut text = String::new();
+        if advice.is_due {
+            self.group_commit.lock().proposed(1);
+            text.push_str("the neighbour proposes\n");
+        }
+        if advice.wakes_others && self.scheduler.is_delayed() {
+            text.push_str(&self.turn(Vec::new()));
+        }
+        text
+    }
+
     fn show(&mut self, actions: Vec<Action>) -> String {
         let mut text = String::new();
         for action in actions {
@@ -245,6 +265,7 @@ impl Story {
                     self.loads.insert(key.clone(), (id, address));
                     writeln!(text, "load the record of {key}")
                 }
+                Action::WakeShards => writeln!(text, "wake the other shards"),
                 Action::LoadPage(..) => writeln!(text, "load a page"),
                 Action::ConfirmLeadership(round, term) => {
                     self.round = Some(round);
@@ -281,6 +302,11 @@ impl Runner for Story {
                     calls.push(self.call(name, what)?);
                 }
                 self.turn(vec![Event::Arrived(calls)])
+            }
+            "neighbour" => {
+                let ready = args.next_pos().ok_or("how many are ready?")?.parse()?;
+                let proposed = args.next_pos().ok_or("how many are proposed?")?.parse()?;
+                self.report_neighbour(Backlog { ready, proposed })
             }
             "flood" => {
                 let count: usize = args.next_pos().ok_or("how many?")?.parse()?;

@@ -140,6 +140,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
         dispute: Arc::default(),
+        appends: hapax_raft::replica::appends::Appends::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
         disk_reads: hapax_raft::serve::disk_loads::permits(),

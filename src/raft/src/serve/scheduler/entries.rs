@@ -78,10 +78,7 @@ impl Scheduler {
         self.window.seen(self.ready.names(), now.at);
         loop {
             let next = NextEntry::new(self.ready.len(), self.ready.lengths(), self.window.share(now.at));
-            let present =
-                if next.commands == 0 { 0 } else { self.ready.len() + self.confirmations.replies() };
-            let backlog = Backlog { ready: present, has_entry: !self.entries.is_empty() };
-            let delayed_until = self.group_commit.delay_until(backlog, now.at);
+            let is_due = self.report_backlog(next, now.at);
             let is_tick_due = self.is_tick_wanted && self.tick_retry_at.is_none_or(|at| now.at >= at);
             if next.commands == 0 && !is_tick_due {
                 return;
@@ -90,13 +87,15 @@ impl Scheduler {
             if taken + next.places(next.commands, self.limits.entries) > self.limits.entries {
                 return;
             }
-            if delayed_until.is_some() && !is_tick_due && !next.is_full {
-                self.delayed_until = delayed_until;
+            if !is_due && !is_tick_due && !next.is_full {
                 return;
             }
             self.refuse_without_room(now);
-            self.group_commit.proposed(present + self.calls.proposed(), now.at);
             let calls = self.cut(next.commands, now);
+            // Commands that were left out only for their size do not wait again.
+            if calls.len() == next.commands || self.ready.is_empty() {
+                self.group_commit.proposed();
+            }
             if calls.is_empty() && !is_tick_due {
                 continue;
             }
@@ -104,6 +103,27 @@ impl Scheduler {
             let places = next.places(calls.len(), self.limits.entries);
             self.propose_entry((term, stamp), calls, places, now);
         }
+    }
+
+    /// Adds this shard's calls to those of the node; returns whether its ready commands have waited enough.
+    fn report_backlog(&mut self, next: NextEntry, now: Instant) -> bool {
+        if self.is_closed {
+            return true;
+        }
+        let ready = if next.commands > 0 { self.ready.len() + self.confirmations.replies() } else { 0 };
+        let oldest = self.entries.front().map_or(Duration::ZERO, |entry| now - entry.proposed_at);
+        // A shard with more than its next entry takes waits for nobody, so nobody must wait for it.
+        let backlog = if next.is_full {
+            Backlog::default()
+        } else {
+            Backlog { ready, proposed: self.calls.proposed() }
+        };
+        let advice = self.group_commit.report(backlog, oldest, now);
+        if advice.wakes_others {
+            self.actions.push(Action::WakeShards);
+        }
+        self.delayed_until = advice.wake_at;
+        advice.is_due
     }
 
     fn propose_entry(
@@ -223,6 +243,7 @@ impl Scheduler {
         match result {
             Ok(applied) => {
                 self.window.applied(now.at - entry.proposed_at, now.at);
+                self.group_commit.applied(now.at - entry.proposed_at);
                 self.confirmations.succeeded(number);
                 self.answer_applied(entry.calls, applied, (&mut freed, &mut waiters), now);
                 self.end_commands(freed, now);

@@ -1,7 +1,7 @@
 //! The scheduler of a shard: the one owner of every unanswered call. It decides what happens to each, and when.
 //!
-//! Pure: events go in, and actions come out, which [`crate::serve::run`] carries out. A call is in one [`Stage`] at a
-//! time:
+//! Pure: events go in, and actions come out, which [`crate::serve::run`] carries out. With the other shards of its node it
+//! shares only the count of waiting calls and the [`GroupCommit`]. A call is in one [`Stage`] at a time:
 //!
 //! ```text
 //!  New ─▶ Loading (its record from the disk) ─┐
@@ -27,7 +27,7 @@ pub mod waiting;
 
 use crate::replica::leadership::Unconfirmed;
 use crate::serve::call::{QueuedCall, Work};
-use crate::serve::group_commit::GroupCommit;
+use crate::serve::group_commit::{GroupCommit, Member};
 use crate::serve::lanes::Lanes;
 use crate::serve::window::Window;
 use crate::types::{Applied, Proposal};
@@ -42,6 +42,7 @@ use hapax_store::address_map::AddressSet;
 use hapax_store::log::Purpose;
 use hapax_store::records::StoreError;
 use lines::Lines;
+use parking_lot::Mutex;
 use reads::Confirmations;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -99,6 +100,8 @@ pub enum Action {
     LoadPage(CallId, Box<ListAsk>, Instant),
     /// Ask a quorum whether this replica still leads in this term.
     ConfirmLeadership(u64, u64),
+    /// Wake the schedulers of the node that are delayed: their commands share the sync of the next entry.
+    WakeShards,
     /// Propose an entry in this term.
     Propose {
         /// Identifies it in [`Event::EntryEnded`].
@@ -181,7 +184,7 @@ pub struct Scheduler {
     ready: Lanes<CallId>,
     /// The entries that are not applied yet, the oldest first.
     entries: VecDeque<Entry>,
-    group_commit: GroupCommit,
+    group_commit: Member,
     window: Window,
     /// Whether an entry must be proposed even without commands, to advance log time.
     is_tick_wanted: bool,
@@ -198,9 +201,15 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Without calls. `node_waiters` counts the calls that wait for a holder, over all shards of the node.
+    /// Without calls. `node_waiters` counts the calls that wait for a holder, over all shards of the node, which also
+    /// share `group_commit`.
     #[must_use]
-    pub fn new(shard: u32, limits: Limits, node_waiters: Arc<AtomicUsize>) -> Self {
+    pub fn new(
+        shard: u32,
+        limits: Limits,
+        node_waiters: Arc<AtomicUsize>,
+        group_commit: Arc<Mutex<GroupCommit>>,
+    ) -> Self {
         Self {
             shard,
             limits,
@@ -210,7 +219,7 @@ impl Scheduler {
             lines: Lines::default(),
             ready: Lanes::default(),
             entries: VecDeque::new(),
-            group_commit: GroupCommit::default(),
+            group_commit: Member::new(shard, group_commit),
             window: Window::default(),
             is_tick_wanted: false,
             tick_retry_at: None,
@@ -262,6 +271,12 @@ impl Scheduler {
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.calls.is_empty()
+    }
+
+    /// Whether it waits for more commands: [`Action::WakeShards`] of another shard must wake it.
+    #[must_use]
+    pub fn is_delayed(&self) -> bool {
+        self.delayed_until.is_some()
     }
 
     /// Calls that have yet to be proposed or answered, and calls that wait for a holder.
@@ -581,6 +596,7 @@ impl Scheduler {
         self.lines.clear();
         self.keep_lines_of_entries();
         self.confirmations.forget();
+        self.group_commit.leave();
         (self.is_tick_wanted, self.tick_retry_at, self.delayed_until) = (false, None, None);
     }
 
