@@ -30,7 +30,8 @@ pub(crate) fn complete(address: &Address, token: Token, result: impl Into<Payloa
 pub(crate) async fn claim_and_complete(client: &Client, address: &Address, result: &str) -> Result<()> {
     let token = granted(client, address).await?;
     let reply = client.complete(complete(address, token, result)).await?.reply;
-    ensure!(matches!(reply, CompleteReply::Completed(_)), "{reply:?}");
+    // During a fault the client may send the complete again after the first one took effect.
+    ensure!(matches!(reply, CompleteReply::Completed(_) | CompleteReply::AlreadyCompleted), "{reply:?}");
     Ok(())
 }
 
