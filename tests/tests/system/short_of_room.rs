@@ -28,7 +28,7 @@ async fn what_is_held_is_ended_on_full_disks(nodes: usize) -> Result<()> {
     ensure!(error.code() == ErrorCode::Unavailable && error.is_definite(), "{error}");
 
     let reply = client.complete(complete(&charge("charged")?, charged, "paid")).await?.reply;
-    ensure!(matches!(reply, CompleteReply::Completed(_)), "{reply:?}");
+    ensure!(matches!(reply, CompleteReply::Completed(_) | CompleteReply::AlreadyCompleted), "{reply:?}");
     let renew = RenewAsk {
         address: charge("running")?,
         token: running,

@@ -5,6 +5,8 @@
 //! at once would split them into groups that wait for each other's syncs. So commands wait until one of these holds:
 //! - Two thirds of the known callers have come. If the node leads all of several shards, the rest cannot have gone elsewhere
 //!   and is only answered a moment later. Then it is waited for too: while commands are in flight, and for [`GRACE`] more.
+//!   Callers that are independent of each other never complete a wave. So where the rest often fails to come, it is no longer
+//!   waited for, except to try again now and then.
 //! - No command is in flight, and none has come for [`QUIET`].
 //! - The oldest has waited for [`DELAY_MAX`].
 //!
@@ -25,7 +27,7 @@ pub const DELAY_MAX: Duration = Duration::from_millis(4);
 /// The pause that ends a wave. The runtime's timer rounds it up to its next millisecond.
 pub const QUIET: Duration = Duration::from_micros(100);
 
-/// How long the last third of a wave is waited for. Callers that are independent of each other never complete a wave.
+/// How long the last third of a wave is waited for.
 /// It has no timer: the next command ends the wait, or the timer of [`QUIET`] does.
 pub const GRACE: Duration = Duration::from_micros(300);
 
@@ -48,6 +50,42 @@ pub struct GroupCommit {
     total: Backlog,
     /// Absent while no command is ready.
     wait: Option<Wait>,
+    backoff: Backoff,
+}
+
+/// Suspends the wait for a wave's last third while that does not pay.
+#[derive(Debug, Default)]
+struct Backoff {
+    /// Rises by [`Self::MISS`] when the last third comes late, and falls by one when it comes in time.
+    penalty: u8,
+    /// For how many more waits it is not waited for.
+    waits_left: u16,
+}
+
+impl Backoff {
+    /// So the penalty grows if more than one in four is late. Measured: 7 % with callers that wait, 55 % with independent ones.
+    const MISS: u8 = 3;
+    /// A few stalls of the machine must not reach this.
+    const PENALTY_MAX: u8 = 8 * Self::MISS;
+    /// A few seconds: long enough that trying again costs little.
+    const WAITS: u16 = 2_000;
+
+    fn is_on(&self) -> bool {
+        self.waits_left > 0
+    }
+
+    /// Notes the end of a wait. `came_in_time` is absent if the last third was not waited for.
+    fn note(&mut self, came_in_time: Option<bool>) {
+        self.waits_left = self.waits_left.saturating_sub(1);
+        match came_in_time {
+            Some(true) => self.penalty = self.penalty.saturating_sub(1),
+            Some(false) => self.penalty += Self::MISS,
+            None => {}
+        }
+        if self.penalty >= Self::PENALTY_MAX {
+            *self = Self { penalty: 0, waits_left: Self::WAITS };
+        }
+    }
 }
 
 /// What a shard, or a node, has to do at one moment.
@@ -123,6 +161,12 @@ impl Wait {
         self.nearly_over_at = is_nearly_over.then(|| self.nearly_over_at.unwrap_or(now));
     }
 
+    /// Whether the last third came within its grace; `None` if its grace has not begun before now.
+    fn came_in_time(&self, callers: usize, now: Instant) -> Option<bool> {
+        let at = self.nearly_over_at.filter(|at| *at < now)?;
+        Some(self.backlog.ready >= callers && now < at + GRACE)
+    }
+
     /// Whether enough callers have come.
     fn has_enough(&self, callers: usize, waits_for_all: bool, now: Instant) -> bool {
         let needed = if waits_for_all { callers } else { two_thirds(callers) };
@@ -146,7 +190,8 @@ impl GroupCommit {
     /// Notes a shard's backlog, and decides whether the wait is over.
     pub fn report(&mut self, shard: u32, backlog: Backlog, now: Instant) -> Advice {
         self.members.extend(Some(shard).filter(|shard| *shard < self.cluster_shards));
-        let waits_for_all = self.members.len() > 1 && self.members.len() == self.cluster_shards as usize;
+        let leads_all = self.members.len() > 1 && self.members.len() == self.cluster_shards as usize;
+        let waits_for_all = leads_all && !self.backoff.is_on();
         let is_due = self.set(shard, backlog);
         if self.total.ready == 0 {
             self.wait = None;
@@ -161,6 +206,7 @@ impl GroupCommit {
             return Advice { is_due, wakes_others: false, wake_at };
         }
         let wakes_others = self.shards.iter().any(|(other, part)| *other != shard && part.backlog.ready > 0);
+        self.backoff.note(wait.came_in_time(self.callers, now));
         self.end_wait(now >= until);
         Advice { is_due: backlog.ready > 0, wakes_others, wake_at: None }
     }
@@ -397,6 +443,26 @@ mod tests {
         node.commit.leave(2);
         assert_eq!(node.says(10, 1, (19, 0)), WAITS);
         assert_eq!(node.says(20, 1, (20, 0)), GOES);
+    }
+
+    #[test]
+    fn a_last_third_that_often_comes_late_is_not_waited_for_until_the_next_try() {
+        let (mut node, mut us) = (Node::with_callers(30), 0);
+        // A wave of 30 calls whose last ten come so much later. Returns whether they were waited for.
+        let mut wave = |later: u64| {
+            (node.commit.callers, us) = (30, us + 1_000);
+            let waits = node.says(us, 0, (20, 0)) == WAITS;
+            assert_eq!(node.says(us + later, 0, (30, 0)), GOES);
+            node.propose(us + later, 0, 30);
+            waits
+        };
+        for _try in 0..2 {
+            assert_eq!([300; 7].map(&mut wave), [true; 7]);
+            assert_eq!([299; 5].map(&mut wave), [true; 5], "these make up for less than two misses");
+            assert_eq!([0; 9].map(&mut wave), [true; 9], "these took no waiting, and prove nothing");
+            assert_eq!([300; 3].map(&mut wave), [true; 3]);
+            assert!((0..Backoff::WAITS).all(|_| !wave(299)));
+        }
     }
 
     #[test]

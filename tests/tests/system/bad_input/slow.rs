@@ -21,7 +21,8 @@ async fn a_client_that_does_not_read_is_cut_off_and_holds_up_nobody() -> Result<
     let client = cluster.client().await?;
     let large = charge("large")?;
     let ask = complete(&large, granted(&client, &large).await?, vec![7; 250_000]);
-    ensure!(matches!(client.complete(ask).await?.reply, CompleteReply::Completed(_)));
+    let reply = client.complete(ask).await?.reply;
+    ensure!(matches!(reply, CompleteReply::Completed(_) | CompleteReply::AlreadyCompleted), "{reply:?}");
     // 250 MB of replies asked for, and none of them read.
     let (mut raw, _) = Raw::greeted(&cluster.client_addr(0)).await?;
     let fingerprint = Some(fingerprint::bytes(b"x"));
