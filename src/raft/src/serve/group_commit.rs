@@ -10,6 +10,8 @@
 //! - No command is in flight, and none has come for [`QUIET`].
 //! - The oldest has waited for [`DELAY_MAX`].
 //!
+//! A large wave takes longer to come back. While all of it is waited for, `GRACE` and `QUIET` grow by [`PER_CALLER`].
+//!
 //! Contract: with fewer than [`FEW`] known callers nothing waits. The known callers are the calls that were ready or in flight
 //! when the last wait ended. Their number decays while fewer come, and is reset after a wait in vain. A slow shard decides
 //! alone ([`Member`]). Only latency depends on this module: each waiting shard has a timer of its own. No I/O and no clock.
@@ -30,6 +32,12 @@ pub const QUIET: Duration = Duration::from_micros(100);
 /// How long the last third of a wave is waited for.
 /// It has no timer: the next command ends the wait, or the timer of [`QUIET`] does.
 pub const GRACE: Duration = Duration::from_micros(300);
+
+/// About what a caller's client needs to take an answer and send the next call.
+pub const PER_CALLER: Duration = Duration::from_micros(5);
+
+/// The most that [`PER_CALLER`] adds up to.
+const SLACK_MAX: Duration = Duration::from_micros(700);
 
 /// An entry as old as this hangs: its callers will not be back soon.
 const HANGS_AFTER: Duration = Duration::from_millis(100);
@@ -91,7 +99,7 @@ impl Backoff {
 /// What a shard, or a node, has to do at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// The commands that are ready, and the replies that wait for their entry.
+    /// The commands that are ready, and the reads that their entry will confirm.
     pub ready: usize,
     /// The commands in flight: their callers will call again.
     pub proposed: usize,
@@ -123,6 +131,25 @@ pub struct Advice {
     pub wake_at: Option<Instant>,
 }
 
+/// The callers that a wait expects.
+#[derive(Clone, Copy, Debug)]
+struct Wave {
+    callers: usize,
+    waits_for_all: bool,
+}
+
+impl Wave {
+    fn two_thirds(self) -> usize {
+        self.callers - self.callers / 3
+    }
+
+    /// What its size adds to [`GRACE`] and [`QUIET`].
+    fn slack(self) -> Duration {
+        let callers = if self.waits_for_all { u32::try_from(self.callers).unwrap_or(u32::MAX) } else { 0 };
+        (PER_CALLER * callers).min(SLACK_MAX)
+    }
+}
+
 /// The wait of the commands that are ready.
 #[derive(Debug)]
 struct Wait {
@@ -148,36 +175,32 @@ impl Wait {
         }
     }
 
-    fn until(&self) -> Instant {
+    fn until(&self, wave: Wave) -> Instant {
         let latest = self.since + DELAY_MAX;
-        if self.backlog.proposed > 0 { latest } else { latest.min(self.changed_at + QUIET) }
+        if self.backlog.proposed > 0 { latest } else { latest.min(self.changed_at + QUIET + wave.slack()) }
     }
 
-    fn note(&mut self, shard: u32, backlog: Backlog, callers: usize, now: Instant) {
+    fn note(&mut self, shard: u32, backlog: Backlog, wave: Wave, now: Instant) {
         if self.backlog != backlog {
             (self.backlog, self.changed_at, self.changed_by) = (backlog, now, shard);
         }
-        let is_nearly_over = backlog.proposed == 0 && backlog.ready >= two_thirds(callers);
+        let is_nearly_over = backlog.proposed == 0 && backlog.ready >= wave.two_thirds();
         self.nearly_over_at = is_nearly_over.then(|| self.nearly_over_at.unwrap_or(now));
     }
 
     /// Whether the last third came within its grace; `None` if its grace has not begun before now.
-    fn came_in_time(&self, callers: usize, now: Instant) -> Option<bool> {
+    fn came_in_time(&self, wave: Wave, now: Instant) -> Option<bool> {
         let at = self.nearly_over_at.filter(|at| *at < now)?;
-        Some(self.backlog.ready >= callers && now < at + GRACE)
+        Some(self.backlog.ready >= wave.callers && now < at + GRACE + wave.slack())
     }
 
     /// Whether enough callers have come.
-    fn has_enough(&self, callers: usize, waits_for_all: bool, now: Instant) -> bool {
-        let needed = if waits_for_all { callers } else { two_thirds(callers) };
-        callers < FEW
+    fn has_enough(&self, wave: Wave, now: Instant) -> bool {
+        let needed = if wave.waits_for_all { wave.callers } else { wave.two_thirds() };
+        wave.callers < FEW
             || self.backlog.ready >= needed
-            || self.nearly_over_at.is_some_and(|at| now >= at + GRACE)
+            || self.nearly_over_at.is_some_and(|at| now >= at + GRACE + wave.slack())
     }
-}
-
-fn two_thirds(callers: usize) -> usize {
-    callers - callers / 3
 }
 
 impl GroupCommit {
@@ -191,22 +214,22 @@ impl GroupCommit {
     pub fn report(&mut self, shard: u32, backlog: Backlog, now: Instant) -> Advice {
         self.members.extend(Some(shard).filter(|shard| *shard < self.cluster_shards));
         let leads_all = self.members.len() > 1 && self.members.len() == self.cluster_shards as usize;
-        let waits_for_all = leads_all && !self.backoff.is_on();
+        let wave = Wave { callers: self.callers, waits_for_all: leads_all && !self.backoff.is_on() };
         let is_due = self.set(shard, backlog);
         if self.total.ready == 0 {
             self.wait = None;
             return Advice { is_due, ..Advice::default() };
         }
         let wait = self.wait.get_or_insert(Wait::new(shard, now));
-        wait.note(shard, self.total, self.callers, now);
-        let until = wait.until();
-        if !wait.has_enough(self.callers, waits_for_all, now) && now < until {
+        wait.note(shard, self.total, wave, now);
+        let until = wait.until(wave);
+        if !wait.has_enough(wave, now) && now < until {
             let keeps_time = wait.changed_by == shard && self.total.proposed == 0;
             let wake_at = ((backlog.ready > 0 && !is_due) || keeps_time).then_some(until);
             return Advice { is_due, wakes_others: false, wake_at };
         }
         let wakes_others = self.shards.iter().any(|(other, part)| *other != shard && part.backlog.ready > 0);
-        self.backoff.note(wait.came_in_time(self.callers, now));
+        self.backoff.note(wait.came_in_time(wave, now));
         self.end_wait(now >= until);
         Advice { is_due: backlog.ready > 0, wakes_others, wake_at: None }
     }
@@ -394,8 +417,18 @@ mod tests {
         let mut node = Node::with_callers(30);
         assert_eq!(node.says(500, 0, (19, 0)), WAITS);
         assert_eq!(node.says(1_000, 0, (20, 0)), WAITS);
-        assert_eq!(node.says(1_299, 0, (21, 0)), WAITS);
-        assert_eq!(node.says(1_300, 0, (22, 0)), GOES);
+        assert_eq!(node.says(1_449, 0, (21, 0)), WAITS);
+        assert_eq!(node.says(1_450, 0, (22, 0)), GOES);
+    }
+
+    #[test]
+    fn a_larger_wave_may_pause_for_longer_if_all_of_it_is_waited_for() {
+        for (callers, pause) in [(10, 150), (100, 600), (1_000, 800)] {
+            let mut node = Node::with_callers(callers);
+            assert_eq!(node.wakes_at(0, 0, (1, 0)), Some(pause));
+            node.commit.leave(2);
+            assert_eq!(node.wakes_at(0, 0, (1, 0)), Some(100));
+        }
     }
 
     #[test]
@@ -403,11 +436,11 @@ mod tests {
         let mut node = Node::with_callers(30);
         assert_eq!(node.wakes_at(0, 1, (6, 0)), Some(4_000));
         assert_eq!(node.wakes_at(500, 2, (0, 0)), None, "nothing has changed for an idle shard");
-        assert_eq!(node.wakes_at(1_000, 0, (0, 0)), Some(1_100), "the last entry is answered");
-        assert_eq!(node.wakes_at(1_050, 0, (0, 0)), Some(1_100), "another event does not cancel the timer");
-        assert_eq!(node.says(1_100, 0, (0, 0)), (false, true));
-        assert_eq!(node.says(1_100, 1, (6, 0)), GOES);
-        node.propose(1_100, 1, 6);
+        assert_eq!(node.wakes_at(1_000, 0, (0, 0)), Some(1_250), "the last entry is answered");
+        assert_eq!(node.wakes_at(1_050, 0, (0, 0)), Some(1_250), "another event does not cancel the timer");
+        assert_eq!(node.says(1_250, 0, (0, 0)), (false, true));
+        assert_eq!(node.says(1_250, 1, (6, 0)), GOES);
+        node.propose(1_250, 1, 6);
         assert_eq!(node.says(2_000, 1, (6, 0)), GOES, "only those that came are known");
     }
 
@@ -457,11 +490,11 @@ mod tests {
             waits
         };
         for _try in 0..2 {
-            assert_eq!([300; 7].map(&mut wave), [true; 7]);
-            assert_eq!([299; 5].map(&mut wave), [true; 5], "these make up for less than two misses");
+            assert_eq!([450; 7].map(&mut wave), [true; 7]);
+            assert_eq!([449; 5].map(&mut wave), [true; 5], "these make up for less than two misses");
             assert_eq!([0; 9].map(&mut wave), [true; 9], "these took no waiting, and prove nothing");
-            assert_eq!([300; 3].map(&mut wave), [true; 3]);
-            assert!((0..Backoff::WAITS).all(|_| !wave(299)));
+            assert_eq!([450; 3].map(&mut wave), [true; 3]);
+            assert!((0..Backoff::WAITS).all(|_| !wave(449)));
         }
     }
 

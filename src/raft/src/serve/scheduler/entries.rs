@@ -110,7 +110,9 @@ impl Scheduler {
         if self.is_closed {
             return true;
         }
-        let ready = if next.commands > 0 { self.ready.len() + self.confirmations.replies() } else { 0 };
+        // A call that waits for the disk is mostly a retry. The entry confirms its reply even if the read ends later.
+        let reads = self.confirmations.replies() + self.calls.loading();
+        let ready = if next.commands > 0 { self.ready.len() + reads } else { 0 };
         let oldest = self.entries.front().map_or(Duration::ZERO, |entry| now - entry.proposed_at);
         // A shard with more than its next entry takes waits for nobody, so nobody must wait for it.
         let backlog = if next.is_full {
