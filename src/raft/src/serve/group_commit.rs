@@ -82,7 +82,7 @@ impl Backoff {
         self.waits_left > 0
     }
 
-    /// Notes the end of a wait. `came_in_time` is absent if the last third was not waited for.
+    /// Notes the end of a wait. `came_in_time` is absent if no grace had begun.
     fn note(&mut self, came_in_time: Option<bool>) {
         self.waits_left = self.waits_left.saturating_sub(1);
         match came_in_time {
@@ -496,6 +496,14 @@ mod tests {
             assert_eq!([450; 3].map(&mut wave), [true; 3]);
             assert!((0..Backoff::WAITS).all(|_| !wave(449)));
         }
+    }
+
+    #[test]
+    fn a_last_third_that_never_comes_is_a_miss() {
+        let mut node = Node::with_callers(30);
+        assert_eq!(node.says(0, 0, (20, 0)), WAITS);
+        assert_eq!(node.says(250, 0, (20, 0)), GOES, "the pause ends the wait, within the grace");
+        assert_eq!(node.commit.backoff.penalty, Backoff::MISS);
     }
 
     #[test]

@@ -95,6 +95,7 @@ impl Scheduler {
             // Commands that were left out only for their size do not wait again.
             if calls.len() == next.commands || self.ready.is_empty() {
                 self.group_commit.proposed();
+                self.new_loads = 0;
             }
             if calls.is_empty() && !is_tick_due {
                 continue;
@@ -111,7 +112,7 @@ impl Scheduler {
             return true;
         }
         // A call that waits for the disk is mostly a retry. The entry confirms its reply even if the read ends later.
-        let reads = self.confirmations.replies() + self.calls.loading();
+        let reads = self.confirmations.replies() + self.new_loads;
         let ready = if next.commands > 0 { self.ready.len() + reads } else { 0 };
         let oldest = self.entries.front().map_or(Duration::ZERO, |entry| now - entry.proposed_at);
         // A shard with more than its next entry takes waits for nobody, so nobody must wait for it.

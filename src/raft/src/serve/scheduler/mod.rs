@@ -185,6 +185,9 @@ pub struct Scheduler {
     /// The entries that are not applied yet, the oldest first.
     entries: VecDeque<Entry>,
     group_commit: Member,
+    /// About how many records are being read for calls that came since the last entry. A slow read must not count as a
+    /// caller of every wave.
+    new_loads: usize,
     window: Window,
     /// Whether an entry must be proposed even without commands, to advance log time.
     is_tick_wanted: bool,
@@ -220,6 +223,7 @@ impl Scheduler {
             ready: Lanes::default(),
             entries: VecDeque::new(),
             group_commit: Member::new(shard, group_commit),
+            new_loads: 0,
             window: Window::default(),
             is_tick_wanted: false,
             tick_retry_at: None,
@@ -361,6 +365,7 @@ impl Scheduler {
                     let (address, deadline) = (address.clone(), waiting.call.deadline);
                     self.lines.of(&address).stalled = Some(id);
                     self.actions.push(Action::LoadRecord(id, address, deadline));
+                    self.new_loads += 1;
                     self.calls.set_stage(id, Stage::Loading);
                     return;
                 }
@@ -393,6 +398,7 @@ impl Scheduler {
     }
 
     fn record_loaded(&mut self, id: CallId, address: &Address, loaded: Option<&Loaded>, now: &Now<'_>) {
+        self.new_loads = self.new_loads.saturating_sub(1);
         // A record that was read during an earlier leadership may have changed since.
         if self.lines.get(address).is_some_and(|line| line.stalled == Some(id)) {
             self.go_on(id, address, loaded, now);
@@ -597,6 +603,7 @@ impl Scheduler {
         self.keep_lines_of_entries();
         self.confirmations.forget();
         self.group_commit.leave();
+        self.new_loads = 0;
         (self.is_tick_wanted, self.tick_retry_at, self.delayed_until) = (false, None, None);
     }
 

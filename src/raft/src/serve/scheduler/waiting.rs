@@ -113,7 +113,6 @@ pub struct Calls {
     serial: u64,
     for_holder: usize,
     proposed: usize,
-    loading: usize,
     tenants: Tenants,
     /// The calls of this node that wait for a holder, over all shards.
     node_waiters: Arc<AtomicUsize>,
@@ -129,7 +128,6 @@ impl Calls {
             serial: 0,
             for_holder: 0,
             proposed: 0,
-            loading: 0,
             tenants: Tenants::default(),
             node_waiters,
         }
@@ -246,12 +244,6 @@ impl Calls {
         self.proposed
     }
 
-    /// Calls that wait for a read from the disk.
-    #[must_use]
-    pub fn loading(&self) -> usize {
-        self.loading
-    }
-
     /// Calls that the shard has yet to propose or answer.
     #[must_use]
     pub fn queued(&self) -> usize {
@@ -267,7 +259,6 @@ impl Calls {
     fn count(&mut self, stage: &Stage, change: isize) {
         match stage {
             Stage::Proposed(_) => self.proposed = self.proposed.wrapping_add_signed(change),
-            Stage::Loading => self.loading = self.loading.wrapping_add_signed(change),
             Stage::Holder => {
                 self.for_holder = self.for_holder.wrapping_add_signed(change);
                 let count = change.unsigned_abs();
