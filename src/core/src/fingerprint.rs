@@ -20,10 +20,21 @@ impl Fingerprint {
     pub const ALGORITHM_SHA256_BYTES: u8 = 1;
     /// SHA-256 over canonical JSON.
     pub const ALGORITHM_SHA256_JSON: u8 = 2;
+    /// Half of each of two digests of one JSON value: see [`Fingerprint::paired`].
+    pub const ALGORITHM_SHA256_JSON_PAIRED: u8 = 130;
     /// An algorithm of the caller's own.
     pub const ALGORITHM_OPAQUE: u8 = 255;
     /// Stands in for a missing fingerprint, if policy allows it to be missing.
     pub const EMPTY: Self = Self { algorithm: Self::ALGORITHM_NONE, digest: [0; 32] };
+
+    /// Both [forms](crate::forms) of a JSON value in one fingerprint: `rounded` is the digest of its canonical form with
+    /// numbers as doubles, `exact` the one with numbers as written.
+    #[must_use]
+    pub fn paired(rounded: &[u8; 32], exact: &[u8; 32]) -> Self {
+        let mut digest = *rounded;
+        digest[16..].copy_from_slice(&exact[..16]);
+        Self { algorithm: Self::ALGORITHM_SHA256_JSON_PAIRED, digest }
+    }
 }
 
 impl std::fmt::Debug for Fingerprint {
@@ -46,10 +57,15 @@ pub struct FieldDigest {
 }
 
 /// Up to 16 per-field digests with distinct names, so that a mismatch can name the fields that differ.
+///
+/// The last entry may be the request's [exact form](crate::forms), under [`Fields::EXACT`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode)]
 pub struct Fields(Vec<FieldDigest>);
 
 impl Fields {
+    /// The name that is reserved for the exact form.
+    pub const EXACT: &str = "hapax:exact";
+
     /// Checks count and names.
     ///
     /// # Errors
@@ -69,16 +85,43 @@ impl Fields {
         Ok(Self(fields))
     }
 
-    /// The digests.
+    /// Adds or replaces the digest of the request's exact form. It takes one of the 16 slots: if all are taken, the last
+    /// field gives way, and a mismatch does not name that field.
+    #[must_use]
+    pub fn with_exact(mut self, digest: [u8; 32]) -> Self {
+        self.0.retain(|field| field.name != Self::EXACT);
+        self.0.truncate(limits::FIELDS - 1);
+        self.0.push(FieldDigest { name: Self::EXACT.to_owned(), digest });
+        self
+    }
+
+    /// The digest of the request's exact form, if there is one.
+    #[must_use]
+    pub fn exact(&self) -> Option<&[u8; 32]> {
+        self.0.last().filter(|field| field.name == Self::EXACT).map(|field| &field.digest)
+    }
+
+    /// The digests of the named fields alone.
+    pub(crate) fn without_exact(&self) -> Self {
+        Self(self.as_slice().to_vec())
+    }
+
+    /// The digests of the named fields.
     #[must_use]
     pub fn as_slice(&self) -> &[FieldDigest] {
+        &self.0[..self.0.len() - usize::from(self.exact().is_some())]
+    }
+
+    /// Every entry that is encoded, the exact form included.
+    #[must_use]
+    pub fn entries(&self) -> &[FieldDigest] {
         &self.0
     }
 
     /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.as_slice().is_empty()
     }
 }
 

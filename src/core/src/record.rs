@@ -3,6 +3,7 @@
 //! A record is stored as of its last change. Its state at a log time τ follows from that and τ alone (see
 //! [`Record::settle`]): a deadline takes effect as soon as it passes, whether or not anything was written or reclaimed.
 
+mod bytes;
 mod settle;
 mod show;
 
@@ -11,6 +12,7 @@ pub use show::ViewLevel;
 
 use crate::bytes::Blob;
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::forms::{Exact, Forms};
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
@@ -22,7 +24,7 @@ use crate::token::Token;
 use bincode::{Decode, Encode};
 
 /// The record of an address, from its first grant until it is absent again.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// Identifies the granted request.
     pub fingerprint: Fingerprint,
@@ -48,8 +50,21 @@ pub struct Record {
     pub terms: Terms,
     /// The last resolution by an operator or reconciler in this incarnation.
     pub resolution: Option<Resolution>,
+    /// The exact form of the granted request. Unlike `fields`, it lasts as long as the record.
+    pub exact: Option<Exact>,
+    /// Why the holder released its claim, while the record is open or in doubt because of that.
+    pub release_reason: Option<Reason>,
     /// The state.
     pub state: State,
+}
+
+impl Record {
+    /// The forms of the granted request. A grant of format 1 or 2 leaves the exact form among the fields.
+    #[must_use]
+    pub fn forms(&self) -> Forms {
+        let sent = Forms::of(self.fingerprint, &self.fields);
+        Forms { exact: self.exact.or(sent.exact), ..sent }
+    }
 }
 
 /// The state of a stored record. The tags are frozen.
@@ -97,21 +112,30 @@ pub enum Prior {
     Unmarked,
     /// The last one was marked: its effect may have happened.
     Marked,
-    /// There were earlier attempts, and none was ever marked or lapsed: each holder released its claim.
+    /// Each holder [vouched](OpenCause::Vouched) that nothing happened; the last one was not marked.
     Vouched,
+    /// Each holder vouched that nothing happened; the last one did so after its mark.
+    VouchedMarked,
 }
-tagged!(Prior { 0 => Unmarked, 1 => Marked, 2 => Vouched });
+tagged!(Prior { 0 => Unmarked, 1 => Marked, 2 => Vouched, 3 => VouchedMarked });
+
+impl Prior {
+    /// Whether the last attempt was marked.
+    pub(crate) fn is_marked(self) -> bool {
+        matches!(self, Self::Marked | Self::VouchedMarked)
+    }
+}
 
 /// The reason why an open record has no holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenCause {
-    /// Its holder released it, but an attempt of the incarnation was marked or lapsed, or that is unknown.
+    /// Its holder released it, but an attempt of the incarnation may have had an effect.
     Released,
     /// Its holder's lease lapsed.
     Lapsed,
     /// It was in doubt and was resolved as not having happened.
     Resolved,
-    /// Its holder released it, and no attempt of the incarnation was ever marked or lapsed: every holder vouched that
+    /// Every holder of the incarnation released its running claim, and none left a checkpoint with a mark: they vouched that
     /// nothing happened, so the next request may be a different one.
     Vouched,
 }

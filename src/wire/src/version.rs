@@ -8,6 +8,7 @@
 //! | 1 | everything not named below |
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
+//! | 4 | command format 3 |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -17,7 +18,7 @@ use hapax_core::command::FORMAT_OLDEST;
 use hapax_core::{ErrorCode, Refusal};
 
 /// The version that this code writes.
-pub const VERSION: u16 = 3;
+pub const VERSION: u16 = 4;
 /// The first version whose nodes follow a map of the cluster.
 pub const VERSION_OF_MAPS: u16 = 3;
 /// The oldest version that this code speaks.
@@ -66,7 +67,11 @@ impl Versions {
 /// The newest command format supported by a side that speaks `version`.
 #[must_use]
 pub fn format_of(version: u16) -> u8 {
-    if version >= 2 { 2 } else { FORMAT_OLDEST }
+    match version {
+        ..2 => FORMAT_OLDEST,
+        2 | 3 => 2,
+        4.. => 3,
+    }
 }
 
 impl std::fmt::Display for Versions {

@@ -25,6 +25,7 @@ pub fn header(plan: &Plan) -> anyhow::Result<Header> {
     let mut header = Header::new("a simulation", plan.seed);
     header.nodes = u32::try_from(plan.nodes)?;
     header.shards = plan.shards;
+    header.has_old_nodes = plan.begins_old;
     header.policies = policies(plan.scale)?;
     let drift = plan.drifts.iter().copied().max().unwrap_or(0).max(0);
     let slowest = plan.drifts.iter().copied().min().unwrap_or(0).min(0);

@@ -25,7 +25,7 @@ async fn nodes_that_are_upgraded_one_by_one_lose_nothing_and_then_know_more() ->
     ensure!(report.keys > 1000 && seen > 1000, "too little was done to show anything");
     for i in 0..cluster.len() {
         let format = metric(&cluster.metrics(i).await?, "hapax_command_format", &[]);
-        ensure!(format == 2.0, "node {} says format {format}", i + 1);
+        ensure!(format == f64::from(hapax_core::command::FORMAT), "node {} says format {format}", i + 1);
     }
     cluster.finish()
 }

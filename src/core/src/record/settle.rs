@@ -80,7 +80,7 @@ impl Record {
         }
     }
 
-    /// This record in another state. (Built field by field: a clone would copy the old state too.)
+    /// This record in another state, to which the reason of a release does not apply. (Built field by field: a clone would copy the old state too.)
     pub(crate) fn with_state(&self, state: State) -> Self {
         Self {
             fingerprint: self.fingerprint,
@@ -95,6 +95,8 @@ impl Record {
             label: self.label.clone(),
             terms: self.terms,
             resolution: self.resolution.clone(),
+            exact: self.exact,
+            release_reason: None,
             state,
         }
     }

@@ -6,6 +6,7 @@
 use crate::bytes::Blob;
 use crate::command::Claim;
 use crate::error::{ErrorCode, Refusal};
+use crate::forms::Forms;
 use crate::policy::Mode;
 use crate::record::{Claimed, Completed, InDoubt, Open, OpenCause, Prior, Record, Spent, State};
 use crate::reply::{Ended, Granted, InDoubtReply, InFlight, Mismatch, Replayed, Reply, SpentReply};
@@ -37,7 +38,20 @@ pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
 /// may run.
 fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
-    scene.format >= 2 && is_vouched && record.fingerprint != claim.fingerprint
+    scene.format >= 2 && is_vouched && !is_same_request(record, claim, scene)
+}
+
+/// Whether the claim is for the record's request. Before format 3 only the fingerprint counts, byte for byte.
+fn is_same_request(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
+    if scene.format >= 3 {
+        record.forms().is_same(&forms(claim))
+    } else {
+        record.fingerprint == claim.fingerprint
+    }
+}
+
+fn forms(claim: &Claim) -> Forms {
+    Forms::of(claim.fingerprint, &claim.fields)
 }
 
 /// The record with its memory renewed, if at most half of it is left. A key that is retried for ever therefore never
@@ -71,7 +85,7 @@ fn answer(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> Option<Re
         return Some(Reply::TooOld);
     }
     let record = found?;
-    if record.fingerprint != claim.fingerprint {
+    if !is_same_request(record, claim, scene) {
         return Some(Reply::Mismatch(mismatch(record, claim)));
     }
     match &record.state {
@@ -98,7 +112,7 @@ fn is_too_old(claim: &Claim, now: LogTime) -> bool {
 /// The visible part of a difference: field names only, and only those for which both the caller and the record have a
 /// digest.
 fn mismatch(record: &Record, claim: &Claim) -> Mismatch {
-    let algorithm = record.fingerprint.algorithm != claim.fingerprint.algorithm;
+    let algorithm = !record.forms().is_comparable(&forms(claim));
     let mut fields = Vec::new();
     if claim.name_fields && !algorithm {
         for asked in claim.fields.as_slice() {
@@ -120,7 +134,7 @@ fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         lease_left_ms: claimed.deadline.left_at(scene.stamp),
         checkpoint: some_checkpoint(&claimed.checkpoint),
         takeover: record.attempt > 1,
-        prior_mark: claimed.prior == Prior::Marked || claimed.marked,
+        prior_mark: claimed.prior.is_marked() || claimed.marked,
         recovered: true,
         shadow_of: None,
     })
@@ -184,7 +198,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         lease_left_ms: lease_ms,
         checkpoint: some_checkpoint(&checkpoint),
         takeover: last.is_some(),
-        prior_mark: prior == Prior::Marked,
+        prior_mark: prior.is_marked(),
         recovered: false,
         shadow_of: None,
     };
@@ -198,9 +212,13 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         prior,
         trace: claim.trace.clone(),
     };
+    let (fields, exact) = match scene.format {
+        3.. => (claim.fields.without_exact(), forms(claim).exact),
+        _ => (claim.fields.clone(), None),
+    };
     let record = Record {
         fingerprint: claim.fingerprint,
-        fields: claim.fields.clone(),
+        fields,
         incarnation: last.map_or(token, |record| record.incarnation),
         token,
         nonce: claim.nonce,
@@ -211,6 +229,8 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         label: claim.label.clone(),
         terms: claim.terms,
         resolution: last.and_then(|record| record.resolution.clone()),
+        exact,
+        release_reason: None,
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)
@@ -219,6 +239,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
 /// What the next attempt's record keeps about earlier attempts.
 fn prior(open: &Open, scene: &Scene<'_>) -> Prior {
     match open.cause {
+        OpenCause::Vouched if open.marked && scene.format >= 3 => Prior::VouchedMarked,
         _ if open.marked => Prior::Marked,
         OpenCause::Vouched if scene.format >= 2 => Prior::Vouched,
         _ => Prior::Unmarked,

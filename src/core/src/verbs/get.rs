@@ -1,7 +1,8 @@
 //! get: read one record.
 
 use crate::access::ReadRights;
-use crate::fingerprint::Fingerprint;
+use crate::fingerprint::{Fields, Fingerprint};
+use crate::forms::Forms;
 use crate::record::Record;
 use crate::reply::Reply;
 use crate::time::LogTime;
@@ -15,7 +16,8 @@ pub(crate) fn answer(
     now: LogTime,
 ) -> Reply {
     let view = found.map_or_else(View::absent, |record| {
-        let is_same = fingerprint == Some(&record.fingerprint);
+        let is_same =
+            fingerprint.is_some_and(|asked| record.forms().is_same(&Forms::of(*asked, &Fields::default())));
         record.view(now, if is_same { reads.with_fingerprint } else { reads.always })
     });
     Reply::State(Box::new(view))

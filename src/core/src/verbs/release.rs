@@ -19,11 +19,11 @@ pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
     };
     let open = |cause: OpenCause, checkpoint: &Blob, marked: bool| {
         let open = Open { cause, since: scene.now(), checkpoint: checkpoint.clone(), marked };
-        Transition::put(Reply::Released, record.with_state(State::Open(open)))
+        released(record, State::Open(open), release, scene)
     };
     match &record.state {
         State::Claimed(claimed) => {
-            let vouched = scene.format >= 2 && is_vouched(record, claimed);
+            let vouched = is_vouched(record, claimed, scene.format);
             let cause = if vouched { OpenCause::Vouched } else { OpenCause::Released };
             open(cause, &claimed.checkpoint, claimed.marked)
         }
@@ -37,9 +37,18 @@ pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
     }
 }
 
-/// Whether no attempt of the incarnation was ever marked or lapsed, this running one included.
-fn is_vouched(record: &Record, claimed: &Claimed) -> bool {
-    !claimed.marked && (record.attempt == 1 || claimed.prior == Prior::Vouched)
+/// Whether this running holder and all before it vouch that nothing happened. A mark alone proves no effect, since most
+/// callers set it before they begin; a checkpoint beside it says that a part was done.
+fn is_vouched(record: &Record, claimed: &Claimed, format: u8) -> bool {
+    let is_first = record.attempt == 1;
+    match format {
+        ..2 => false,
+        2 => !claimed.marked && (is_first || claimed.prior == Prior::Vouched),
+        3.. => {
+            let earlier = is_first || matches!(claimed.prior, Prior::Vouched | Prior::VouchedMarked);
+            earlier && (!claimed.marked || claimed.checkpoint.is_empty())
+        }
+    }
 }
 
 /// Ends a claim whose effect may or may not have happened.
@@ -63,5 +72,11 @@ pub(crate) fn apply_unknown(release: &Release, scene: &Scene<'_>) -> Transition 
     };
     let (since, checkpoint) = (scene.now(), checkpoint.clone());
     let doubt = InDoubt { claimed_at, since, checkpoint, marked: true };
-    Transition::put(Reply::Released, record.with_state(State::InDoubt(doubt)))
+    released(record, State::InDoubt(doubt), release, scene)
+}
+
+/// Puts the record into the state that a release leads to, with the holder's reason.
+fn released(record: &Record, state: State, release: &Release, scene: &Scene<'_>) -> Transition {
+    let release_reason = release.reason.clone().filter(|reason| scene.format >= 3 && !reason.is_empty());
+    Transition::put(Reply::Released, Record { release_reason, ..record.with_state(state) })
 }

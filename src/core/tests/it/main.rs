@@ -9,6 +9,7 @@ mod deadlines;
 mod doubt;
 mod entries;
 mod events;
+mod exact_form;
 mod forget_table;
 mod golden;
 mod history;

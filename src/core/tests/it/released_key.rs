@@ -2,7 +2,7 @@
 //! nothing happened, and nowhere else.
 
 use crate::world::*;
-use hapax_core::command::{Command, ForgetMode};
+use hapax_core::command::{Command, ForgetMode, Verb};
 use hapax_core::policy::{Mode, OnLapse};
 use hapax_core::reply::Mismatch;
 use hapax_core::{Blob, LogTime, Reply, Token};
@@ -65,19 +65,46 @@ fn after_many_attempts_that_were_all_released_it_may_still_be_corrected() {
     assert_eq!(granted(&world.run(2000, &corrected(9))).attempt, 1);
 }
 
-#[test]
-fn one_mark_in_any_attempt_keeps_the_request() {
-    for marked in [1, 2, 3] {
-        let mut world = World::new();
-        for n in 1..4 {
-            let now = 1000 + u64::from(n) * 100;
-            let token = world.grant(now, &claim(n));
-            if n == marked {
-                world.run(now + 5, &mark(token, 1));
-            }
-            world.run(now + 10, &release(token));
+/// Three attempts that are all released; `act` gives what the one with this number does before.
+fn three_attempts(format: u8, acting: u8, act: impl Fn(Token) -> Vec<Command>) -> World {
+    let mut world = World::new();
+    for n in 1..4 {
+        let now = 1000 + u64::from(n) * 100;
+        let token = world.grant(now, &in_format(format, claim(n)));
+        for command in if n == acting { act(token) } else { Vec::new() } {
+            world.run(now + 5, &in_format(format, command));
         }
-        assert_eq!(world.step(1500, &corrected(9)), mismatch(), "marked in attempt {marked}");
+        world.run(now + 10, &in_format(format, release(token)));
+    }
+    world
+}
+
+#[test]
+fn a_mark_keeps_the_request_only_beside_a_checkpoint_or_in_format_2() {
+    for acting in [1, 2, 3] {
+        let mut world = three_attempts(3, acting, |token| vec![mark(token, 1)]);
+        assert_eq!(granted(&world.clone().run(1500, &claim(8))).prior_mark, acting == 3);
+        assert_eq!(granted(&world.run(1500, &corrected(9))).attempt, 1, "marked in attempt {acting}");
+        let mut world = three_attempts(3, acting, |token| vec![mark(token, 1), checkpoint(token, 2, "half")]);
+        assert_eq!(world.step(1500, &corrected(9)), mismatch(), "half done in attempt {acting}");
+        let mut world = three_attempts(2, acting, |token| vec![mark(token, 1)]);
+        assert_eq!(world.step(1500, &corrected(9)), mismatch(), "marked in attempt {acting} of format 2");
+    }
+}
+
+#[test]
+fn the_reason_of_a_release_lasts_until_the_state_changes() {
+    let reason = hapax_core::Reason::new("the bank timed out").unwrap();
+    let said = |token| hapax_core::command::Release { token, reason: Some(reason.clone()) };
+    for verb in [Verb::Release, Verb::ReleaseUnknown] {
+        for (format, kept) in [(2, None), (3, Some(&reason))] {
+            let mut world = World::new();
+            let token = world.grant(1000, &claim(1));
+            world.run(1010, &in_format(format, command(verb(said(token)))));
+            assert_eq!(world.record().unwrap().release_reason.as_ref(), kept);
+            world.run(1020, &forget(token, ForgetMode::Erase, true));
+            assert_eq!(world.record().unwrap().release_reason, None);
+        }
     }
 }
 

@@ -1,7 +1,8 @@
-//! A log of the previous version, replayed: same records, same replies, same digests.
+//! Logs of earlier versions, replayed: same records, same replies, same digests.
 //!
-//! `tests/golden/format_1.txt` was written by the version that knew format 1 alone. Each line is an
-//! entry of its log, the rolling digest after it, and the hash of the replies that it gave. Replicas
+//! `tests/golden/format_N.txt` was written by the last version whose newest format was N. Each line is an
+//! entry of its log, the rolling digest after it, and the hash of the replies that it gave; an empty line
+//! begins a new log. Replicas
 //! of both versions apply such entries side by side while a cluster is upgraded; where one made
 //! another record of one of them, the digests would differ and one of the two be halted.
 
@@ -14,10 +15,23 @@ fn bytes(hex: &str) -> Vec<u8> {
 }
 
 #[test]
-fn entries_of_the_previous_version_do_what_they_always_did() {
+fn entries_of_format_1_do_what_they_always_did() {
+    replay(include_str!("../golden/format_1.txt"));
+}
+
+#[test]
+fn entries_of_format_2_do_what_they_always_did() {
+    replay(include_str!("../golden/format_2.txt"));
+}
+
+fn replay(logs: &str) {
     let mut world = World::new();
     let mut commands = 0;
-    for (number, line) in (1..).zip(include_str!("../golden/format_1.txt").lines()) {
+    for (number, line) in (1..).zip(logs.lines()) {
+        if line.is_empty() {
+            world = World::new();
+            continue;
+        }
         let [entry, digest, replies] = line.split(' ').collect::<Vec<_>>().try_into().unwrap();
         let config = bincode::config::standard();
         let (batch, _): (Batch, usize) = bincode::decode_from_slice(&bytes(entry), config).unwrap();

@@ -8,7 +8,7 @@ use crate::peer::connection::Introduction;
 use crate::peer::link::PeerLink;
 use crate::peer::transfers::Transfers;
 use hapax_core::command::{FORMAT, FORMAT_OLDEST};
-use hapax_wire::version::VERSION_OF_MAPS;
+use hapax_wire::version::{VERSION_OF_MAPS, format_of};
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -105,13 +105,15 @@ impl Links {
             return known;
         }
         let spoken = self.all().iter().map(|link| link.format().unwrap_or(FORMAT_OLDEST)).min();
-        self.note_format(spoken.unwrap_or(FORMAT).min(FORMAT))
+        // A node without peers, too, may be held at an older version.
+        self.note_format(spoken.unwrap_or(FORMAT).min(format_of(self.me.versions.max)))
     }
 
     /// Whether [`Links::format`] can no longer rise because a node connects for the first time.
     #[must_use]
     pub fn is_format_final(&self) -> bool {
-        self.format() == FORMAT || self.all().iter().all(|link| link.format().is_some())
+        self.format() >= format_of(self.me.versions.max)
+            || self.all().iter().all(|link| link.format().is_some())
     }
 
     /// Notes a command format that was applied or found in stored data: it was proposed because every node supported

@@ -12,6 +12,8 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
 
+/// The oldest protocol version at which a cluster can be held.
+const HELD_VERSION_MIN: u16 = 2;
 /// The possible numbers of nodes in a fixed cluster.
 const NODE_COUNTS: [usize; 4] = [1, 3, 5, 7];
 
@@ -130,9 +132,9 @@ impl Config {
         if let Some(held) = self.cluster.protocol_version {
             let field = "cluster.protocol_version";
             errors.that(
-                (VERSION - 1..=VERSION).contains(&held),
+                (HELD_VERSION_MIN..=VERSION).contains(&held),
                 field,
-                format!("is not {} or {VERSION}", VERSION - 1),
+                format!("is not between {HELD_VERSION_MIN} and {VERSION}"),
             );
             let may_join = held >= VERSION_OF_MAPS || self.cluster.join.is_empty();
             errors.that(

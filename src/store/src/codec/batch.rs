@@ -50,8 +50,7 @@ fn variable_bytes(command: &Command) -> usize {
         Verb::Claim(claim) => {
             let label = claim.label.as_ref().map_or(0, |label| label.as_str().len());
             let trace = claim.trace.as_ref().map_or(0, |trace| trace.as_str().len());
-            let fields =
-                claim.fields.as_slice().iter().map(|field| field.name.len() + field.digest.len() + 2);
+            let fields = claim.fields.entries().iter().map(|field| field.name.len() + field.digest.len() + 2);
             label + trace + fields.sum::<usize>()
         }
         Verb::Renew(renew) => renew.checkpoint.as_ref().map_or(0, Blob::len),

@@ -252,7 +252,8 @@ fn payload_bytes(record: &Record) -> usize {
         State::Completed(completed) => completed.outcome.size_bytes(),
         State::Spent(_) => 0,
     };
-    state_bytes + record.fields.as_slice().len() * 64
+    let reason_bytes = record.release_reason.as_ref().map_or(0, |reason| reason.as_str().len());
+    state_bytes + reason_bytes + record.fields.entries().len() * 64
 }
 
 #[cfg(test)]
@@ -299,6 +300,8 @@ pub(super) mod tests {
                 memory_ms: policy.memory_ms,
             },
             resolution: None,
+            exact: None,
+            release_reason: None,
             state: State::Open(open),
         })
     }

@@ -223,6 +223,8 @@ mod tests {
                 memory_ms: 48 * HOUR,
             },
             resolution: None,
+            exact: None,
+            release_reason: None,
             state,
         }
     }

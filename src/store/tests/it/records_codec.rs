@@ -43,6 +43,8 @@ fn record(state: State) -> Record {
         value: Some(Money::new(1_234, *b"EUR").expect("valid")),
         label: Some(Label::new("order").expect("valid")),
         terms: terms(),
+        exact: None,
+        release_reason: None,
         resolution: Some(Resolution {
             token: Token::from(0x1001),
             verdict_digest: [3; 16],

@@ -193,7 +193,6 @@ fn renewed(mut own: Record, renew: &Renew, policy: &Policy, now_ms: u64) -> Done
     if renew.seq > own.seq {
         own.seq = renew.seq;
         own.marked |= renew.mark;
-        own.clean &= !own.marked;
         if let Some(sent) = &renew.checkpoint {
             own.checkpoint = Some(sent.clone()).filter(|payload| payload.len > 0);
         }
@@ -240,6 +239,7 @@ fn keep(own: &mut Record, outcome: &Outcome, now_ms: u64, expires_ms: u64) {
 fn released(mut own: Record, policy: &Policy, now_ms: u64) -> Done {
     match own.stage {
         Stage::Claimed { .. } | Stage::InDoubt | Stage::Open { why: Why::Lapsed, .. } => {
+            own.clean &= !own.marked || own.checkpoint.is_none();
             own.open(policy, Why::Released, now_ms);
             (Reply::Released, Some(own))
         }

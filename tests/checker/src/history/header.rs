@@ -23,6 +23,10 @@ pub struct Header {
     /// Whether every caller may read every record's detail by get: so while no authentication is set.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub everyone_reads: bool,
+    /// Whether nodes of the previous version took part. While they do, a key that was released after its mark may refuse
+    /// a corrected request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_old_nodes: bool,
     /// The policies in force, resolved. Where no row matches, the protocol's defaults are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub policies: Vec<PolicyRow>,
@@ -53,6 +57,7 @@ impl Header {
             shards: 1,
             replication: 3,
             everyone_reads: true,
+            has_old_nodes: false,
             policies: Vec::new(),
             clock: ClockBounds::default(),
             planned: Vec::new(),

@@ -65,7 +65,9 @@ impl<'h> Model<'h> {
             return;
         }
         let corrected = cell.without();
-        let cell = if gives_way(cell, claim) { &corrected } else { cell };
+        let may_refuse = self.has_old_nodes && cell.record.is_some_and(|record| record.released_marked);
+        let is_refused = may_refuse && matches!(reply, Reply::Mismatch { .. });
+        let cell = if gives_way(cell, claim) && !is_refused { &corrected } else { cell };
         let Some(record) = cell.record else { return self.granted(cell, claim, reply, event, now, out) };
         if record.claim.fingerprint != claim.fingerprint {
             if self.is_mismatch(&record, claim, reply) {
@@ -232,6 +234,7 @@ impl<'h> Model<'h> {
             token,
             attempt: cell.record.map_or(1, |record| record.attempt + 1),
             vouched: cell.record.is_none_or(|record| record.vouched),
+            released_marked: cell.record.is_some_and(|record| record.released_marked),
             verdict: None,
             stage,
         }

@@ -51,12 +51,14 @@ pub(crate) type After<'h> = (Cell<'h>, Instant);
 #[derive(Debug)]
 pub(crate) struct Model<'h> {
     pub(crate) policy: &'h Policy,
+    /// See [`crate::history::Header::has_old_nodes`].
+    has_old_nodes: bool,
     settled: Vec<After<'h>>,
 }
 
 impl<'h> Model<'h> {
-    pub(crate) fn new(policy: &'h Policy) -> Self {
-        Self { policy, settled: Vec::new() }
+    pub(crate) fn new(policy: &'h Policy, has_old_nodes: bool) -> Self {
+        Self { policy, has_old_nodes, settled: Vec::new() }
     }
 
     /// Adds to `out` every state that may follow on `cell` when `event` happens at `now`. Of an event

@@ -92,8 +92,7 @@ impl<'h> Model<'h> {
         }
         let seq = seq.max(renew.seq);
         let stage = Stage::Claimed { since, deadline: moved, hold_ends, checkpoint, seq, marked, prior_mark };
-        let vouched = record.vouched && !marked;
-        Effect::Matched(Some(cell.with(Record { stage, vouched, ..*record })))
+        Effect::Matched(Some(cell.with(Record { stage, ..*record })))
     }
 
     fn complete(
@@ -145,7 +144,9 @@ impl<'h> Model<'h> {
             return Effect::Leave(Reply::Released, cell.with(Record { stage, vouched: false, ..*record }));
         }
         let stage = self.open(Cause::Released, now, checkpoint, marked);
-        Effect::Leave(Reply::Released, cell.with(Record { stage, ..*record }))
+        let vouched = record.vouched && !(marked && checkpoint.is_some());
+        let released_marked = record.released_marked || marked;
+        Effect::Leave(Reply::Released, cell.with(Record { stage, vouched, released_marked, ..*record }))
     }
 
     fn resolve(

@@ -85,7 +85,7 @@ impl<'a, 'h> Replay<'a, 'h> {
         };
         let mut loose: Vec<Loose<'h>> = group.touches.iter().filter_map(loose).collect();
         alike::mark(&mut loose, group);
-        let model = Model::new(index.policy(group.address));
+        let model = Model::new(index.policy(group.address), index.history.header.has_old_nodes);
         Self { index, bounds, shard, model, loose, steps: Vec::new() }
     }
 

@@ -21,7 +21,7 @@ struct Watched {
     kept: Option<Kept>,
     /// The outcome that a resolve put there.
     resolved_to: Option<Outcome>,
-    /// Every attempt before the holder's was released in time and unmarked.
+    /// Every attempt before the holder's was released in time, without a mark beside a checkpoint.
     vouched: bool,
 }
 
@@ -30,11 +30,14 @@ struct Holder {
     claim: Claim,
     deadline: u64,
     marked: bool,
+    /// The highest number of its renewals.
+    seq: u64,
+    has_checkpoint: bool,
     /// It said that it does not know what happened.
     unknown: bool,
     /// Completed, released, resolved or forgotten.
     ended: bool,
-    /// When it released the claim, and whether it and all before it did so in time and unmarked.
+    /// When it released the claim, and whether it and all before it did so in time, without a mark beside a checkpoint.
     released: Option<(u64, bool)>,
 }
 
@@ -67,6 +70,10 @@ impl Invariants {
                 assert!(renewed.deadline.0 >= holder.deadline, "a renewal moved the deadline back");
                 assert!(renewed.marked >= holder.marked, "a renewal took the mark back");
                 (holder.deadline, holder.marked) = (renewed.deadline.0, renewed.marked);
+                if let Some(checkpoint) = renew.checkpoint.as_ref().filter(|_| renew.seq > holder.seq) {
+                    holder.has_checkpoint = !checkpoint.is_empty();
+                }
+                holder.seq = holder.seq.max(renew.seq);
             }
             (Verb::Complete(complete), Reply::Completed(completed)) => {
                 let holder = watched.unended(complete.token);
@@ -155,6 +162,8 @@ impl Watched {
             claim: claim.clone(),
             deadline,
             marked: false,
+            seq: 0,
+            has_checkpoint: granted.checkpoint.is_some(),
             unknown: false,
             ended: false,
             released: None,
@@ -187,7 +196,8 @@ impl Watched {
     fn released(&mut self, token: Token, now: u64) {
         let all_before = self.vouched;
         let holder = self.unended(token);
-        let vouched = all_before && !holder.unknown && !holder.marked && now < holder.deadline;
+        let has_begun = holder.marked && holder.has_checkpoint;
+        let vouched = all_before && !holder.unknown && !has_begun && now < holder.deadline;
         (holder.released, holder.ended) = (Some((now, vouched)), true);
     }
 

@@ -35,20 +35,27 @@ pub(super) fn since_grant(history: &[Fact]) -> &[Fact] {
     last_grant(history).map_or(history, |(i, _)| &history[i + 1..])
 }
 
-/// Whether every attempt of what is going on now ended with its holder's word, given in time and
-/// without a mark, that nothing happened; and whether that was written down each time, as it is
-/// since format 2.
+/// Whether every attempt of what is going on now ended with its holder's word, given in time, that
+/// nothing happened; and whether that was written down each time, as it is since format 2, and
+/// after a mark without a checkpoint since format 3.
 pub(super) fn all_vouched(history: &[Fact]) -> bool {
     let first = |fact: &Fact| matches!(&fact.what, What::Granted(grant) if grant.attempt == 1);
     let Some(start) = history.iter().rposition(first) else { return false };
     let (mut attempts, mut vouched) = (0, 0);
+    // The first format that understands what the last holder left.
+    let mut needed = 2;
+    let mut was_marked = false;
     for (i, fact) in (start..).zip(&history[start..]) {
         match &fact.what {
-            What::Granted(grant) if grant.attempt > 1 && grant.format < 2 => return false,
+            What::Granted(grant) if grant.attempt > 1 && grant.format < needed => return false,
             What::Granted(_) => attempts += 1,
             What::Released(format) => {
-                let running = status(&history[..i], fact.at);
-                vouched += u32::from(*format > 1 && matches!(running, Status::Running { marked: false, .. }));
+                let Status::Running { marked, checkpoint, .. } = status(&history[..i], fact.at) else {
+                    continue;
+                };
+                let may_vouch = *format >= if marked || was_marked { 3 } else { 2 };
+                vouched += u32::from(may_vouch && (!marked || checkpoint.is_empty()));
+                (needed, was_marked) = (if marked { 3 } else { 2 }, marked);
             }
             _ => (),
         }

@@ -1,0 +1,87 @@
+//! The bytes of a record.
+//!
+//! The fields are encoded in definition order. Before `resolution` stands one byte that says which of the optional
+//! fields follow. Its lowest bit is the tag of an `Option`, so a record without the fields of command format 3 has the
+//! same bytes, and the same digest, in every version.
+
+use super::Record;
+use bincode::de::{Decode, Decoder};
+use bincode::enc::{Encode, Encoder};
+use bincode::error::{DecodeError, EncodeError};
+
+const HAS_RESOLUTION: u8 = 1;
+const HAS_EXACT: u8 = 2;
+const HAS_RELEASE_REASON: u8 = 4;
+
+impl Encode for Record {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let Self {
+            fingerprint,
+            fields,
+            incarnation,
+            token,
+            nonce,
+            attempt,
+            principal,
+            first_trace,
+            value,
+            label,
+            terms,
+            resolution,
+            exact,
+            release_reason,
+            state,
+        } = self;
+        (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
+        (principal, first_trace, value, label, terms).encode(encoder)?;
+        let present = (u8::from(resolution.is_some()) * HAS_RESOLUTION)
+            | (u8::from(exact.is_some()) * HAS_EXACT)
+            | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON);
+        present.encode(encoder)?;
+        encode_present(resolution.as_ref(), encoder)?;
+        encode_present(exact.as_ref(), encoder)?;
+        encode_present(release_reason.as_ref(), encoder)?;
+        state.encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for Record {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (fingerprint, fields, incarnation, token, nonce, attempt) = Decode::decode(decoder)?;
+        let (principal, first_trace, value, label, terms) = Decode::decode(decoder)?;
+        let present = u8::decode(decoder)?;
+        if present & !(HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON) != 0 {
+            return Err(DecodeError::Other("unknown field of Record"));
+        }
+        Ok(Self {
+            fingerprint,
+            fields,
+            incarnation,
+            token,
+            nonce,
+            attempt,
+            principal,
+            first_trace,
+            value,
+            label,
+            terms,
+            resolution: decode_present(present & HAS_RESOLUTION, decoder)?,
+            exact: decode_present(present & HAS_EXACT, decoder)?,
+            release_reason: decode_present(present & HAS_RELEASE_REASON, decoder)?,
+            state: Decode::decode(decoder)?,
+        })
+    }
+}
+
+bincode::impl_borrow_decode!(Record);
+
+fn encode_present<E: Encoder>(value: Option<&impl Encode>, encoder: &mut E) -> Result<(), EncodeError> {
+    value.map_or(Ok(()), |value| value.encode(encoder))
+}
+
+fn decode_present<T: Decode<D::Context>, D: Decoder>(
+    bit: u8,
+    decoder: &mut D,
+) -> Result<Option<T>, DecodeError> {
+    (bit != 0).then(|| T::decode(decoder)).transpose()
+}
