@@ -8,7 +8,7 @@
 use crate::config::CacheConfig;
 use crate::env::{Env, Instant};
 use hapax_core::reply::Replayed;
-use hapax_core::{Address, Ask, Fingerprint, Witness};
+use hapax_core::{Address, Ask, Forms, Witness};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -36,7 +36,7 @@ struct Kept {
 struct Entry {
     number: u64,
     bytes: usize,
-    fingerprint: Fingerprint,
+    forms: Forms,
     until: Instant,
     replayed: Replayed,
     witness: Option<Witness>,
@@ -51,7 +51,7 @@ impl Cache {
     pub(crate) fn get(
         &self,
         address: &Address,
-        fingerprint: Option<Fingerprint>,
+        forms: Option<Forms>,
         now: Instant,
     ) -> Option<(Replayed, Option<Witness>)> {
         self.bounds?;
@@ -61,7 +61,7 @@ impl Cache {
             kept.remove(address);
             return None;
         }
-        let same = fingerprint == Some(entry.fingerprint);
+        let same = forms == Some(entry.forms);
         same.then(|| (entry.replayed.clone(), entry.witness))
     }
 
@@ -69,13 +69,13 @@ impl Cache {
     pub(crate) fn put(
         &self,
         address: &Address,
-        fingerprint: Option<Fingerprint>,
+        forms: Option<Forms>,
         replayed: &Replayed,
         witness: Option<Witness>,
         asked: Instant,
         wall_ms: u64,
     ) {
-        let (Some(bounds), Some(fingerprint), Some(seen)) = (self.bounds, fingerprint, witness) else {
+        let (Some(bounds), Some(forms), Some(seen)) = (self.bounds, forms, witness) else {
             return;
         };
         // The witness may carry the time of a write long before this read, so the wall clock counts too: the shorter
@@ -97,7 +97,7 @@ impl Cache {
         let number = kept.last;
         kept.bytes += bytes;
         kept.order.insert(number, address.clone());
-        let entry = Entry { number, bytes, fingerprint, until, replayed: replayed.clone(), witness };
+        let entry = Entry { number, bytes, forms, until, replayed: replayed.clone(), witness };
         kept.entries.insert(address.clone(), entry);
     }
 
@@ -175,8 +175,8 @@ mod tests {
         Some(Witness { shard: 0, index: 1, position: 0, time: LogTime(time), basis: hapax_core::Basis::Read })
     }
 
-    fn print(byte: u8) -> Option<Fingerprint> {
-        Some(Fingerprint { algorithm: 1, digest: [byte; 32] })
+    fn print(byte: u8) -> Option<Forms> {
+        Some(Forms { fingerprint: hapax_core::Fingerprint { algorithm: 1, digest: [byte; 32] }, exact: None })
     }
 
     fn cache(entries: usize, bytes: usize) -> (Cache, Instant) {
@@ -191,6 +191,8 @@ mod tests {
         assert_eq!(cache.get(&address("a"), print(1), now).map(|(r, _)| r), Some(replayed("r", 90_000)));
         assert!(cache.get(&address("a"), print(2), now).is_none());
         assert!(cache.get(&address("a"), None, now).is_none());
+        let rounded_alike = print(1).map(|forms| Forms { exact: Some([2; 16]), ..forms });
+        assert!(cache.get(&address("a"), rounded_alike, now).is_none());
         assert!(cache.get(&address("b"), print(1), now).is_none());
         cache.forget(&address("a"), now);
         assert!(cache.get(&address("a"), print(1), now).is_none());

@@ -7,7 +7,7 @@ use crate::fingerprint::Print;
 use crate::reply::{ClaimReply, Replied};
 use crate::verbs::unexpected_reply;
 use hapax_core::request::ClaimAsk;
-use hapax_core::{Address, Ask, Fields, Fingerprint, Label, LogTime, Money, Nonce, Trace, Witness};
+use hapax_core::{Address, Ask, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Trace, Witness};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -65,7 +65,7 @@ impl ClaimRequest {
     /// The request's fingerprint, with or without digests of its fields.
     #[must_use]
     pub fn fingerprint(mut self, print: impl Into<Print>) -> Self {
-        let Print { fingerprint, fields } = print.into();
+        let Print { fingerprint, fields } = print.into().declared_exact();
         self.fingerprint = Some(fingerprint);
         self.fields = fields;
         self
@@ -119,6 +119,10 @@ impl ClaimRequest {
     pub fn value(mut self, value: Money) -> Self {
         self.value = Some(value);
         self
+    }
+
+    fn forms(&self) -> Option<Forms> {
+        self.fingerprint.map(|fingerprint| Forms::of(fingerprint, &self.fields))
     }
 
     fn ask(&self, nonce: Nonce) -> ClaimAsk {
@@ -177,7 +181,7 @@ impl Client {
         // All copies come from this process: a forked one must not be granted the same claim.
         let inner = self.inner();
         let sent = inner.env.now();
-        if let Some((replayed, witness)) = inner.cache.get(&claim.address, claim.fingerprint, sent) {
+        if let Some((replayed, witness)) = inner.cache.get(&claim.address, claim.forms(), sent) {
             inner.counts.cached.fetch_add(1, Ordering::Relaxed);
             return Ok(Replied { reply: ClaimReply::Replayed(replayed), witness, cached: true, sent });
         }
@@ -206,7 +210,7 @@ impl Client {
     fn keep(&self, claim: &ClaimRequest, reply: &ClaimReply, witness: Option<Witness>, asked: Instant) {
         if let ClaimReply::Replayed(replayed) = reply {
             let wall_ms = self.inner().env.wall_ms();
-            self.inner().cache.put(&claim.address, claim.fingerprint, replayed, witness, asked, wall_ms);
+            self.inner().cache.put(&claim.address, claim.forms(), replayed, witness, asked, wall_ms);
         }
     }
 }

@@ -60,7 +60,9 @@ pub(super) fn omit_result(outcome: &mut Outcome) {
 pub(super) fn json<T: Serialize + DeserializeOwned>() -> Payload<T> {
     Payload {
         encode: |value| {
-            let bytes = serde_json::to_vec(value).map_err(|_| Invalid::new("result", "has no JSON form"))?;
+            // NaN would be replayed as `null`.
+            let bytes = serde_json::to_vec(value).ok().filter(|_| crate::fingerprint::is_finite(value));
+            let bytes = bytes.ok_or(Invalid::new("result", "has no JSON form"))?;
             let content_type = Some("application/json".to_owned());
             Ok((bytes.into(), Metadata { content_type, ..Metadata::default() }))
         },

@@ -1,4 +1,5 @@
-//! The canonical form of a JSON value: RFC 8785, with stricter limits on numbers.
+//! The canonical form of a JSON value: RFC 8785, with stricter limits on numbers. It is frozen: stored records have its
+//! digest as the first form of their request.
 
 use hapax_core::Invalid;
 use serde_json::{Map, Number, Value};
@@ -14,7 +15,7 @@ const EXACT: f64 = 9_007_199_254_740_992.0;
 /// Limits; a value beyond them is refused, not approximated:
 /// - Integers are exact from -2^63 to 2^64-1. Any other number must lie between -2^53 and
 ///   2^53, and counts as the double nearest to it: two spellings that a double does not distinguish
-///   (17 digits and more) are the same. Write larger or finer numbers as strings.
+///   (17 digits and more) are the same. [`super::json`] has neither limit.
 /// - At most 128 levels deep. No object may have a duplicate key (a parsed `Value` cannot; [`super::json`]
 ///   checks the text).
 /// - Text is compared as code points: it is not normalised, so `é` written as one code point and as
@@ -131,7 +132,11 @@ mod tests {
         );
         assert_eq!(form("9007199254740993"), "9007199254740993");
         for text in ["18446744073709551616", "-9223372036854775809", "9007199254740992.5", "1e300", "1e16"] {
-            assert_eq!(json(text.as_bytes()).map_err(|e| e.field), Err("body"), "{text}");
+            assert_eq!(
+                super::super::canonical_text(text.as_bytes()).map_err(|e| e.field),
+                Err("body"),
+                "{text}"
+            );
         }
     }
 
@@ -226,6 +231,13 @@ mod tests {
             let plain = json(value.to_string().as_bytes())?;
             prop_assert_eq!(plain, json(other.as_bytes())?);
             prop_assert_eq!(plain, super::super::of(&value)?);
+        }
+
+        #[test]
+        fn what_is_not_rounded_keeps_its_fingerprint(value in value()) {
+            let expected = (2, crate::digest::sha256(&canonical(&value)?));
+            let found = json(value.to_string().as_bytes())?;
+            prop_assert_eq!((found.algorithm, found.digest), expected);
         }
 
         #[test]

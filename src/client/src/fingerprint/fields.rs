@@ -1,10 +1,12 @@
 //! Fingerprints over chosen fields of a JSON document.
 
 use super::canonical::canonical;
-use super::{of_canonical, unique};
+use super::exact::Json;
+use super::{Digests, unique};
 use crate::digest::{hmac_sha256, sha256};
 use hapax_core::{FieldDigest, Fields, Fingerprint, Invalid};
-use serde_json::{Map, Value};
+use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// A fingerprint with the digests of its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +18,48 @@ pub struct Print {
 }
 
 impl Print {
+    /// Like [`super::json`], with both [forms](hapax_core::forms) of the request in full. A request with more digits than a
+    /// double holds then replays results of version 0.1 also when it is [keyed](Self::keyed), and on nodes of that version.
+    ///
+    /// # Errors
+    /// As for [`super::json`].
+    pub fn json(text: &[u8]) -> Result<Self, Invalid> {
+        Ok(Self::in_full(Digests::of_text(text)?, Fields::default()))
+    }
+
+    /// Like [`json_fields`], with both forms in full: see [`Print::json`].
+    ///
+    /// # Errors
+    /// As for [`json_fields`].
+    pub fn json_fields(text: &[u8], chosen: &[(&str, &str)]) -> Result<Self, Invalid> {
+        let (digests, fields) = choose(text, chosen)?;
+        Ok(Self::in_full(digests, fields))
+    }
+
+    /// The fingerprint for a get, which carries no fields: it has both forms of a JSON request, as [`super::json`] does.
+    #[must_use]
+    pub fn to_get(&self) -> Fingerprint {
+        match self.fields.exact() {
+            Some(exact) if self.fingerprint.algorithm == Fingerprint::ALGORITHM_SHA256_JSON => {
+                Digests { rounded: self.fingerprint.digest, exact: *exact }.paired()
+            }
+            _ => self.fingerprint,
+        }
+    }
+
+    fn in_full(digests: Digests, fields: Fields) -> Self {
+        Self { fingerprint: digests.first(), fields: fields.with_exact(digests.exact) }
+    }
+
+    /// Declares a plain JSON fingerprint to be exact, as those of this module are. Without that, `1` could not be
+    /// distinguished from the rounded form of `1.000000000000000001`.
+    pub(crate) fn declared_exact(self) -> Self {
+        let Self { fingerprint, fields } = self;
+        let is_plain =
+            fingerprint.algorithm == Fingerprint::ALGORITHM_SHA256_JSON && fields.exact().is_none();
+        Self { fingerprint, fields: if is_plain { fields.with_exact(fingerprint.digest) } else { fields } }
+    }
+
     /// Keys the fingerprint (HMAC-SHA-256), for requests with data that can be guessed from a plain digest, such as a
     /// card number. Every service that uses the idempotency key needs the same secret, and a new secret makes every
     /// request a different one.
@@ -31,7 +75,7 @@ impl Print {
         let digest = |plain: &[u8; 32]| hmac_sha256(secret, plain);
         let field =
             |field: &FieldDigest| FieldDigest { name: field.name.clone(), digest: digest(&field.digest) };
-        let fields: Vec<FieldDigest> = self.fields.as_slice().iter().map(field).collect();
+        let fields: Vec<FieldDigest> = self.fields.entries().iter().map(field).collect();
         let algorithm = Fingerprint::ALGORITHM_OPAQUE;
         Self {
             fingerprint: Fingerprint { algorithm, digest: digest(&self.fingerprint.digest) },
@@ -63,24 +107,35 @@ impl From<Fingerprint> for Print {
 /// ```
 ///
 /// # Errors
-/// [`Invalid`] names `body` if it is not JSON within the limits of [`canonical`]; `fields` if there are none or more
+/// [`Invalid`] names `body` as for [`super::json`]; `fields` if there are none or more
 /// than 16, a name is empty, longer than 64 bytes or duplicate, a pointer is neither empty nor begins with `/`, or the
 /// document has none of the fields.
 pub fn json_fields(text: &[u8], chosen: &[(&str, &str)]) -> Result<Print, Invalid> {
+    let (digests, fields) = choose(text, chosen)?;
+    Ok(Print { fingerprint: digests.paired(), fields })
+}
+
+/// The digests of the object of the chosen fields, and of each field.
+fn choose(text: &[u8], chosen: &[(&str, &str)]) -> Result<(Digests, Fields), Invalid> {
     if chosen.is_empty() {
         return Err(Invalid::new("fields", "none is chosen"));
     }
-    let document = unique::parse(text)?;
-    let mut object = Map::new();
+    let document = Json::parse(text)?;
+    let mut object = BTreeMap::new();
     let mut digests = Vec::new();
     for (name, pointer) in chosen {
         if !pointer.is_empty() && !pointer.starts_with('/') {
             return Err(Invalid::new("fields", "a pointer does not begin with /"));
         }
+        if *name == Fields::EXACT {
+            return Err(Invalid::new("fields", "the name hapax:exact is reserved"));
+        }
         let value = document.pointer(pointer);
-        digests.push(FieldDigest { name: (*name).to_owned(), digest: field_digest(value)? });
+        // An absent field has the digest of no bytes; no value has an empty form.
+        let digest = sha256(&value.map(Json::canonical).unwrap_or_default());
+        digests.push(FieldDigest { name: (*name).to_owned(), digest });
         if let Some(value) = value {
-            object.insert((*name).to_owned(), value.clone());
+            object.insert(name.as_bytes().to_vec(), value.clone());
         }
     }
     let fields = Fields::new(digests)?;
@@ -88,13 +143,14 @@ pub fn json_fields(text: &[u8], chosen: &[(&str, &str)]) -> Result<Print, Invali
     if object.is_empty() {
         return Err(Invalid::new("fields", "the request has none of them"));
     }
-    let fingerprint = of_canonical(&canonical(&Value::Object(object))?);
-    Ok(Print { fingerprint, fields })
+    Ok((Digests::of(&Json::Object(object), || rounded_form(text, chosen)), fields))
 }
 
-/// The digest of a field's canonical form, or of no bytes for an absent field; no value has an empty canonical form.
-fn field_digest(value: Option<&Value>) -> Result<[u8; 32], Invalid> {
-    Ok(sha256(&value.map(canonical).transpose()?.unwrap_or_default()))
+fn rounded_form(text: &[u8], chosen: &[(&str, &str)]) -> Result<Vec<u8>, Invalid> {
+    let document = unique::parse(text)?;
+    let member =
+        |(name, pointer): &(&str, &str)| Some(((*name).to_owned(), document.pointer(pointer)?.clone()));
+    canonical(&Value::Object(chosen.iter().filter_map(member).collect()))
 }
 
 #[cfg(test)]

@@ -6,22 +6,27 @@
 //!
 //! - [`bytes()`]: over raw bytes.
 //! - [`json`]: over a JSON text's meaning: key order, whitespace and the spelling of numbers and
-//!   escapes do not matter. See [`canonical`] for the exact form and its limits.
+//!   escapes do not matter. Numbers are never rounded.
 //! - [`json_fields`]: over chosen fields of one, with a digest of each, so that a mismatch names
 //!   the fields that differ.
 //!
 //! Fingerprints are stored. A plain SHA-256 does not protect data that can be guessed; [`Print::keyed`] does.
 
 mod canonical;
+mod decimal;
+pub(crate) mod exact;
 mod fields;
+mod finite;
 mod unique;
 
 pub use canonical::canonical;
 pub use fields::{Print, json_fields};
+pub(crate) use finite::is_finite;
 #[cfg(feature = "tower")]
 pub(crate) use unique::parse;
 
 use crate::digest::sha256;
+use exact::Json;
 use hapax_core::{Fingerprint, Invalid};
 use serde::Serialize;
 
@@ -46,26 +51,67 @@ pub fn bytes(bytes: &[u8]) -> Fingerprint {
 /// # Ok::<(), hapax_client::Invalid>(())
 /// ```
 ///
+/// Numbers are compared as exact decimals of any size, and text as code points: `é` written as one code point and as two
+/// are different. A byte order mark is skipped.
+///
 /// # Errors
-/// [`Invalid`] names `body` if it is not JSON or exceeds a limit of [`canonical`].
+/// [`Invalid`] names `body` if it is not JSON, is nested more than 128 deep, or has an object with a duplicate key.
 pub fn json(text: &[u8]) -> Result<Fingerprint, Invalid> {
-    Ok(of_canonical(&canonical_text(text)?))
+    Ok(Digests::of_text(text)?.paired())
 }
 
-/// The canonical form of a JSON text; errors as for [`json`].
+/// The canonical form of a JSON text, within the limits of [`canonical`].
 pub(crate) fn canonical_text(text: &[u8]) -> Result<Vec<u8>, Invalid> {
     canonical(&unique::parse(text)?)
 }
 
-/// Computes a fingerprint over the canonical form of a value's JSON.
+/// Computes the fingerprint of a value's JSON, as [`json`] does.
 ///
 /// # Errors
-/// [`Invalid`] names `body` if the value has no JSON form or exceeds a limit of [`canonical`].
+/// [`Invalid`] names `body` if the value has no JSON form, as NaN and infinities have none, or is nested too deep.
 pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Fingerprint, Invalid> {
-    let value = serde_json::to_value(value).map_err(|_| Invalid::new("body", "has no JSON form"))?;
-    Ok(of_canonical(&canonical(&value)?))
+    // A `Value` widens `f32`, as stored fingerprints do; only a text holds integers beyond 64 bits.
+    let text = match serde_json::to_value(value) {
+        Ok(value) => serde_json::to_vec(&value),
+        Err(_) => serde_json::to_vec(value),
+    };
+    json(&text.ok().filter(|_| is_finite(value)).ok_or(Invalid::new("body", "has no JSON form"))?)
 }
 
-fn of_canonical(form: &[u8]) -> Fingerprint {
-    Fingerprint { algorithm: Fingerprint::ALGORITHM_SHA256_JSON, digest: sha256(form) }
+/// The digests of the two [forms](hapax_core::forms) of a JSON value. They differ only if a double rounds one of its
+/// numbers.
+#[derive(Clone, Copy)]
+struct Digests {
+    rounded: [u8; 32],
+    exact: [u8; 32],
 }
+
+impl Digests {
+    fn of_text(text: &[u8]) -> Result<Self, Invalid> {
+        Ok(Self::of(&Json::parse(text)?, || canonical_text(text)))
+    }
+
+    /// A value beyond the limits of the rounded form has the exact one in its place.
+    fn of(value: &Json, rounded_form: impl FnOnce() -> Result<Vec<u8>, Invalid>) -> Self {
+        let exact = sha256(&value.canonical());
+        let rounded = value.may_round().then(rounded_form).and_then(Result::ok);
+        Self { rounded: rounded.map_or(exact, |form| sha256(&form)), exact }
+    }
+
+    /// The first form, which nodes and callers of every version compare.
+    fn first(self) -> Fingerprint {
+        Fingerprint { algorithm: Fingerprint::ALGORITHM_SHA256_JSON, digest: self.rounded }
+    }
+
+    /// Both forms in one fingerprint.
+    fn paired(self) -> Fingerprint {
+        if self.rounded == self.exact {
+            self.first()
+        } else {
+            Fingerprint::paired(&self.rounded, &self.exact)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -3,11 +3,10 @@
 use super::encoding::Encoding;
 use super::members::{Member, Members, invalid, word};
 use crate::values;
-use hapax_client::fingerprint as prints;
+use hapax_client::fingerprint::Print;
 use hapax_core::command::ForgetMode;
 use hapax_core::{
-    Address, Fields, Fingerprint, Key, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload,
-    Refusal, Tenant, Token,
+    Address, Key, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Refusal, Tenant, Token,
 };
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -186,7 +185,7 @@ pub(super) fn fingerprint(
     request: Option<&RawValue>,
     fields: Option<Pointers>,
     ready: Option<String>,
-) -> Result<(Option<Fingerprint>, Fields), Refusal> {
+) -> Result<Option<Print>, Refusal> {
     let named = |error: hapax_core::Invalid| match error.field {
         "body" => invalid("request", error.why),
         field => invalid(field, error.why),
@@ -194,21 +193,17 @@ pub(super) fn fingerprint(
     match (request, fields, ready) {
         (Some(_), _, Some(_)) => Err(invalid("fingerprint", "must not be combined with request")),
         (None, Some(_), _) => Err(invalid("fields", "requires request")),
-        (None, None, None) => Ok((None, Fields::default())),
+        (None, None, None) => Ok(None),
         (None, None, Some(text)) => {
             let wrong = "is not 64 hex digits, alone or after json: or opaque:";
             let fingerprint = values::fingerprint(&text).map_err(|_| invalid("fingerprint", wrong))?;
-            Ok((Some(fingerprint), Fields::default()))
+            Ok(Some(fingerprint.into()))
         }
-        (Some(request), None, None) => {
-            let fingerprint = prints::json(request.get().as_bytes()).map_err(named)?;
-            Ok((Some(fingerprint), Fields::default()))
-        }
+        (Some(request), None, None) => Print::json(request.get().as_bytes()).map(Some).map_err(named),
         (Some(request), Some(Pointers(chosen)), None) => {
             let chosen: Vec<(&str, &str)> =
                 chosen.iter().map(|(name, pointer)| (name.as_str(), pointer.as_str())).collect();
-            let print = prints::json_fields(request.get().as_bytes(), &chosen).map_err(named)?;
-            Ok((Some(print.fingerprint), print.fields))
+            Print::json_fields(request.get().as_bytes(), &chosen).map(Some).map_err(named)
         }
     }
 }

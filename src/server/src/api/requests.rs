@@ -285,7 +285,9 @@ fn at_once(ask: Ask, not_after_ms: Option<u64>) -> Asked {
 impl Claim {
     fn ask(self, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
         let address = self.address()?;
-        let (fingerprint, fields) = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let (fingerprint, fields) =
+            print.map(|print| (Some(print.fingerprint), print.fields)).unwrap_or_default();
         let value = self.value.as_deref().map(values::money).transpose();
         let wait_ms = self.wait_ms.unwrap_or_default().min(limits::WAIT_MS);
         let ask = Ask::Claim(ClaimAsk {
@@ -397,7 +399,8 @@ impl Forget {
 impl Get {
     fn ask(self) -> Result<Asked, Refusal> {
         let address = self.address()?;
-        let (fingerprint, _) = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let fingerprint = print.map(|print| print.to_get());
         let wait_ms = self.wait_ms.unwrap_or_default().min(limits::WAIT_MS);
         let stale = self.stale.unwrap_or_default();
         let ask = Ask::Get(GetAsk { address, fingerprint, wait_ms, stale });

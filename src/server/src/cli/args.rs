@@ -170,9 +170,9 @@ impl Print {
         let body = read(path, "--json-body")?;
         let chosen: Vec<_> = self.fields.iter().map(|(name, pointer)| (&**name, &**pointer)).collect();
         let print = if chosen.is_empty() {
-            fingerprint::json(&body).map(Into::into)
+            fingerprint::Print::json(&body)
         } else {
-            fingerprint::json_fields(&body, &chosen)
+            fingerprint::Print::json_fields(&body, &chosen)
         };
         Ok(Some(print.context("--json-body")?))
     }

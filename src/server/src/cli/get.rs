@@ -32,7 +32,7 @@ impl GetArgs {
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
         Ok(Ask::Get(GetAsk {
             address: self.target.address(globals),
-            fingerprint: self.print.given()?.map(|print| print.fingerprint),
+            fingerprint: self.print.given()?.map(|print| print.to_get()),
             wait_ms: ms(self.wait),
             stale: self.stale,
         }))
