@@ -6,11 +6,15 @@ work whose caller was cancelled, as when a customer hangs up, runs on and is rec
 import asyncio
 import contextvars
 import threading
-from collections.abc import Callable, Coroutine
+import uuid
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import wait
-from typing import Any
+from typing import Any, overload
 
+from ._attempt import Attempt, Driver
 from ._client import Client
+from ._lazy import Layer, finish_async
+from ._options import check_work
 from ._run import Executed, Run, T, spawn
 from .errors import Answer, NothingHappened
 
@@ -39,34 +43,66 @@ class AsyncClient:
 
     def __init__(self, nodes: str | list[str] | None = None, **options: Any) -> None:
         self._client = Client(nodes, **options)
-        self._client._kind = AsyncRun
 
     async def call(self, verb: str, operation: str, key: str | bytes, **members: Any) -> Answer:
         return await _apart(self._client.call, verb, operation, key, **members)
 
-    async def execute(self, operation: str, key: str | bytes, request: Any,
-                      work: Callable[[Any], Coroutine[Any, Any, T]], **options: Any) -> Executed[T]:
-        loop, gone, began = asyncio.get_running_loop(), threading.Event(), threading.Event()
+    @overload
+    async def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Any], Awaitable[T]],
+                      **options: Any) -> Executed[T]: ...
 
-        async def begin(run: Run) -> T:
-            began.set()
-            if gone.is_set():
-                raise NothingHappened("the caller has gone")
-            return await work(run)
+    @overload
+    async def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Any], T],
+                      **options: Any) -> Executed[T]: ...
 
-        def work_there(run: Run) -> T:
-            future, turned = None, threading.Event()
-            while not loop.is_closed() and (future is None or turned.is_set() or loop.is_running()):
-                future, turned = future or asyncio.run_coroutine_threadsafe(begin(run), loop), threading.Event()
-                loop.call_soon_threadsafe(turned.set)
-                if wait([future], _STOPPED_S).done:
-                    return future.result()
-            gone.set()  # Before the look at `began`: if the loop runs again, the work does not begin.
-            if future and not loop.is_closed():
-                future.cancel()
-            raise (RuntimeError if began.is_set() else NothingHappened)("the event loop has stopped")
+    async def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Any], Any],
+                      **options: Any) -> Executed[Any]:
+        return await start(self._client, AsyncRun, (operation, key, request), work, options)
 
+
+def start(client: Client, kind: type[Run], call: tuple[str, Any, Any], work: Callable[[Any], Any],
+          options: dict[str, Any]) -> Coroutine[Any, Any, Executed[Any]]:
+    """Begins `execute` of an operation, a key and a request at once, with the work on the running event loop."""
+    check_work(work)
+    attempt = Attempt(client._tenant, *call, options)
+    return on_loop(lambda drive: client._execute(attempt, kind, drive), work)
+
+
+def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], Any],
+            has_begun: bool = False) -> Coroutine[Any, Any, Executed[Any]]:
+    """Begins `execute` in a thread at once, with the work on the running event loop."""
+    loop, gone, began = asyncio.get_running_loop(), threading.Event(), threading.Event()
+    if has_begun:
+        began.set()
+
+    async def begin(run: Run) -> tuple[Any, list[Layer]]:
+        began.set()
+        if gone.is_set() and not has_begun:
+            raise NothingHappened("the caller has gone")
+        if not isinstance(run, AsyncRun):
+            run._allow_await()
+            return await finish_async(work(run))
+        value, layers = await finish_async(work(run))
+        return value, layers[1:] if layers[:1] == [Layer.AWAITABLE] else layers  # The caller awaits `execute` instead.
+
+    def work_there(run: Run) -> tuple[Any, list[Layer]]:
+        future, turned = None, threading.Event()
+        while not loop.is_closed() and (future is None or turned.is_set() or loop.is_running()):
+            future, turned = future or asyncio.run_coroutine_threadsafe(begin(run), loop), threading.Event()
+            loop.call_soon_threadsafe(turned.set)
+            if wait([future], _STOPPED_S).done:
+                return future.result()
+        gone.set()  # Before the look at `began`: if the loop runs again, the work does not begin.
+        if future and not loop.is_closed():
+            future.cancel()
+        raise (RuntimeError if began.is_set() else NothingHappened)("the event loop has stopped")
+
+    executing = spawn(contextvars.copy_context().run, execute, work_there)
+
+    async def outcome() -> Executed[Any]:
         try:
-            return await _apart(self._client.execute, operation, key, request, work_there, **options)
+            return await asyncio.wrap_future(executing)
         finally:
             gone.set()
+
+    return outcome()

@@ -10,19 +10,27 @@ import os
 import random
 import time
 import uuid
-from collections.abc import Callable, Iterator
-from typing import Any, cast
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, overload
 from urllib.parse import urlencode, urlsplit
 
-from ._run import BYTES, Executed, Run, T, now, to_json, unpack
+from ._attempt import Attempt, Driver
+from ._clock import now
+from ._failover import Failure, Preference, Rounds
+from ._forms import BYTES, result_json
+from ._lazy import Layer, finish, needs_loop
+from ._options import Exceptions, Hook, check_work
+from ._request import request_of
+from ._run import Executed, Run, T
 from ._security import check, context, headers
-from .errors import (Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, NothingHappened, Reject, Rejected, Spent,
-                     TryAgain, Unavailable, Unrecorded)
+from ._text import message
+from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, Spent, Unavailable
 
 _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spent": Spent, "too_old": Spent,
           "fenced": LostLease, "ended": Unavailable}
 _BODY_BYTES = 1 << 20
 _SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR"
+_NESTED = "`execute` is nested: the work that holds this key called it again, and would wait for itself"
 _IDLE_S, _IDLE_MAX = 60.0, 32  # Nodes close a connection after 75 s without a request.
 _CONNECT_S, _ANSWER_S = 2.0, 5.0  # After these, another node is asked.
 _HOLD_MS = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
@@ -46,7 +54,7 @@ class Client:
         for node in self._nodes:
             check(node, self._security, open)
         self._tenant = tenant or os.environ.get("HAPAX_TENANT") or "default"
-        self._timeout, self._turn, self._kind = timeout, 0, Run
+        self._timeout, self._preference = timeout, Preference(len(self._nodes))
 
     def close(self) -> None:
         """Closes the connections that are not in use."""
@@ -56,33 +64,43 @@ class Client:
 
     __del__ = close
 
-    def execute(self, operation: str, key: str | bytes, request: Any, work: Callable[[Run], T], *, wait_ms: int = 30_000,
-                mark: bool = True, rejected: tuple[type[Exception], ...] = (), retention_ms: int | None = None,
-                **claim: Any) -> Executed[T]:
-        """Runs `work`, or returns what it returned before. `request` is a JSON value or bytes: another one with the same key
-        is a Mismatch. Exceptions in `rejected` are final; others leave the record in doubt, or before the mark release it.
+    @overload
+    def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Run], Coroutine[Any, Any, T]],
+                **options: Any) -> Executed[T]: ...
+
+    @overload
+    def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Run], T],
+                **options: Any) -> Executed[T]: ...
+
+    def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Run], Any], *,
+                wait_ms: int = 30_000, mark: bool = True, rejected: Exceptions = (), retryable: Exceptions = (),
+                retention_ms: int | None = None, encode: Hook = None, decode: Hook = None, **claim: Any) -> Executed[Any]:
+        """Runs `work` to its end, or returns what it returned before. Another `request` with the same key is a Mismatch.
+
+        Exceptions in `rejected` are final, those in `retryable` release the key; others leave the record in doubt, or before
+        the mark release it. `encode` makes what is stored of a result, and `decode` what every caller gets of that.
         `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`."""
-        run = self._acquire({"operation": operation, "key": key, "request": request, **claim}, now() + wait_ms / 1000, mark)
-        if isinstance(run, Executed):
-            return run
-        try:
+
+        def drive(run: Run) -> tuple[Any, list[Layer]]:
             value = work(run)
-        except (Reject, *rejected) as error:  # type: ignore[misc]
-            why = {"error": type(error).__name__, "message": str(error)}
-            done = run._complete("rejected", [*error.args, None][0] if isinstance(error, Reject) else why, retention_ms)
-            raise Rejected({**done.answer, "reply": "rejected"}, done.value) from error
-        except NothingHappened as error:
-            run._release(str(error), nothing_happened=True)
-            raise TryAgain({"reply": "try_again", "detail": str(error)}) from error
-        except BaseException as error:
-            run._release("the work failed")
-            if isinstance(error, HapaxError):  # That of another call must not pass for the end of this one.
-                raise Unrecorded({"reply": "unrecorded", "detail": f"the work raised {error!r:.500}"}) from error
+            if needs_loop(value):
+                run._allow_await()
+            return finish(value)
+
+        check_work(work)
+        options = dict(claim, wait_ms=wait_ms, mark=mark, rejected=rejected, retryable=retryable, retention_ms=retention_ms,
+                       encode=encode, decode=decode)
+        return self._execute(Attempt(self._tenant, operation, key, request, options), Run, drive)
+
+    def _execute(self, attempt: Attempt, kind: type[Run], drive: Driver) -> Executed[Any]:
+        is_nested, options = attempt.is_nested, attempt.options
+        try:
+            held = self._acquire(dict(attempt.claim), now() + (0 if is_nested else options.wait_ms / 1000), options.mark, kind)
+        except InFlight as error:
+            if is_nested:
+                raise InFlight({**error.answer, "detail": _NESTED}) from None
             raise
-        else:
-            return cast(Executed[T], run._complete("success", value, retention_ms))
-        finally:
-            run._over.set()
+        return attempt.run(held, drive) if isinstance(held, Run) else attempt.replay(held)
 
     def call(self, verb: str, operation: str, key: str | bytes, *, timeout: float = 0, **members: Any) -> Answer:
         """`claim`, `renew`, `complete`, `release`, `resolve`, `forget` or `get`, with the members of the HTTP API; `key`,
@@ -90,12 +108,16 @@ class Client:
         body = {"tenant": self._tenant, "operation": operation, "key": key, **members}
         if verb == "claim":
             body.setdefault("nonce", str(uuid.uuid4()))
+        if verb == "release" and body.get("reason") is not None:
+            body["reason"] = message(body["reason"])
+        if "request" in body:
+            body["request"] = request_of(body["request"]).form
         if isinstance(body.get("request"), BYTES):
             body["fingerprint"] = hashlib.sha256(body.pop("request")).hexdigest()
         for name in ("key", "result", "checkpoint"):
             if isinstance(value := body.get(name), BYTES):
-                body[name], body[name + "_encoding"] = base64.b64encode(value).decode(), "base64"
-        return self._ask(f"/v1/{verb}", to_json(body), timeout or self._timeout, min(body.get("wait_ms") or 0, 60_000) / 1000)
+                body[name], body[name + "_encoding"] = base64.b64encode(bytes(value)).decode(), "base64"
+        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, min(body.get("wait_ms") or 0, 60_000) / 1000)
 
     def records(self, **query: Any) -> Iterator[Answer]:
         """All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes."""
@@ -106,7 +128,7 @@ class Client:
                 yield {**row, "key": base64.b64decode(row["key"]) if row["key_encoding"] == "base64" else row["key"]}
             query["page"] = page.get("next_page")
 
-    def _acquire(self, claim: Answer, until: float, mark: bool) -> Any:
+    def _acquire(self, claim: Answer, until: float, mark: bool, kind: type[Run]) -> Run | Answer:
         while True:
             left_ms, sent, claim["nonce"] = max(int((until - now()) * 1000), 0), now(), str(uuid.uuid4())
             try:
@@ -116,8 +138,8 @@ class Client:
                     continue
                 raise
             if answer["reply"] == "replayed":
-                return _replayed(answer)
-            run = self._kind(self, claim, answer, sent)
+                return answer
+            run = kind(self, claim, answer, sent)
             try:
                 run._begin(mark)
                 return run
@@ -130,22 +152,30 @@ class Client:
         if len(body) > _BODY_BYTES:
             raise HapaxError({"reply": "too_large", "definite": True, "detail": "the request is over 1 MiB"})
         until, pause, why = now() + timeout + hold, 0.0, "there was no time"
+        rounds, count = Rounds(self._preference), len(self._nodes)
         while (left := until - now()) > 0:
+            node, failure = self._nodes[rounds.node], Failure.BUSY
+            # In the first round each node gets its share of the time, so a silent one cannot use up all of it.
+            patience = min(_ANSWER_S, timeout / count) if rounds.is_first_round else _ANSWER_S
             try:
-                node = self._nodes[self._turn % len(self._nodes)]
-                status, data = self._exchange(node, path, body, min(left, hold + _ANSWER_S))
+                status, data = self._exchange(node, path, body, min(left, hold + patience))
                 answer = json.loads(data) if data.startswith(b"{") else {}
                 if "reply" not in answer:
                     raise ValueError(f"status {status}, and not from a node")
+                if status not in (503, 504):
+                    rounds.answered()
                 if status < 400 or answer["reply"] == "replayed":  # A refusal is replayed with a status that says: stop.
                     return answer
                 if status not in (503, 504):
                     raise _KINDS.get(answer["reply"], HapaxError)(answer)
                 why = f"{node.netloc}: {answer.get('detail')}"
             except (OSError, ValueError, http.client.HTTPException) as error:
+                failure = Failure.SILENT if isinstance(error, TimeoutError) else Failure.BROKEN
                 is_tls = str(error).startswith("\x15\x03")  # A TLS alert in place of a status line.
                 why = f"{node.netloc}: {_SPEAKS_TLS if is_tls else str(error) or type(error).__name__}"
-            self._turn += 1
+            rounds.failed(failure)
+            if failure is Failure.SILENT and rounds.is_first_round:
+                until += hold  # The next node may hold the call for as long again.
             # What failed first may have been a connection that the node had closed: no pause then.
             time.sleep(min(pause * random.uniform(0.5, 1.0), max(until - now(), 0.0)))
             pause = min(pause * 2 or 0.05, 1.0)
@@ -176,12 +206,3 @@ class Client:
         if connection.sock is not None and len(idle) < _IDLE_MAX:
             idle.append((now(), connection))
         return answer
-
-
-def _replayed(answer: Answer) -> Executed[Any]:
-    if "result_omitted" in answer:
-        raise Spent({**answer, "reply": "spent", "detail": "it ran, and its result was not kept"})
-    value = unpack(answer, "result", "json" in (answer["metadata"]["content_type"] or ""))
-    if answer["outcome"] != "success":
-        raise Rejected({**answer, "reply": answer["outcome"]}, value)
-    return Executed(value, True, answer)

@@ -8,25 +8,25 @@ import json
 import logging
 import os
 import threading
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Sequence
 from concurrent.futures import Future
 from contextlib import nullcontext
 from dataclasses import dataclass
-from functools import partial
 from hashlib import sha256
 from itertools import count
 from typing import Any, Generic, TypeVar
 
+from ._clock import now
+from ._forms import BadValueError, result_json, to_json
 from .errors import Answer, HapaxError, LostLease, Unavailable, Unrecorded
 
 T = TypeVar("T")
-BYTES = (bytes, bytearray, memoryview)
 _log = logging.getLogger("hapax")
 _RESULT_BYTES, _OFFERED_S = 256 << 10, 3600.0
+_CLOCK_CHECK_INTERVAL_S = 1.0  # A thread's wait does not count the time in which the machine was suspended.
 
-#: Seconds on a clock that never jumps and, on Linux, runs on while the machine is suspended.
-now = partial(time.clock_gettime, time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic
+#: In place of a result that cannot be stored.
+NO_FORM = object()
 
 
 @dataclass(frozen=True)
@@ -36,11 +36,6 @@ class Executed(Generic[T]):
     value: T
     replayed: bool
     answer: Answer
-
-
-def to_json(value: Any) -> bytes:
-    """Raises TypeError or ValueError for what has no JSON form."""
-    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
 
 
 def unpack(answer: Answer, name: str, is_json: bool) -> Any:
@@ -67,6 +62,13 @@ def spawn(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
     return future
 
 
+class _Done:
+    """What `mark` and `checkpoint` return to a coroutine, which may await it or not: they have finished either way."""
+
+    def __await__(self) -> Generator[None, None, None]:
+        yield from ()
+
+
 class Run:
     """What work is given: its hold on the claim.
 
@@ -79,6 +81,7 @@ class Run:
         self.last_checkpoint = unpack(grant, "checkpoint", is_json=True)
         self._client, self._claim, self._process, self._over = client, claim, os.getpid(), threading.Event()
         self._marked, self._seq, self._order, self._act_until = "no", count(1), threading.RLock(), 0.0
+        self._done: Any = None
         self._extend(sent, grant)
 
     @property
@@ -92,13 +95,18 @@ class Run:
 
     def checkpoint(self, point: Any) -> None:
         """Keeps a JSON value, at most 4 KiB, from which a next attempt can go on. Raises LostLease."""
-        self._renew(checkpoint=to_json(point))
+        self._renew(checkpoint=result_json(point))
+        return self._done  # type: ignore[no-any-return]
 
     def mark(self) -> None:
         """From here on the effect may have happened; for `execute(..., mark=False)`. Raises LostLease."""
         self._marked = "yes" if self._marked == "yes" else "asked"
         self._renew(mark=True)
         self._marked = "yes"
+        return self._done  # type: ignore[no-any-return]
+
+    def _allow_await(self) -> None:
+        self._done = _Done()
 
     def _extend(self, sent: float, answer: Answer) -> None:
         self._act_until = max(self._act_until, sent + answer["lease_left_ms"] * 0.0009)
@@ -136,7 +144,9 @@ class Run:
             spawn(self._beat)
 
     def _beat(self) -> None:
-        while not self._over.wait(max(self._beat_at - now(), 0.05)) and not self.is_lost:
+        while not self._over.wait(min(max(self._beat_at - now(), 0.05), _CLOCK_CHECK_INTERVAL_S)) and not self.is_lost:
+            if now() < self._beat_at:
+                continue
             try:
                 self._renew(self._act_until - now())  # Moves the lease, and neither mark nor checkpoint.
             except Exception as error:
@@ -150,33 +160,36 @@ class Run:
         except BaseException as error:
             if timeout:
                 _log.warning("the end of %s is never recorded: %s", self._claim["operation"], error)
-            elif isinstance(error, Unavailable) or not isinstance(error, HapaxError):
+            elif isinstance(error, Unavailable) or not isinstance(error, (HapaxError, BadValueError)):
                 spawn(self._end, verb, _OFFERED_S, **members)
             raise
 
     def _release(self, why: str, nothing_happened: bool = False) -> None:
         """Ends the claim without a result. Where it is not known whether the mark is kept, that shows when the lease ends."""
         if nothing_happened or self._marked != "asked":
-            reason, unknown = why[:120].encode(errors="replace").decode(), self._marked == "yes" and not nothing_happened
             try:
-                self._end("release", reason=reason, unknown=unknown)
+                self._end("release", reason=why, unknown=self._marked == "yes" and not nothing_happened)
             except HapaxError as error:
                 _log.warning("the end of %s is not recorded: %s", self._claim["operation"], error)
 
-    def _complete(self, outcome: str, value: Any, retention_ms: int | None, keep: bool = True) -> Executed[Any]:
+    def _complete(self, outcome: str, form: Any, retention_ms: int | None, headers: Sequence[tuple[str, str]] = (),
+                  value: Any = None, keep: bool = True) -> Answer:
+        """Stores `form`: JSON types, bytes or NO_FORM. If that fails, the exception has `value`."""
+        data = b"" if form is NO_FORM else form if isinstance(form, bytes) else to_json(form)
+        keep = keep and form is not NO_FORM and len(data) <= _RESULT_BYTES
+        kept = {"result": form} if keep else {"result_omitted": {"length": len(data), "sha256": sha256(data).hexdigest()}}
+        if headers:
+            kept["metadata"] = {"headers": headers}
         try:
-            data = bytes(value) if isinstance(value, BYTES) else to_json(value)
-            value = data if isinstance(value, BYTES) else json.loads(data)
-            keep = keep and len(data) <= _RESULT_BYTES
-        except Exception as error:
-            data, keep = b"", False
-            _log.error("the result of %s is not kept, and retries get none: %s", self._claim["operation"], error)
-        kept = {"result": value} if keep else {"result_omitted": {"length": len(data), "sha256": sha256(data).hexdigest()}}
-        try:
-            return Executed(value, False, self._end("complete", outcome=outcome, retention_ms=retention_ms, **kept))
+            answer: Answer = self._end("complete", outcome=outcome, retention_ms=retention_ms, **kept)
+            return answer
+        except BadValueError:  # Nested just too deeply to fit into the body.
+            if not keep:
+                raise
+            return self._complete(outcome, form, retention_ms, headers, value, keep=False)
         except HapaxError as error:
             if error.reply == "too_large" and keep:  # The policy keeps less.
-                return self._complete(outcome, value, retention_ms, keep=False)
+                return self._complete(outcome, form, retention_ms, headers, value, keep=False)
             if error.reply not in ("fenced", "conflict", "unavailable"):
                 self._release("its outcome was refused")
             raise (LostLease if error.reply == "fenced" else Unrecorded)(error.answer, value) from error

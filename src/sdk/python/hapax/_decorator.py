@@ -1,0 +1,154 @@
+"""`idempotent`: `execute` as a decorator.
+
+A decorated function returns the same kind of value as before, to the first caller and to retries: an awaitable, an iterator
+or a plain value."""
+
+import functools
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, Final
+
+from ._aio import AsyncClient, AsyncRun, on_loop, start
+from ._attempt import Awaited, Handover
+from ._client import Client
+from ._lazy import Layer, is_loop_running, layer_of, needs_loop, restore
+from ._options import accepts
+from ._run import Executed, Run
+from ._typing import Decorator
+
+#: The options that may be functions of the arguments.
+_PER_CALL: Final = ("tenant", "value", "trace", "label")
+
+
+def idempotent(
+    operation: str, *, key: Callable[..., Any], request: Callable[..., Any], client: Any = None, **options: Any
+) -> Decorator:
+    """Runs each call of a function, coroutine function or generator function once per key.
+
+    `key` and `request` are called with its arguments, and so are `tenant`, `value`, `trace` and `label` if they are functions.
+    `options` are those of `execute`. A parameter named `run` is filled in with the `Run`."""
+
+    def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
+        return _Decorated(function, operation, key, request, client, options).wrapper()
+
+    return wrap
+
+
+@functools.cache
+def _shared_client() -> Client:
+    return Client()
+
+
+@dataclass(frozen=True)
+class _Call:
+    """The arguments of `execute` for one call of the function. `subject` is the operation, the key and the request."""
+
+    subject: tuple[str, Any, Any]
+    work: Callable[[Run], Any]
+    options: dict[str, Any]
+
+
+class _Decorated:
+    """A function with the settings of its decorator."""
+
+    def __init__(self, function: Callable[..., Any], operation: str, key: Callable[..., Any], request: Callable[..., Any],
+                 client: Any, options: dict[str, Any]) -> None:
+        self._function, self._operation, self._key, self._request, self._client = function, operation, key, request, client
+        # An iterator of exception classes would be used up by the first call.
+        self._options: dict[str, Any] = {name: tuple(it) if isinstance(it, Iterator) else it for name, it in options.items()}
+        self._signature = inspect.signature(function)
+        #: What a function that is not declared `async` has been seen to return, if that needs an event loop.
+        self._seen: Layer | None = None
+
+    def wrapper(self) -> Callable[..., Any]:
+        def call(*args: Any, **kwargs: Any) -> Any:
+            return self._call(self._prepare(args, kwargs))
+
+        async def call_async(*args: Any, **kwargs: Any) -> Any:
+            return _returned(await self._start(self._prepare(args, kwargs)))
+
+        def iterate_async(*args: Any, **kwargs: Any) -> AsyncIterator[Any]:
+            return _items(lambda: self._start(self._prepare(args, kwargs)))
+
+        declared = (self._function, type(self._function).__call__)
+        chosen: Callable[..., Any] = call
+        if any(map(inspect.isasyncgenfunction, declared)):
+            chosen = iterate_async
+        elif any(map(inspect.iscoroutinefunction, declared)) or isinstance(self._client, AsyncClient):
+            chosen = call_async
+        wrapped: Any = functools.wraps(self._function)(chosen)
+        parameters = [parameter for name, parameter in self._signature.parameters.items() if name != "run"]
+        wrapped.__signature__ = self._signature.replace(parameters=parameters)  # What frameworks look at.
+        return wrapped  # type: ignore[no-any-return]
+
+    def _prepare(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _Call:
+        def work(run: Run) -> Any:
+            all_args, all_kwargs = self._with_run(args, kwargs, run)
+            return self._function(*all_args, **all_kwargs)
+
+        if not accepts(self._function, *self._with_run(args, kwargs, None)):
+            raise TypeError(f"the arguments do not fit {self._function.__qualname__}{self._signature}")
+        options = dict(self._options)
+        for name in _PER_CALL:
+            if callable(options.get(name)) and (chosen := options.pop(name)(*args, **kwargs)) is not None:
+                options[name] = chosen
+        return _Call((self._operation, self._key(*args, **kwargs), self._request(*args, **kwargs)), work, options)
+
+    def _with_run(self, args: tuple[Any, ...], kwargs: dict[str, Any], run: Run | None) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        parameter = self._signature.parameters.get("run")
+        if parameter is None:
+            return args, kwargs
+        if "run" in kwargs:
+            raise TypeError("`run` is filled in by the decorator")
+        position = list(self._signature.parameters).index("run")
+        is_passed_over = parameter.kind is parameter.POSITIONAL_OR_KEYWORD and len(args) > position
+        if is_passed_over or (parameter.kind is parameter.POSITIONAL_ONLY and len(args) >= position):
+            return (*args[:position], run, *args[position:]), kwargs
+        return args, {**kwargs, "run": run}
+
+    def _start(self, call: _Call) -> Awaitable[Executed[Any]]:
+        client = self._client or _shared_client()
+        if isinstance(client, Client):
+            return start(client, AsyncRun, call.subject, call.work, call.options)
+        executing: Awaitable[Executed[Any]] = client.execute(*call.subject, call.work, **call.options)
+        return executing
+
+    def _call(self, call: _Call) -> Any:
+        """Calls a function that is not declared `async`. What it returns may need the event loop all the same."""
+        client, has_loop = self._client or _shared_client(), is_loop_running()
+        if not has_loop or not isinstance(client, Client):
+            return _returned(client.execute(*call.subject, call.work, **call.options))
+        if self._seen:  # Waiting for a duplicate would block the loop on which the first call runs.
+            return self._later(start(client, Run, call.subject, call.work, call.options))
+
+        def work(run: Run) -> Any:
+            if needs_loop(value := call.work(run)):
+                raise Handover(value)
+            return value
+
+        try:
+            return _returned(client.execute(*call.subject, work, **call.options))
+        except Handover as handover:
+            pending = handover.pending
+            self._seen = layer_of(pending)
+            return self._later(on_loop(handover.resume, lambda _: pending, has_begun=True))
+
+    def _later(self, executing: Awaitable[Executed[Any]]) -> Any:
+        async def value() -> Any:
+            done = await executing
+            return restore(done.value, done.pending[1:]) if isinstance(done, Awaited) else done.value
+
+        return value() if self._seen is Layer.AWAITABLE else _items(lambda: executing)
+
+
+def _returned(done: Executed[Any]) -> Any:
+    return restore(done.value, done.pending) if isinstance(done, Awaited) else done.value
+
+
+async def _items(execute: Callable[[], Awaitable[Executed[Any]]]) -> AsyncIterator[Any]:
+    items = (await execute()).value
+    if not isinstance(items, AsyncIterator):  # An operator has resolved the record with a list.
+        items = restore(items, [Layer.ASYNC_ITERATOR])
+    async for item in items:
+        yield item

@@ -1,0 +1,136 @@
+"""The JSON form of Python values.
+
+A value that `json` can write keeps exactly that form. Other ordinary types get one that holds all of their content. Anything
+else raises `BadValueError`: a value is never emptied or rounded."""
+
+import base64
+import dataclasses
+import datetime
+import enum
+import ipaddress
+import json
+import math
+import pathlib
+import types
+import uuid
+from collections import ChainMap, UserDict, UserList, deque
+from collections.abc import KeysView, ValuesView
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any, Final
+
+BYTES: Final = (bytes, bytearray, memoryview)
+# Named types only: another mapping may hide content from `items()`, as those with several values for a key do.
+MAPPINGS: Final = (dict, types.MappingProxyType, UserDict, ChainMap)
+SEQUENCES: Final = (list, tuple, deque, UserList, KeysView, ValuesView)
+SETS: Final = (set, frozenset)
+_WRITTEN_BY_STR: Final = (
+    Decimal, Fraction, uuid.UUID, pathlib.PurePath,
+    ipaddress.IPv4Address, ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network,
+)
+
+
+class BadValueError(TypeError, ValueError):
+    """A value that cannot be used. Callers catch either base class, as they do for `json.dumps`."""
+
+
+def to_json(form: Any) -> bytes:
+    """The text of a value that consists of JSON types only."""
+    return json.dumps(form, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+
+
+def sort_key(form: Any) -> str:
+    """Orders the items of a set the same way in every process."""
+    return json.dumps(form, sort_keys=True)
+
+
+def is_scalar(value: object) -> bool:
+    """Whether `json` writes the value as null, a boolean, a number or a string."""
+    return value is None or isinstance(value, (str, int, float))
+
+
+def is_pydantic(value: object, *names: str) -> bool:
+    """Whether the value is an instance of one of these classes of pydantic, which need not be installed."""
+    return any(kind.__name__ in names and kind.__module__.startswith("pydantic") for kind in type(value).__mro__)
+
+
+def scalar_form(value: Any) -> Any:
+    """The form of a value without parts."""
+    if isinstance(value, float) and not math.isfinite(value):
+        raise BadValueError(f"{float(value)} has no JSON form")
+    if is_scalar(value):
+        return value
+    if isinstance(value, BYTES):
+        return base64.b64encode(bytes(value)).decode()
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if type(value) is datetime.timedelta:  # A subclass may be finer than microseconds.
+        return _duration(value)
+    if isinstance(value, _WRITTEN_BY_STR) or is_pydantic(value, "Url", "MultiHostUrl", "_BaseUrl", "_BaseMultiHostUrl"):
+        return str(value)
+    raise BadValueError(f"a value of type {type(value).__name__} has no JSON form")
+
+
+def _duration(value: datetime.timedelta) -> str:
+    """ISO 8601, in seconds."""
+    seconds, micros = divmod(abs(value) // datetime.timedelta(microseconds=1), 1_000_000)
+    digits = f"{seconds}.{micros:06}".rstrip("0").rstrip(".")
+    return f"{'-' if value.days < 0 else ''}PT{digits}S"
+
+
+def member_name(key: object) -> str | None:
+    """The name that a dict's key has in a JSON object; None if it cannot be a name."""
+    if isinstance(key, str):
+        return str.__str__(key)
+    if is_scalar(key):
+        return json.dumps(scalar_form(key))
+    if isinstance(key, enum.Enum):
+        return member_name(key.value)
+    try:
+        return str(scalar_form(key))
+    except BadValueError:
+        return None
+
+
+def record_fields(value: Any) -> dict[str, Any] | None:
+    """All fields of a dataclass, a pydantic model or a namespace; None for other values."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if is_pydantic(value, "BaseModel"):
+        if not hasattr(value, "model_dump"):  # Version 1.
+            return dict(vars(value))
+        return {name: getattr(value, name) for name in type(value).model_fields} | dict(value.model_extra or {})
+    return dict(vars(value)) if type(value) is types.SimpleNamespace else None
+
+
+def result_json(value: object) -> bytes:
+    """The JSON text of a result or a checkpoint."""
+    try:
+        return to_json(_result_form(value))
+    except RecursionError:
+        raise BadValueError("the value contains itself, or is nested too deeply") from None
+
+
+def _result_form(value: Any) -> Any:
+    # Loops, not comprehensions: with one frame for each level, this goes as deep as `json` does.
+    if is_scalar(value):
+        return scalar_form(value)
+    if isinstance(value, MAPPINGS):
+        members = {}
+        for key, item in value.items():
+            name = member_name(key)
+            if name is None or name in members:
+                raise BadValueError(f"a key of type {type(key).__name__} has no name of its own in JSON")
+            members[name] = _result_form(item)
+        return members
+    if isinstance(value, (*SEQUENCES, *SETS)):
+        items = []
+        for item in value:
+            items.append(_result_form(item))  # noqa: PERF401
+        return sorted(items, key=sort_key) if isinstance(value, SETS) else items
+    if isinstance(value, enum.Enum):
+        return _result_form(value.value)
+    if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
+        return _result_form((value.model_dump if hasattr(value, "model_dump") else value.dict)(by_alias=True))
+    fields = record_fields(value)
+    return scalar_form(value) if fields is None else _result_form(fields)

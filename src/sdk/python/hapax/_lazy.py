@@ -1,0 +1,160 @@
+"""Values that stand for work which has not run yet: awaitables, iterators and futures.
+
+Success is recorded only once such a value has run to its end. The value that the work returns decides, because a wrapper hides
+what kind of function it wraps. The layers that were removed are stored with the result, so a retry gets the same kind of value."""
+
+import asyncio
+import concurrent.futures
+import enum
+import inspect
+from collections.abc import AsyncIterator, Coroutine, Iterator, Sequence
+from typing import Any
+
+from ._forms import MAPPINGS, SEQUENCES, SETS, is_scalar, record_fields
+
+
+class Layer(enum.Enum):
+    """A kind of lazy value. The values are stored."""
+
+    AWAITABLE = "awaitable"
+    ASYNC_ITERATOR = "async-iterator"
+    ITERATOR = "iterator"
+    FUTURE = "future"
+
+
+def layer_of(value: object) -> Layer | None:
+    """What kind of lazy value this is, if any."""
+    if is_scalar(value) or isinstance(value, (dict, list, tuple)):  # Data, whatever methods a subclass adds.
+        return None
+    if inspect.isawaitable(value):
+        return Layer.AWAITABLE
+    if isinstance(value, concurrent.futures.Future):
+        return Layer.FUTURE
+    if isinstance(value, (Iterator, AsyncIterator)) and not hasattr(type(value), "read") and not hasattr(value, "fetchone"):
+        return Layer.ITERATOR if isinstance(value, Iterator) else Layer.ASYNC_ITERATOR  # Files and cursors are not work.
+    return None
+
+
+def needs_loop(value: object) -> bool:
+    """Whether only an event loop can run the value."""
+    return layer_of(value) in (Layer.AWAITABLE, Layer.ASYNC_ITERATOR)
+
+
+def is_loop_running() -> bool:
+    """Whether this thread is running an event loop."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
+def discard(value: object) -> None:
+    """Makes sure that a coroutine which is refused does not run later, without a claim."""
+    if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
+        value.close()
+
+
+def finish(value: Any) -> tuple[Any, list[Layer]]:
+    """Runs a value to its end in this thread; returns the outcome and the layers, from the outside in."""
+    layers: list[Layer] = []
+    while layer := layer_of(value):
+        if needs_loop(value):
+            value, inner = _on_new_loop(value)
+            return value, layers + inner
+        layers.append(layer)
+        value = list(value) if layer is Layer.ITERATOR else value.result()
+    return value, layers
+
+
+async def finish_async(value: Any) -> tuple[Any, list[Layer]]:
+    """`finish` on the running event loop."""
+    layers: list[Layer] = []
+    while layer := layer_of(value):
+        before = value
+        if layer is Layer.ITERATOR:
+            value = list(value)
+        elif layer is Layer.ASYNC_ITERATOR:
+            value = [item async for item in value]
+        else:
+            value = await (value if layer is Layer.AWAITABLE else asyncio.wrap_future(value))
+        if value is before:  # Some models and connections are awaitable, and give themselves.
+            break
+        layers.append(layer)
+    return value, layers
+
+
+def _on_new_loop(value: object) -> tuple[Any, list[Layer]]:
+    if is_loop_running():
+        discard(value)
+        raise TypeError("the work is asynchronous, and Client would block the event loop that must run it: use AsyncClient")
+    loop = asyncio.new_event_loop()  # `asyncio.run` would unset the thread's own loop.
+    try:
+        return loop.run_until_complete(finish_async(value))
+    finally:
+        try:
+            for task in (left := asyncio.all_tasks(loop)):
+                task.cancel()
+            if left:
+                loop.run_until_complete(asyncio.wait(left))
+            loop.run_until_complete(loop.shutdown_asyncgens())
+        finally:
+            loop.close()
+
+
+def check_finished(result: object) -> None:
+    """Raises TypeError if any part of a result is work that has not run."""
+    stack, seen, unfinished = [result], {}, []
+    while stack:
+        value = stack.pop()
+        if is_scalar(value) or id(value) in seen:
+            continue
+        seen[id(value)] = value  # Keeps the id in use.
+        if _is_unfinished(value):
+            unfinished.append(value)
+            continue
+        try:
+            stack.extend(_parts(value))
+        except Exception:  # Such a value has no JSON form either, and is reported as that.
+            continue
+    for value in unfinished:
+        discard(value)
+    if unfinished:
+        raise TypeError(f"the result holds a {type(unfinished[0]).__name__} that has not run: finish it within the work")
+
+
+def _parts(value: Any) -> list[Any]:
+    if isinstance(value, (*SEQUENCES, *SETS)):
+        return list(value)
+    return list((value if isinstance(value, MAPPINGS) else record_fields(value) or {}).values())
+
+
+def _is_unfinished(value: object) -> bool:
+    if isinstance(value, (asyncio.Future, concurrent.futures.Future)):
+        return not value.done()
+    if type(value).__module__ == "contextlib" and hasattr(value, "gen"):  # Its body runs when it is entered.
+        return True
+    return isinstance(value, Coroutine) or layer_of(value) in (Layer.ITERATOR, Layer.ASYNC_ITERATOR)
+
+
+def restore(value: Any, layers: Sequence[Layer]) -> Any:
+    """Wraps a finished value in these layers again."""
+    for layer in reversed(layers):
+        if layer is Layer.AWAITABLE:
+            value = _ready(value)
+        elif layer is Layer.FUTURE:
+            future: concurrent.futures.Future[Any] = concurrent.futures.Future()
+            future.set_result(value)
+            value = future
+        else:
+            value = (item for item in value) if layer is Layer.ITERATOR else _items(value)
+    return value
+
+
+async def _ready(value: Any) -> Any:
+    return value
+
+
+async def _items(items: Any) -> AsyncIterator[Any]:
+    for item in items:
+        yield item

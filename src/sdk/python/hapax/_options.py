@@ -1,0 +1,110 @@
+"""The options of `execute` that are used after the work has begun.
+
+They are checked before the claim: later, an error would lose the outcome. The node checks the members of the claim itself."""
+
+import inspect
+import logging
+import math
+import numbers
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from ._forms import BadValueError
+
+_log = logging.getLogger("hapax")
+_RETENTION_MS_MAX: Final = 2**64 - 1
+
+_Matcher = type[BaseException] | Callable[[Any], object]
+#: A class of exceptions, a predicate of the exception, or several of either.
+Exceptions = _Matcher | Iterable[_Matcher] | None
+Hook = Callable[[Any], Any] | None
+
+
+class ExceptionFilter:
+    """The exceptions that the option `name` selects."""
+
+    def __init__(self, name: str, given: Exceptions) -> None:
+        self._name = name
+        self._matchers: tuple[Any, ...] = ()
+        if given is not None:
+            self._matchers = tuple(given) if isinstance(given, Iterable) and not callable(given) else (given,)
+        for matcher in self._matchers:
+            if not (issubclass(matcher, BaseException) if isinstance(matcher, type) else _takes_one(matcher)):
+                raise BadValueError(f"{name} takes exception classes and plain functions of one argument, not {matcher!r}")
+
+    def matches(self, error: BaseException) -> bool:
+        """Never raises: a predicate that fails selects nothing."""
+        return any(isinstance(error, it) if isinstance(it, type) else self._holds(it, error) for it in self._matchers)
+
+    def _holds(self, predicate: Callable[[Any], object], error: BaseException) -> bool:
+        if not isinstance(error, Exception):  # An interrupt says nothing about the effect.
+            return False
+        try:
+            verdict = predicate(error)
+            return bool(verdict) and not inspect.isawaitable(verdict) and not inspect.isgenerator(verdict)
+        except Exception:
+            _log.exception("a predicate in `%s` failed, and counts as false", self._name)
+            return False
+
+
+@dataclass(frozen=True)
+class Options:
+    """Checked options."""
+
+    wait_ms: float
+    mark: bool
+    rejected: ExceptionFilter
+    retryable: ExceptionFilter
+    retention_ms: int | None
+    encode: Hook
+    decode: Hook
+
+
+def take_options(given: dict[str, Any]) -> Options:
+    """Removes the options from `given`, which leaves the members of the claim. Raises BadValueError."""
+    wait_ms, mark, retention_ms = given.pop("wait_ms", 30_000), given.pop("mark", True), given.pop("retention_ms", None)
+    if not isinstance(wait_ms, numbers.Real) or not math.isfinite(wait_ms):
+        raise BadValueError(f"wait_ms must be a number, not {wait_ms!r}")
+    if mark not in (True, False, None):
+        raise BadValueError(f"mark must be True or False, not {mark!r}")
+    if retention_ms is not None and not _is_retention(retention_ms):
+        raise BadValueError(f"retention_ms must be a whole number from 0, not {retention_ms!r}")
+    hooks = {name: given.pop(name, None) for name in ("encode", "decode")}
+    for name, hook in hooks.items():
+        if hook is not None and not _takes_one(hook):
+            raise BadValueError(f"{name} must be a plain function of one argument, not {hook!r}")
+    return Options(
+        wait_ms=float(wait_ms),
+        mark=bool(mark),
+        rejected=ExceptionFilter("rejected", given.pop("rejected", None)),
+        retryable=ExceptionFilter("retryable", given.pop("retryable", None)),
+        retention_ms=None if retention_ms is None else int(retention_ms),
+        **hooks,
+    )
+
+
+def check_work(work: object) -> None:
+    """Raises BadValueError unless the work can be called with a `Run`."""
+    if not callable(work) or not accepts(work, (None,), {}):
+        raise BadValueError(f"the work must be a function of one argument, the run; not {work!r}")
+
+
+def accepts(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
+    """False if calling the function with these arguments is certain to fail before its body begins."""
+    if not inspect.isfunction(function) or hasattr(function, "__signature__"):  # Other signatures may be untrue.
+        return True
+    try:
+        inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
+    except TypeError:
+        return False
+    return True
+
+
+def _takes_one(function: object) -> bool:
+    is_alias = type(function).__module__ == "typing"  # `Union[A, B]` is callable, but no predicate.
+    return callable(function) and not is_alias and not inspect.iscoroutinefunction(function) and accepts(function, (None,), {})
+
+
+def _is_retention(value: Any) -> bool:
+    return isinstance(value, (int, float)) and not isinstance(value, bool) and 0 <= value <= _RETENTION_MS_MAX and value % 1 == 0

@@ -1,0 +1,159 @@
+"""What makes two requests the same.
+
+The node compares the JSON form of a request. That form must not change between versions, so it cannot tell `{1: "a"}` from
+`{"1": "a"}`, or one class from another with the same fields. A request with such parts also has a digest of its types, which
+is stored with the outcome. The digests decide where both the record and the retry have one; otherwise the JSON form does."""
+
+import contextlib
+import enum
+import hashlib
+import json
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from decimal import Decimal
+from types import MemberDescriptorType
+from typing import Any, Final, cast
+
+from ._forms import (
+    BYTES,
+    MAPPINGS,
+    SEQUENCES,
+    SETS,
+    BadValueError,
+    is_pydantic,
+    is_scalar,
+    member_name,
+    record_fields,
+    result_json,
+    scalar_form,
+    sort_key,
+    to_json,
+)
+
+#: Names that another type has in JSON too: keys that are no strings, and the tags below.
+_AMBIGUOUS_NAME: Final = re.compile(r"-?[0-9][0-9.e+-]*|true|false|null|\$set|\$map|\$bytes|\$secret")
+_PLAIN_MODULES: Final = ("builtins", "collections")
+_PLAIN_DIGITS_MAX: Final = 100
+
+#: A JSON pointer, and what the JSON form does not show about the value there.
+_Note = tuple[str, str]
+
+
+@dataclass(frozen=True)
+class Request:
+    """A copy of a request as JSON types or bytes, and the digest of its types if its form is ambiguous."""
+
+    form: Any
+    types: str | None
+
+
+def request_of(value: object, fields: object = None) -> Request:
+    """Raises BadValueError if the request has no faithful form. `fields` are the claim's: only those parts count."""
+    if isinstance(value, BYTES):
+        return Request(bytes(value), None)
+    notes: list[_Note] = []
+    try:
+        form = _form(value, "", notes)
+        to_json(form)
+    except RecursionError:
+        raise BadValueError("the request contains itself, or is nested too deeply") from None
+    except (TypeError, ValueError) as error:
+        raise BadValueError(f"the request cannot be compared: {error}") from None
+    if isinstance(fields, dict):
+        notes = [(f"{name}{at[len(pointer):]}", note) for name, pointer in fields.items() for at, note in notes
+                 if f"{at}/".startswith(f"{pointer}/")]
+    return Request(form, hashlib.sha256(sort_key(sorted(notes)).encode()).hexdigest()[:32] if notes else None)
+
+
+def _form(value: Any, at: str, notes: list[_Note]) -> Any:
+    if isinstance(value, enum.Enum):
+        notes.append((at, f"class {type(value).__name__}"))
+        return _form(value.value if not is_scalar(value) else _bare(value), at, notes)
+    if is_scalar(value) or isinstance(value, (*MAPPINGS, *SEQUENCES, *SETS, Decimal)):
+        notes.extend((at, note) for note in _subclass_notes(value))
+    if is_scalar(value):
+        return scalar_form(value)
+    if isinstance(value, MAPPINGS):
+        return _mapping_form(list(value.items()), at, notes)
+    if isinstance(value, SEQUENCES):
+        return [_form(item, f"{at}/{index}", notes) for index, item in enumerate(value)]
+    if isinstance(value, SETS):
+        return _tagged("$set", _unordered(value, f"{at}/$set", notes), at, notes)
+    if isinstance(value, BYTES):
+        return _tagged("$bytes", scalar_form(value), at, notes)
+    if isinstance(value, Decimal):
+        return _decimal_form(value)
+    if is_pydantic(value, "SecretStr", "SecretBytes", "Secret"):  # Its text is the same for all values.
+        secret = sort_key(_form(value.get_secret_value(), at, notes))
+        return _tagged("$secret", hashlib.sha256(secret.encode()).hexdigest(), at, notes)
+    if (fields := record_fields(value)) is not None:
+        notes.append((at, f"class {type(value).__name__}"))
+        return _form(fields, at, notes)
+    return scalar_form(value)
+
+
+def _bare(member: Any) -> Any:
+    """What `json` writes for an enum member that is a string or a number; its `value` may be something else."""
+    if isinstance(member, str):
+        return str.__str__(member)
+    return int.__int__(member) if isinstance(member, int) else float.__float__(member)
+
+
+def _mapping_form(pairs: list[tuple[Any, Any]], at: str, notes: list[_Note]) -> Any:
+    names = [name for key, _ in pairs if (name := member_name(key)) is not None]
+    if len(set(names)) < len(pairs):
+        return _tagged("$map", _unordered(pairs, f"{at}/$map", notes), at, notes)
+    members = {}
+    for name, (key, item) in zip(names, pairs, strict=True):
+        here = f"{at}/{name.replace('~', '~0').replace('/', '~1')}"
+        if type(key) is not str or _AMBIGUOUS_NAME.fullmatch(name):
+            notes.append((here, f"key {type(key).__name__}"))
+        members[name] = _form(item, here, notes)
+    return members
+
+
+def _tagged(tag: str, content: Any, at: str, notes: list[_Note]) -> dict[str, Any]:
+    notes.append((at, tag))
+    return {tag: content}
+
+
+def _unordered(items: Iterable[Any], at: str, notes: list[_Note]) -> list[Any]:
+    """The forms of the items, in an order that depends on their content only."""
+    entries = []
+    for item in items:
+        own: list[_Note] = []
+        entries.append((_form(item, "", own), sorted(own)))
+    entries.sort(key=sort_key)
+    notes.extend((f"{at}/{index}{below}", note) for index, (_, own) in enumerate(entries) for below, note in own)
+    return [form for form, _ in entries]
+
+
+def _decimal_form(value: Decimal) -> str:
+    """One spelling for equal amounts. `Decimal.normalize` would round to the precision of the context."""
+    sign, digits, exponent = value.as_tuple()
+    if not isinstance(exponent, int):
+        return Decimal.__str__(value)
+    if not value:
+        return "0"
+    kept = "".join(map(str, digits)).rstrip("0")
+    exponent += len(digits) - len(kept)
+    text = f"{'-' if sign else ''}{kept}E{exponent}"
+    return format(Decimal(text), "f") if abs(exponent) <= _PLAIN_DIGITS_MAX else text
+
+
+def _subclass_notes(value: Any) -> Iterable[str]:
+    """What an instance of a subclass holds beside the content of its base class."""
+    kind = type(value)
+    if kind.__module__ in _PLAIN_MODULES or kind is Decimal:
+        return
+    yield f"class {kind.__name__}"
+    slots = [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, MemberDescriptorType)]
+    # Private and cached attributes may differ between a call and its retry.
+    own = [name for name in getattr(value, "__dict__", ()) if not hasattr(getattr(kind, name, None), "__get__")]
+    hidden = {name: getattr(value, name, None) for name in slots + own if not name.startswith("_")}
+    if isinstance(value, dict) and hasattr(kind, "getlist"):  # `items()` shows only one of the values of each key.
+        hidden["getlist()"] = {key: cast(Any, value).getlist(key) for key in value}
+    for name, content in hidden.items():
+        with contextlib.suppress(TypeError, ValueError):  # Not data: a connection, or the owner of this value.
+            yield f"attribute {name} {sort_key(json.loads(result_json(content)))}"

@@ -1,0 +1,15 @@
+"""Messages for operators. Making one never fails, and a node never refuses it: a message must not block a change of state."""
+
+from collections.abc import Callable
+from typing import Final
+
+REASON_BYTES_MAX: Final = 512
+
+
+def message(source: object, bytes_max: int = REASON_BYTES_MAX, show: Callable[[object], str] = str) -> str:
+    """The text of `source` as well-formed UTF-8 of at most `bytes_max` bytes."""
+    try:
+        text = show(source)
+    except Exception:
+        text = type(source).__name__
+    return text[:bytes_max].encode(errors="replace")[:bytes_max].decode(errors="ignore")
