@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-from ._forms import BYTES, result_json
+from ._forms import BYTES, result_json, to_json
 from ._lazy import Layer, check_finished, restore
 from ._options import take_options
 from ._request import request_of
@@ -111,9 +111,10 @@ class Attempt:
             raise
         form = NO_FORM if encoded is NO_FORM else self._converted(_stored_form, encoded)
         has_hook = options.encode is not None or options.decode is not None
-        if_unrecorded = restore(value if form is NO_FORM or has_hook else form, [it for it in layers if it in _ITERATORS])
+        if_unrecorded = restore(value if form is NO_FORM or has_hook or not _is_plain(value) else form, [it for it in layers if it in _ITERATORS])
         answer = run._complete("success", form, options.retention_ms, self._headers(layers), if_unrecorded)
-        return _executed(value if form is NO_FORM else self._decoded(form), False, answer, layers)
+        keeps_own = form is NO_FORM or not (has_hook or _is_plain(value))
+        return _executed(value if keeps_own else self._decoded(form), False, answer, layers)
 
     def _fail(self, run: Run, error: BaseException) -> NoReturn:
         options = self.options
@@ -155,6 +156,14 @@ class Attempt:
 
 def _stored_form(value: object) -> Any:
     return bytes(value) if isinstance(value, BYTES) else json.loads(result_json(value))
+
+
+def _is_plain(value: object) -> bool:
+    """Whether `json` writes it. The first caller gets any other value as it is: programs rely on its type."""
+    try:
+        return isinstance(value, BYTES) or bool(to_json(value))
+    except (TypeError, ValueError):
+        return False
 
 
 def _executed(value: Any, replayed: bool, answer: Answer, layers: list[Layer]) -> Executed[Any]:

@@ -172,7 +172,7 @@ class Results(KeyedTest):
         for number in range(80):
             value, self.is_async = [any_value(random, SCALARS + WITHOUT_FORM)], number % 2
             self.new_key()
-            first = self.execute(1, lambda run, value=value: value).value
+            first = self.execute(1, lambda run, value=value: value, decode=list).value
             self.assertEqual(leaves(first), leaves(value), value)
             if first is value:
                 omitted += 1
@@ -187,7 +187,8 @@ class Results(KeyedTest):
         form = {"00000000-0000-0000-0000-000000000001": ["9.90", "2026-01-02", "2026-01-02T03:04:05.000006+00:00", "01:00:00",
                                                          "-PT1.5S", "PT100S", {"amount": "buy"}, [1, 2], "YQ==", 10**30]}
         for _ in self.each_client():
-            self.assertEqual([self.execute(1, lambda run: value).value, self.replay()], [form, form])
+            self.assertIs(self.execute(1, lambda run: value).value, value)
+            self.assertEqual(self.replay(), form)
 
     def test_keys_that_share_a_name_are_not_merged(self):
         self.assertEqual(self.execute(1, lambda run: {1: "a", "1": "b"}).value, {1: "a", "1": "b"})
@@ -231,7 +232,8 @@ class Results(KeyedTest):
             card: pydantic.SecretStr | None = pydantic.Field(None, exclude=True)
 
         request, result = Payment(Amount="9.99", card="4242"), Payment(Amount="9.99")
-        self.assertEqual(self.execute(request, lambda run: request).value, {"Amount": "9.99", "link": "https://example.com/"})
+        self.assertIs(self.execute(request, lambda run: request).value, request)
+        self.assertEqual(self.replay(request), {"Amount": "9.99", "link": "https://example.com/"})
         self.assertEqual(self.replay(request, decode=Payment.model_validate), result)
         with self.assertRaises(hapax.Mismatch):
             self.replay(Payment(Amount="9.99", card="5555"))
