@@ -18,6 +18,7 @@ mod gateway_backends;
 mod hanging_up;
 mod http_api;
 mod http_layer;
+mod http_schema;
 mod interrupting;
 mod killed_at_start;
 mod lost_majority;

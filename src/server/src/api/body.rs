@@ -46,12 +46,13 @@ pub(super) struct Text {
 }
 
 impl Text {
-    /// The body as text.
+    /// The body as text, without a byte order mark.
     ///
     /// # Errors
     /// `invalid`: it is not UTF-8.
     pub(super) fn text(&self) -> Result<&str, Refusal> {
-        std::str::from_utf8(&self.bytes).map_err(|_| invalid("the body", "is not UTF-8"))
+        let text = std::str::from_utf8(&self.bytes).map_err(|_| invalid("the body", "is not UTF-8"))?;
+        Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
     }
 }
 

@@ -29,6 +29,8 @@ impl<'a> Members<'a> {
             Ok(Object(Ok(left))) => Ok(Self { left }),
             Ok(Object(Err(Broken::Repeated(name)))) => Err(invalid(&shown(&name), "is given twice")),
             Ok(Object(Err(Broken::TooMany))) => Err(invalid(whole, "has too many members")),
+            // The text of a syntax error names the fault with its line and column; other errors may quote a value.
+            Err(error) if !error.is_data() => Err(invalid(whole, &format!("is not a JSON object: {error}"))),
             Err(_) => Err(invalid(whole, "is not a JSON object")),
         }
     }

@@ -12,6 +12,8 @@ mod batch;
 mod body;
 mod calls;
 mod encoding;
+#[cfg(test)]
+mod flat_schemas;
 mod members;
 #[cfg(test)]
 mod openapi;

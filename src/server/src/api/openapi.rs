@@ -53,7 +53,9 @@ fn make() -> String {
         .path("/v1/records", get(records))
         .path("/v1/status", get(status));
     let document = OpenApiBuilder::new().info(info).paths(paths).components(Some(components())).build();
-    document.to_pretty_json().expect("the document has a JSON form")
+    let mut document = serde_json::to_value(document).expect("the document has a JSON form");
+    super::flat_schemas::reshape(document["components"]["schemas"].as_object_mut().expect("it has schemas"));
+    format!("{document:#}")
 }
 
 /// The schema of a verb's body, and a summary of the verb.

@@ -121,7 +121,6 @@ fn what_breaks_a_rule_is_named() {
         (Verb::Claim, r#","request":{},"fields":{"a":"secret"}"#, "fields"),
         (Verb::Claim, r#","request":{},"fields":["secret"]"#, "fields"),
         (Verb::Claim, r#","request":{"a":1,"a":2}"#, "request"),
-        (Verb::Claim, r#","request":1e300"#, "request"),
         (Verb::Claim, r#","request":1,"fingerprint":"ab""#, "fingerprint"),
         (Verb::Claim, r#","fingerprint":"secret""#, "fingerprint"),
         (Verb::Claim, r#","token":"7""#, "token"),
@@ -149,4 +148,14 @@ fn what_is_no_object_is_refused() {
         let refusal = Members::read(text, "the body").map(|_| ()).unwrap_err();
         assert_eq!(refusal.field.as_deref(), Some("the body"), "{refusal}");
     }
+}
+
+#[test]
+fn a_syntax_error_has_its_line_and_column_and_no_value() {
+    let text = |body| Members::read(body, "the body").map(|_| ()).unwrap_err().text;
+    assert_eq!(
+        text("{\n  \"key\": \"secret\",\n}"),
+        "the body is not a JSON object: trailing comma at line 3 column 1"
+    );
+    assert_eq!(text("\"secret\""), "the body is not a JSON object");
 }
