@@ -41,6 +41,7 @@ pub struct Client {
     pub(crate) made: Arc<Inner>,
     timeout: Duration,
     not_after: Option<LogTime>,
+    shows_release_reasons: bool,
 }
 
 pub(crate) struct Inner {
@@ -133,7 +134,7 @@ impl Client {
         let env = env.protected(&config)?;
         let (timeout, cluster) = (config.timeout, config.cluster);
         let made = Arc::new(Inner::new(env, config, cluster, Home::here()));
-        Ok(Self { timeout, not_after: None, made })
+        Ok(Self { timeout, not_after: None, shows_release_reasons: false, made })
     }
 
     /// The client's state in this process.
@@ -159,6 +160,21 @@ impl Client {
         Self { not_after: Some(time), ..self.clone() }
     }
 
+    /// The same client, whose gets and lists also return [why a claim was released](hapax_core::View::release_reason).
+    /// Read the outcomes of its views with [`View::outcome`](hapax_core::View::outcome).
+    #[must_use]
+    pub fn with_release_reasons(&self) -> Self {
+        Self { shows_release_reasons: true, ..self.clone() }
+    }
+
+    /// The answer as this client's caller may see it.
+    pub(crate) fn shown(&self, mut answer: Answer) -> Answer {
+        if !self.shows_release_reasons {
+            answer.reply.hide_release_reasons();
+        }
+        answer
+    }
+
     /// Sends any request and returns the raw answer, bypassing the cache. Waits are not extended beyond the 60 s that a
     /// node lets a call wait; the typed verbs do that.
     ///
@@ -171,7 +187,7 @@ impl Client {
             _ => 0,
         });
         let until = self.until(self.inner().env.now(), wait.min(WAIT_MAX));
-        self.inner().call(request, until, &mut false).await
+        self.inner().call(request, until, &mut false).await.map(|answer| self.shown(answer))
     }
 
     /// The latest known shard table.

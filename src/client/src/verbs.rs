@@ -95,6 +95,7 @@ impl Client {
         loop {
             let request = self.request(Ask::Get(get.clone()));
             let answer = self.inner().call(request, until, &mut false).await.map_err(Error::made_definite)?;
+            let answer = self.shown(answer);
             let GetReply::State(view) = GetReply::try_from(answer.reply).map_err(unexpected_reply)?;
             if view.state == StateKind::Claimed
                 && until.wait.is_some_and(|wait| self.inner().env.now() < wait)

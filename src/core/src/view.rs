@@ -1,5 +1,7 @@
 //! The parts of a record that get and list return.
 
+mod release_reason;
+
 use crate::address::Address;
 use crate::bytes::Blob;
 use crate::money::Money;
@@ -73,7 +75,8 @@ pub struct View {
 /// The part of a record that needs the matching fingerprint or the reader role.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ViewDetail {
-    /// The outcome, while it is stored.
+    /// The outcome, while it is stored. A caller that asked for the [reasons of releases](View::release_reason) reads it
+    /// with [`View::outcome`].
     pub outcome: Option<Outcome>,
     /// The recovery point; empty if there is none.
     pub checkpoint: Blob,

@@ -1,7 +1,9 @@
 //! The HTTP API of real nodes: what its page shows, over different nodes, and what it refuses.
 
+use crate::http_schema;
 use anyhow::{Context as _, Result, ensure};
-use hapax_client::{ClaimReply, ClaimRequest, address, fingerprint};
+use hapax_client::request::GetAsk;
+use hapax_client::{ClaimReply, ClaimRequest, GetReply, address, fingerprint};
 use hapax_tests::http::{Answered, begin_post, get, metric, post};
 use hapax_tests::{Spec, TestCluster, note, program, until};
 use serde_json::{Value, json};
@@ -18,7 +20,15 @@ struct Api(TestCluster);
 impl Api {
     /// Calls a verb on node `i`, for a key of `payments.charge`.
     async fn call(&self, i: usize, verb: &str, key: &str, members: Value) -> Result<Answered> {
-        post(&self.0.api_addr(i), &format!("/v1/{verb}"), &body(key, members), WITHIN).await
+        self.send(i, verb, &body(key, members)).await
+    }
+
+    /// Sends a body as it is. Every answer must fit the OpenAPI document.
+    async fn send(&self, i: usize, verb: &str, body: &str) -> Result<Answered> {
+        let path = format!("/v1/{verb}");
+        let answer = post(&self.0.api_addr(i), &path, body, WITHIN).await?;
+        http_schema::check(&path, answer.status, &answer.body)?;
+        Ok(answer)
     }
 
     /// The same; the status and the reply must be these.
@@ -63,6 +73,8 @@ async fn any_language_claims_once_over_http() -> Result<()> {
     waiting_and_hanging_up(&api).await?;
     doubt_and_batches(&api).await?;
     listing(&api).await?;
+    exact_amounts(&api).await?;
+    release_reasons(&api).await?;
     hostile_input(&api).await?;
     the_page_runs(&api).await?;
     note!("the HTTP API of three nodes: {:.1} s", begun.elapsed().as_secs_f64());
@@ -185,6 +197,7 @@ async fn listing(api: &Api) -> Result<()> {
         let (status, text) = get(&api.0.api_addr(1), &path).await?;
         ensure!(status == 200, "{text}");
         let body: Value = serde_json::from_str(&text)?;
+        http_schema::check("/v1/records", status, &body)?;
         let rows = body["rows"].as_array().context("no rows")?;
         keys.extend(rows.iter().filter_map(|row| row["key"].as_str().map(str::to_owned)));
         match body["next_page"].as_str() {
@@ -198,7 +211,57 @@ async fn listing(api: &Api) -> Result<()> {
     let body: Value = serde_json::from_str(&text)?;
     ensure!(status == 200 && body["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{text}");
     ensure!(body["shards"][3]["leader"].is_string(), "{text}");
+    http_schema::check("/v1/status", status, &body)
+}
+
+/// Amounts that a double does not distinguish, in bodies that begin with a byte order mark.
+async fn exact_amounts(api: &Api) -> Result<()> {
+    for (key, amount, status) in [
+        ("a", "1.000000000000000001", 201),
+        ("a", "1.000000000000000002", 422),
+        ("a", "1", 422),
+        ("a", "1000000000000000001e-18", 409),
+        ("b", "1e16", 201),
+        ("b", "10000000000000000.5", 422),
+        ("b", "10000000000000000", 409),
+    ] {
+        let body =
+            format!(r#"{}{{"operation":"exact","key":"{key}","request":{{"amount":{amount}}}}}"#, '\u{feff}');
+        let answer = api.send(0, "claim", &body).await?;
+        ensure!(answer.status == status, "{amount}: {answer:?}");
+    }
+    let client = api.0.client().await?;
+    for (amount, expected) in [("1.000000000000000001", "in_flight"), ("1.0", "mismatch")] {
+        let request = fingerprint::json(format!(r#"{{"amount":{amount}}}"#).as_bytes())?;
+        let claim = ClaimRequest::new(address("default", "exact", "a")?).fingerprint(request);
+        let reply = client.claim(claim).await?.into_answer().reply;
+        ensure!(reply.name() == expected, "{amount}: {reply:?}");
+    }
     Ok(())
+}
+
+/// Operators see why a claim was released; a program that did not ask sees no outcome in its place.
+async fn release_reasons(api: &Api) -> Result<()> {
+    const REASON: &str = "the bank timed out";
+    let granted = api.said(0, "claim", "order-6", json!({"request": 1}), (201, "granted")).await?;
+    let release = json!({"token": granted["token"], "unknown": true, "reason": REASON});
+    api.said(1, "release", "order-6", release, (200, "released")).await?;
+    let state = api.said(2, "get", "order-6", json!({}), (200, "state")).await?;
+    ensure!(state["release_reason"] == REASON && state.get("result").is_none(), "{state}");
+    let (_, listed) = get(&api.0.api_addr(0), "/v1/records?state=in_doubt").await?;
+    ensure!(listed.contains(REASON), "{listed}");
+    for arguments in [&["get", "payments.charge", "order-6"][..], &["list", "payments.charge"]] {
+        let printed = api.0.command().succeeds(arguments).await?;
+        ensure!(printed.text().contains(REASON), "{printed:?}");
+    }
+    let address = address("default", "payments.charge", "order-6")?;
+    let ask = GetAsk { address, fingerprint: None, wait_ms: 0, stale: false };
+    let GetReply::State(view) = api.0.client().await?.get(ask).await?.reply;
+    ensure!(view.detail.is_some_and(|detail| detail.outcome.is_none()));
+    until("the reason in a log", WITHIN, async || {
+        (0..3).any(|i| api.0.log(i).contains(REASON)).then_some(()).ok_or("no node logged it".to_owned())
+    })
+    .await
 }
 
 async fn hostile_input(api: &Api) -> Result<()> {

@@ -46,6 +46,7 @@ impl Record {
             class: class.filter(|_| level != ViewLevel::Outline),
             detail: self.detail(level),
         }
+        .with_release_reason(self.release_reason.as_ref())
     }
 
     fn detail(&self, level: ViewLevel) -> Option<ViewDetail> {
@@ -77,8 +78,10 @@ impl View {
         match level {
             ViewLevel::Full => {}
             ViewLevel::Summary => {
+                let is_reason = self.may_carry_reason();
                 if let Some(detail) = &mut self.detail {
-                    (detail.outcome, detail.checkpoint) = (None, Blob::default());
+                    detail.outcome.take_if(|_| !is_reason);
+                    detail.checkpoint = Blob::default();
                 }
             }
             ViewLevel::Outline => (self.class, self.detail) = (None, None),

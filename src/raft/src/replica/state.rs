@@ -14,7 +14,7 @@ use crate::replica::held::HeldLog;
 use crate::stop::StopFlag;
 use crate::types::StoredMembership;
 use hapax_core::prevented::{CountedPairs, Event, event};
-use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, Verb};
+use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, State, Verb};
 use hapax_store::log::LogPosition;
 use hapax_store::records::{ShardRecords, StoreError};
 use parking_lot::Mutex;
@@ -147,6 +147,7 @@ impl ReplicaState {
 
     /// Counts what a reply prevented or revealed.
     pub fn report(&self, found: Option<&Record>, command: &Command, reply: &Reply, now: LogTime) {
+        log_release(self.shard, found, command, reply);
         let Some(event) = event(found, command, reply, now) else { return };
         if event == Event::Corrected {
             log_correction(self.shard, command);
@@ -194,7 +195,26 @@ fn log_correction(shard: u32, command: &Command) {
         operation = command.address.operation(),
         token = %resolve.token,
         principal = %command.principal,
-        reason = %resolve.reason,
+        reason = resolve.reason.as_str(),
         "the outcome of an earlier resolve was replaced"
+    );
+}
+
+/// Logs the reason of a release that ends a running claim.
+fn log_release(shard: u32, found: Option<&Record>, command: &Command, reply: &Reply) {
+    let (Verb::Release(release) | Verb::ReleaseUnknown(release), Reply::Released) = (&command.verb, reply)
+    else {
+        return;
+    };
+    let is_running = found.is_some_and(|record| matches!(record.state, State::Claimed(_)));
+    let Some(reason) = release.reason.as_ref().filter(|_| is_running) else { return };
+    tracing::info!(
+        shard,
+        tenant = command.address.tenant(),
+        operation = command.address.operation(),
+        token = %release.token,
+        in_doubt = matches!(command.verb, Verb::ReleaseUnknown(_)),
+        reason = reason.as_str(),
+        "a claim was released"
     );
 }

@@ -71,5 +71,5 @@ fn size_bytes(address: &Address, view: &View) -> usize {
                 resolution.reason.as_str().len() + resolution.principal.as_str().len() + 64
             }))
     });
-    address.canonical().len() + detail + 128
+    address.canonical().len() + detail + view.release_reason().map_or(0, |reason| reason.len() + 16) + 128
 }

@@ -32,7 +32,7 @@ impl Session {
                 connecting.await?
             }
         };
-        Ok(Self { client })
+        Ok(Self { client: client.with_release_reasons() })
     }
 
     /// Sends a request; an error reply is returned as an error. The wait may be longer than a node's limit.

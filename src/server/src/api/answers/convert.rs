@@ -139,19 +139,19 @@ impl From<&View> for State {
             until_ms: ms(it.until),
             marked: it.marked,
             outcome: it.class.map(|class| class.name()),
-            detail: it.detail.as_ref().map(Detail::from),
+            detail: it.detail.as_ref().map(|detail| Detail::of(it, detail)),
         }
     }
 }
 
-impl From<&ViewDetail> for Detail {
-    fn from(it: &ViewDetail) -> Self {
+impl Detail {
+    fn of(view: &View, it: &ViewDetail) -> Self {
         let checkpoint = Some(&it.checkpoint).filter(|bytes| !bytes.is_empty());
         let (checkpoint, checkpoint_encoding) =
             checkpoint.map(|bytes| encoding::text(bytes.as_slice())).unzip();
         Self {
-            result: it.outcome.as_ref().map(|outcome| Kept::of(&outcome.result, &outcome.metadata)),
-            digest: it.outcome.as_ref().map(|outcome| show_hex(&outcome.digest())),
+            result: view.outcome().map(|outcome| Kept::of(&outcome.result, &outcome.metadata)),
+            digest: view.outcome().map(|outcome| show_hex(&outcome.digest())),
             checkpoint,
             checkpoint_encoding,
             label: it.label.as_ref().map(|label| label.as_str().to_owned()),
@@ -163,6 +163,7 @@ impl From<&ViewDetail> for Detail {
                 principal: it.principal.as_str().to_owned(),
                 reason: it.reason.as_str().to_owned(),
             }),
+            release_reason: view.release_reason().map(str::to_owned),
         }
     }
 }

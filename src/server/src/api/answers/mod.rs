@@ -197,6 +197,7 @@ pub(crate) struct Metadata {
     /// A status code of the caller's own protocol.
     status: Option<u16>,
     /// Headers, each a name and a value.
+    #[cfg_attr(test, schema(value_type = Vec<Vec<String>>))]
     headers: Vec<(String, String)>,
 }
 
@@ -280,6 +281,9 @@ pub(crate) struct Detail {
     value: Option<String>,
     /// The last resolution.
     resolution: Option<Resolution>,
+    /// Why the last holder released its claim, while the record is open or in doubt because of that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release_reason: Option<String>,
 }
 
 /// The resolution of a claim that was in doubt.

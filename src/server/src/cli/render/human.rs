@@ -38,7 +38,9 @@ pub(in crate::cli) struct Columns {
 pub(in crate::cli) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
     let first = [columns.tenant.then_some("TENANT"), columns.operation.then_some("OPERATION")];
     let first = first.into_iter().flatten();
-    let header: Vec<&str> = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]).collect();
+    let has_reasons = rows.iter().any(|row| row.view.release_reason().is_some());
+    let header = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]);
+    let header: Vec<&str> = header.chain(has_reasons.then_some("RELEASED")).collect();
     let mut table = plain_table(&header);
     for Row { address, view } in rows {
         let time = |time: Option<LogTime>| time.map_or(String::new(), |time| utc(time.0));
@@ -46,16 +48,24 @@ pub(in crate::cli) fn rows(rows: &[Row], more: bool, columns: Columns) -> String
             Some(class) => format!("{} ({})", view.state.name(), class.name()),
             None => view.state.name().to_owned(),
         };
+        let reason =
+            has_reasons.then(|| view.release_reason().map(|it| format!("{it:?}")).unwrap_or_default());
         let tenant = columns.tenant.then(|| address.tenant().to_owned());
         let operation = columns.operation.then(|| address.operation().to_owned());
-        table.add_row(tenant.into_iter().chain(operation).chain([
-            paste::key(address.key()),
-            state,
-            view.token.to_string(),
-            view.attempt.to_string(),
-            time(view.since),
-            time(view.until),
-        ]));
+        table.add_row(
+            tenant
+                .into_iter()
+                .chain(operation)
+                .chain([
+                    paste::key(address.key()),
+                    state,
+                    view.token.to_string(),
+                    view.attempt.to_string(),
+                    time(view.since),
+                    time(view.until),
+                ])
+                .chain(reason),
+        );
     }
     let count = match (rows.len(), more) {
         (count, true) => format!("the first {count} records; there are more (--limit)"),
@@ -201,7 +211,8 @@ fn view(page: &mut Page, it: &View) {
     if let Some(resolution) = &detail.resolution {
         page.row("resolved", format!("{}: {}", utc(resolution.at.0), resolution.reason));
     }
-    if let Some(outcome) = &detail.outcome {
+    page.maybe("released", it.release_reason().map(str::to_owned));
+    if let Some(outcome) = it.outcome() {
         if detail.resolution.as_ref().is_some_and(|resolution| resolution.token == it.token) {
             // Needed to correct a wrong outcome: `resolve --replaces`.
             page.row("digest", show_hex(&outcome.digest()));
