@@ -356,6 +356,12 @@ pub(crate) struct OwnClaim {
 }
 
 impl OwnClaim {
+    /// Whether an earlier attempt started and did not complete.
+    #[cfg(feature = "tower")]
+    pub(crate) fn is_takeover(&self) -> bool {
+        self.granted.takeover
+    }
+
     /// Runs `work` in a task of its own and closes the claim with the result.
     pub(crate) async fn run_apart<T, E, W, F>(
         self,

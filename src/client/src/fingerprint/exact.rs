@@ -53,7 +53,6 @@ impl Json {
 
     /// Removes the member at a JSON pointer. An item of an array becomes null, so that the others keep their places.
     #[cfg(feature = "tower")]
-    #[cfg_attr(not(test), expect(dead_code, reason = "for the layer"))]
     pub(crate) fn remove(&mut self, pointer: &str) {
         let Some(steps) = steps(pointer) else { return };
         let Some((last, path)) = steps.split_last() else { return };
