@@ -21,9 +21,6 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug)]
 pub struct Body(UnsyncBoxBody<Bytes, BoxError>);
 
-/// The maximum body size of a protected request.
-const REQUEST_BYTES: usize = 1024 * 1024;
-
 /// How much of a refused request is read before the refusal is sent.
 const DISCARDED_BYTES: usize = 16 * 1024 * 1024;
 
@@ -89,13 +86,17 @@ impl http_body::Body for Body {
     }
 }
 
-/// Reads the body of a request.
-pub(super) async fn read_request(body: &mut Body, memory: &Memory) -> Result<Bytes, Problem> {
+/// Reads the body of a request, of at most `limit` bytes.
+pub(super) async fn read_request(body: &mut Body, limit: usize, memory: &Memory) -> Result<Bytes, Problem> {
     let too_large = || {
-        let title = "the request body exceeds 1 MiB and cannot be protected";
-        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", title)
+        let size = match limit.is_multiple_of(1 << 20) {
+            true => format!("{} MiB", limit >> 20),
+            false => format!("{limit} bytes"),
+        };
+        let title = format!("the request body exceeds {size} and cannot be protected");
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", &title)
     };
-    if body.size_hint().lower() > REQUEST_BYTES as u64 {
+    if body.size_hint().lower() > limit as u64 {
         return Err(too_large());
     }
     let mut share = memory.take(0).ok_or_else(Problem::overloaded)?;
@@ -104,7 +105,7 @@ pub(super) async fn read_request(body: &mut Body, memory: &Memory) -> Result<Byt
         let title = "the request body could not be read completely";
         let frame = frame.map_err(|_| Problem::new(StatusCode::BAD_REQUEST, "invalid", title))?;
         let Ok(part) = frame.into_data() else { continue };
-        if parts.len() + part.len() > REQUEST_BYTES {
+        if parts.len() + part.len() > limit {
             return Err(too_large());
         }
         share.add(memory.take(part.len()).ok_or_else(Problem::overloaded)?);

@@ -8,6 +8,7 @@ use hapax_core::{Invalid, Tenant};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// The value of the header `name`, as `tenant/VALUE`; a value other than 1 to 63 of `a-z 0-9 . _ -` as `tenant/HASH`.
@@ -40,6 +41,45 @@ pub fn authorization(request: &Parts, tenant: &str) -> Result<Tenant, Invalid> {
         return Err(Invalid::new("caller", "the header Authorization has no credentials"));
     }
     hashed(tenant, line)
+}
+
+/// Narrows `caller`, the result of another function of this module, by headers that may be absent, such as
+/// `Stripe-Account`. A request with none of them keeps `caller`; any other gets `tenant/HASH`, a hash of `caller` and
+/// the headers. An empty header counts as absent, and the order of `names` does not matter.
+///
+/// ```
+/// use hapax_client::layer::caller;
+/// # let (request, ()) = http::Request::post("/").header("authorization", "Bearer 1").body(())?.into_parts();
+/// let platform = caller::authorization(&request, "acme")?;
+/// let account = caller::with_headers(&request, "acme", platform.clone(), &["stripe-account"])?;
+/// assert_eq!(account, platform, "this request names no account");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// [`Invalid`] if one of the headers is repeated.
+pub fn with_headers(
+    request: &Parts,
+    tenant: &str,
+    caller: Tenant,
+    names: &[impl AsRef<str>],
+) -> Result<Tenant, Invalid> {
+    let mut present = BTreeMap::new();
+    for name in names.iter().map(AsRef::as_ref).filter(|name| request.headers.contains_key(*name)) {
+        let value = only_line(&request.headers, name)?.trim_ascii();
+        if !value.is_empty() {
+            present.insert(name.to_ascii_lowercase(), value);
+        }
+    }
+    if present.is_empty() {
+        return Ok(caller);
+    }
+    // No header has a line break, so this text equals neither that of other headers nor the value of a single one.
+    let mut text = caller.as_str().as_bytes().to_vec();
+    for (name, value) in present {
+        text.extend([b"\n", name.as_bytes(), b":", value].concat());
+    }
+    hashed(tenant, &text)
 }
 
 fn hashed(tenant: &str, value: &[u8]) -> Result<Tenant, Invalid> {
@@ -97,6 +137,28 @@ mod tests {
         assert!(tenant(&[("x-merchant", " ")]).is_err());
         assert!(tenant(&[]).is_err());
         assert!(tenant(&[("x-merchant", "a"), ("x-merchant", "b")]).is_err());
+    }
+
+    #[test]
+    fn headers_that_may_be_absent_narrow_a_caller() {
+        let tenant = |headers: &[(&'static str, &str)]| {
+            let request = request(headers);
+            with_headers(&request, "acme", authorization(&request, "acme")?, &["x-account", "X-Context"])
+        };
+        let (one, two) = (("authorization", "Bearer one"), ("authorization", "Bearer two"));
+        assert_eq!(tenant(&[one]), authorization(&request(&[one]), "acme"));
+        assert_eq!(tenant(&[one, ("x-account", "")]), tenant(&[one]));
+        let callers: [&[(&str, &str)]; 6] = [
+            &[one],
+            &[one, ("x-account", "1")],
+            &[one, ("x-account", "2")],
+            &[two, ("x-account", "1")],
+            &[one, ("x-context", "1")],
+            &[one, ("x-account", "1"), ("x-context", "1")],
+        ];
+        let tenants: std::collections::HashSet<_> = callers.map(|it| tenant(it).expect("a tenant")).into();
+        assert_eq!(tenants.len(), callers.len());
+        assert!(tenant(&[one, ("x-account", "1"), ("x-account", "2")]).is_err());
     }
 
     #[test]

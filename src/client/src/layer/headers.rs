@@ -7,8 +7,9 @@ use hapax_core::Metadata;
 use http::header::{self, HeaderName};
 use http::{HeaderMap, HeaderValue, StatusCode};
 
-/// Stored from every response, in addition to `content-type` and `access-control-*`.
-const KEPT: [HeaderName; 7] = [
+/// Stored from every response, in addition to `content-type`, `access-control-*` and `grpc-*`.
+const KEPT: [HeaderName; 8] = [
+    header::CONTENT_DISPOSITION,
     header::CONTENT_LANGUAGE,
     header::CONTENT_ENCODING,
     header::LOCATION,
@@ -42,8 +43,25 @@ const NEVER: [&str; 15] = [
 /// name has a colon.
 const LATIN_1: &str = ":latin-1";
 
-/// The metadata stored with a response body. `more` lists further headers to store.
-pub(super) fn metadata(status: StatusCode, headers: &HeaderMap, more: &[HeaderName]) -> Metadata {
+/// The headers that describe the body, and so are left out where it is.
+pub(super) const OF_THE_BODY: [HeaderName; 4] =
+    [header::CONTENT_TYPE, header::CONTENT_ENCODING, header::CONTENT_LANGUAGE, header::CONTENT_DISPOSITION];
+
+/// How the stored headers of a layer differ from the default.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Kept {
+    pub(super) more: Vec<HeaderName>,
+    pub(super) dropped: Vec<HeaderName>,
+}
+
+/// The metadata stored with a response body. A replay has no trailers, so those given are stored as headers.
+pub(super) fn metadata(
+    status: StatusCode,
+    headers: &HeaderMap,
+    trailers: Option<&HeaderMap>,
+    kept: &Kept,
+) -> Metadata {
+    let lines = headers.iter().chain(trailers.into_iter().flatten());
     let text = |value: &HeaderValue| std::str::from_utf8(value.as_bytes()).ok().map(str::to_owned);
     let stored = |(name, value): (&HeaderName, &HeaderValue)| match text(value) {
         Some(text) => (name.to_string(), text),
@@ -52,8 +70,18 @@ pub(super) fn metadata(status: StatusCode, headers: &HeaderMap, more: &[HeaderNa
     Metadata {
         content_type: headers.get(header::CONTENT_TYPE).and_then(text),
         status: Some(status.as_u16()),
-        headers: headers.iter().filter(|(name, _)| is_kept(name, more)).map(stored).collect(),
+        headers: lines.filter(|(name, _)| kept.has(name)).map(stored).collect(),
     }
+}
+
+/// The metadata of a redirect, which is stored without its body and always with its `Location`.
+pub(super) fn of_redirect(status: StatusCode, headers: &HeaderMap, kept: &Kept) -> Metadata {
+    let (mut headers, mut kept) = (headers.clone(), kept.clone());
+    for name in OF_THE_BODY {
+        headers.remove(name);
+    }
+    kept.dropped.retain(|name| name != header::LOCATION);
+    metadata(status, &headers, None, &kept)
 }
 
 /// Whether a header may be stored if the service requests it.
@@ -62,9 +90,19 @@ pub fn can_be_kept(name: &HeaderName) -> bool {
     !NEVER.contains(&name.as_str())
 }
 
-fn is_kept(name: &HeaderName, more: &[HeaderName]) -> bool {
-    let wanted = KEPT.contains(name) || name.as_str().starts_with("access-control-") || more.contains(name);
-    wanted && can_be_kept(name)
+/// Whether a header may be left out of replays. A client could not read the body without the others.
+#[must_use]
+pub fn can_be_dropped(name: &HeaderName) -> bool {
+    !["content-type", "content-encoding", "grpc-encoding", "grpc-status"].contains(&name.as_str())
+}
+
+impl Kept {
+    fn has(&self, name: &HeaderName) -> bool {
+        let is_of_family = ["access-control-", "grpc-"].iter().any(|it| name.as_str().starts_with(it));
+        let is_wanted = KEPT.contains(name) || is_of_family || self.more.contains(name);
+        let is_dropped = self.dropped.contains(name) && can_be_dropped(name);
+        is_wanted && !is_dropped && can_be_kept(name)
+    }
 }
 
 /// The headers that were stored.
@@ -94,7 +132,7 @@ mod tests {
             headers.append(name, HeaderValue::from_bytes(value.as_bytes()).expect("a header value"));
         }
         let more: Vec<HeaderName> = more.iter().map(|name| HeaderName::from_static(name)).collect();
-        let metadata = metadata(StatusCode::CREATED, &headers, &more);
+        let metadata = metadata(StatusCode::CREATED, &headers, None, &Kept { more, dropped: Vec::new() });
         assert_eq!(metadata.status, Some(201));
         restored(&metadata)
     }
@@ -104,6 +142,8 @@ mod tests {
         for (name, value) in [
             ("content-type", "application/json; charset=utf-8"),
             ("content-language", "de"),
+            ("content-disposition", "attachment; filename=\"receipt.pdf\""),
+            ("grpc-status", "9"),
             ("content-encoding", "gzip"),
             ("location", "/charges/é"),
             ("link", "</charges?page=2>; rel=next"),
@@ -132,7 +172,7 @@ mod tests {
     fn a_value_that_is_not_utf_8_is_kept_byte_for_byte() {
         let value = HeaderValue::from_bytes(b"/charges/\xe4").expect("a header value");
         let headers = HeaderMap::from_iter([(header::LOCATION, value)]);
-        assert_eq!(restored(&metadata(StatusCode::CREATED, &headers, &[])), headers);
+        assert_eq!(restored(&metadata(StatusCode::CREATED, &headers, None, &Kept::default())), headers);
     }
 
     #[test]

@@ -13,11 +13,11 @@
 //! }
 //! ```
 //!
-//! **Protected requests**: every POST and PATCH ([`IdempotencyLayer::methods`] selects others), except gRPC, whose
-//! outcome is in the trailers. Other requests pass through unchanged. The key is 1 to 255 bytes, bare or quoted; a
-//! request without one is refused, unless [`IdempotencyLayer::optional_key`] is set.
+//! **Protected requests**: every POST and PATCH ([`IdempotencyLayer::methods`] selects others), as sent or as
+//! [overridden](method_overrides), except gRPC over HTTP/2. Other requests pass through unchanged. The key is 1 to 255
+//! bytes, bare or quoted; a request without one is refused, unless [`IdempotencyLayer::optional_key`] is set.
 //!
-//! **Steps**: read the body (at most 1 MiB); claim the key, waiting up to 10 s while another request runs; set the
+//! **Steps**: read the body (1 MiB by default); claim the key, waiting up to 10 s while another request runs; set the
 //! no-return mark; run the service in a task of its own, which continues if the client disconnects; read its response;
 //! complete or release the claim; and only then send the first byte to the client. So a retry gets exactly what the
 //! client saw.
@@ -27,12 +27,15 @@
 //! | status | a retry |
 //! |---|---|
 //! | 2xx, 3xx, 4xx | gets the same response, with `Idempotent-Replayed: true` |
-//! | 307, 308, 401, 403–405, 407–409, 411, 413–415, 421, 425, 426, 428, 429, 431, 503 | runs the service again: nothing was done |
-//! | 502, 504, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
+//! | 401, 403–405, 407, 409, 411, 413–415, 421, 425, 426, 428, 429, 431 | runs the service again: nothing was done |
+//! | 307, 308 | gets the same redirect; the request that follows it runs |
+//! | 408, 503 within 500 ms ([`IdempotencyLayer::shed_within`]) | runs the service again: it was shed load |
+//! | a later 408 or 503, 502, 504, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
 //! | other 5xx | gets the same response for 5 minutes, then 410 |
 //!
 //! A service overrides this table with the response header `Hapax-Outcome`: `success`, `rejected`, `error`, `release`
-//! or `in_doubt`. The client does not see that header.
+//! or `in_doubt`. The client does not see that header. [`IdempotencyLayer::outcome`] overrides it for a status.
+//! gRPC-Web is judged by its `grpc-status`.
 //!
 //! **Responses over 256 KiB and streams** are recorded without their body as soon as they are recognised, and then
 //! streamed. A retry gets 410 and does not run the service again.
@@ -51,29 +54,43 @@
 mod answer;
 mod body;
 pub mod caller;
+mod claim;
+mod explain;
 mod fingerprint;
+mod grpc;
 mod headers;
 mod key;
 mod memory;
+mod method;
+mod origins;
 mod outcome;
+mod parameters;
 mod problem;
+mod redirect;
 mod replay;
 mod report;
 mod run;
 mod service;
 
 pub use body::{Body, BoxError};
-pub use headers::can_be_kept;
+pub use explain::{PROBLEMS_PATH, explain};
+pub use headers::{can_be_dropped, can_be_kept};
+pub use method::overrides as method_overrides;
+pub use origins::Origins;
+pub use outcome::Outcome;
 pub use problem::Problem;
 pub use report::{Handled, Report};
 pub use service::Idempotency;
 
 use crate::client::Client;
-use fingerprint::Members;
+use fingerprint::{Members, Rules};
 use hapax_core::{Invalid, Operation, Tenant};
+use headers::Kept;
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{HeaderName, Method};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use memory::Memory;
+use outcome::Outcomes;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -85,6 +102,9 @@ type Watch = Arc<dyn Fn(&Report) + Send + Sync>;
 
 /// The default memory limit for the bodies of all running requests.
 const BODY_MEMORY_BYTES: usize = 1 << 30;
+
+/// The default size limit for the body of one request.
+const REQUEST_BYTES: usize = 1 << 20;
 
 /// The state of an [`IdempotencyLayer`] before [`IdempotencyLayer::caller`] is called.
 #[derive(Clone, Copy, Debug)]
@@ -109,8 +129,11 @@ struct Settings {
     operation: Operation,
     methods: Vec<Method>,
     key_required: bool,
-    members: Members,
-    keep_headers: Vec<HeaderName>,
+    rules: Rules,
+    outcomes: Outcomes,
+    kept: Kept,
+    origins: Origins,
+    request_bytes: usize,
     pass_when_unavailable: bool,
     warn: bool,
     answer_within: Duration,
@@ -131,8 +154,11 @@ impl IdempotencyLayer<NoCaller> {
             operation: checked(operation),
             methods: vec![Method::POST, Method::PATCH],
             key_required: true,
-            members: Members::All,
-            keep_headers: Vec::new(),
+            rules: Rules { members: Members::All, headers: Vec::new() },
+            outcomes: Outcomes::default(),
+            kept: Kept::default(),
+            origins: Origins::default(),
+            request_bytes: REQUEST_BYTES,
             pass_when_unavailable: false,
             warn: false,
             answer_within: Duration::from_secs(60),
@@ -179,21 +205,61 @@ impl<C> IdempotencyLayer<C> {
     /// Compares only these members of a JSON body (JSON pointers, RFC 6901): requests that differ elsewhere are the
     /// same request. The last call of `only` or [`ignore`](Self::ignore) applies.
     pub fn only<P: Into<String>>(mut self, pointers: impl IntoIterator<Item = P>) -> Self {
-        self.settings.members = Members::Only(pointers.into_iter().map(Into::into).collect());
+        self.settings.rules.members = Members::Only(pointers.into_iter().map(Into::into).collect());
         self
     }
 
     /// Ignores these members of a JSON body (JSON pointers, RFC 6901), such as a timestamp.
     pub fn ignore<P: Into<String>>(mut self, pointers: impl IntoIterator<Item = P>) -> Self {
-        self.settings.members = Members::Ignore(pointers.into_iter().map(Into::into).collect());
+        self.settings.rules.members = Members::Ignore(pointers.into_iter().map(Into::into).collect());
+        self
+    }
+
+    /// Compares this header, too: a request with another value, or without it, is a mismatch. For headers that change
+    /// the meaning of a request, such as an API version.
+    pub fn fingerprint_header(mut self, name: HeaderName) -> Self {
+        self.settings.rules.headers.push(name);
+        self
+    }
+
+    /// How soon a 503 or 408 must come to release its key, 500 ms by default: that is how load is shed. A later one may
+    /// come from a timer while the handler continues, and leaves the key in doubt. **Set it to zero if the service has
+    /// a shorter timeout.**
+    pub fn shed_within(mut self, span: Duration) -> Self {
+        self.settings.outcomes.shed_within = span;
+        self
+    }
+
+    /// Sets the outcome of responses with this status, unless they have the header `Hapax-Outcome`.
+    pub fn outcome(mut self, status: StatusCode, outcome: Outcome) -> Self {
+        self.settings.outcomes.by_status.insert(status, outcome);
         self
     }
 
     /// Replays another header of the first response. Stored by default: `content-type`, `content-language`,
-    /// `content-encoding`, `location`, `link`, `etag`, `last-modified`, `vary` and `access-control-*`. Cookies,
-    /// credentials and headers of one connection are never stored.
+    /// `content-encoding`, `content-disposition`, `location`, `link`, `etag`, `last-modified`, `vary`,
+    /// `access-control-*` and `grpc-*`. Cookies, credentials and headers of one connection are never stored.
     pub fn keep_header(mut self, name: HeaderName) -> Self {
-        self.settings.keep_headers.push(name);
+        self.settings.kept.more.push(name);
+        self
+    }
+
+    /// Does not store a header that is stored by default, if it [can be dropped](can_be_dropped).
+    pub fn drop_header(mut self, name: HeaderName) -> Self {
+        self.settings.kept.dropped.push(name);
+        self
+    }
+
+    /// Lets pages of these origins read refusals and replays. Not needed if CORS middleware surrounds this layer.
+    pub fn origins(mut self, origins: Origins) -> Self {
+        self.settings.origins = origins;
+        self
+    }
+
+    /// The size limit for the body of a protected request, 1 MiB by default; a larger one gets 413. A compressed body
+    /// is decoded for the comparison up to the same size.
+    pub fn request_bytes(mut self, bytes: usize) -> Self {
+        self.settings.request_bytes = bytes;
         self
     }
 
@@ -237,6 +303,12 @@ impl<C> IdempotencyLayer<C> {
         self.settings.watch = Some(Arc::new(watch));
         self
     }
+}
+
+/// The media type of a message in lower case, without its parameters.
+fn media_type(headers: &HeaderMap) -> Vec<u8> {
+    let content_type = headers.get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
+    content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii().to_ascii_lowercase()
 }
 
 fn checked(operation: &str) -> Operation {

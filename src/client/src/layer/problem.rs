@@ -1,12 +1,16 @@
 //! Refusals as problem documents (RFC 9457). Their texts contain nothing from the request.
+//!
+//! Each also has a member `error`: some clients, such as Stripe's, take any body without one for a success.
 
 use super::body::Body;
+use super::explain::PROBLEMS_PATH;
+use super::origins::Own;
 use crate::error::Error;
 use bytes::Bytes;
 use hapax_core::{ErrorCode, Invalid};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 /// The reason why a request was not run or has no response, as the JSON document sent to its client. Public for
 /// services around the layer that refuse in the same format.
@@ -23,7 +27,7 @@ impl Problem {
     /// error; `title` is for people.
     pub fn new(status: StatusCode, reply: &str, title: &str) -> Self {
         let mut members = Map::new();
-        members.insert("type".to_owned(), format!("/hapax/problems/{reply}").into());
+        members.insert("type".to_owned(), format!("{PROBLEMS_PATH}{reply}").into());
         members.insert("title".to_owned(), title.into());
         members.insert("status".to_owned(), status.as_u16().into());
         members.insert("reply".to_owned(), reply.into());
@@ -79,13 +83,29 @@ impl Problem {
 
     /// The response: `application/problem+json` (RFC 9457).
     #[must_use]
-    pub fn into_response(self) -> Response<Body> {
+    pub fn into_response(mut self) -> Response<Body> {
+        self.members.insert("error".to_owned(), self.error());
         let document = Value::Object(self.members).to_string();
         let mut response = Response::new(Bytes::from(document).into());
         *response.status_mut() = self.status;
         *response.headers_mut() = *self.headers;
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
+        response.extensions_mut().insert(Own::Refusal);
         response
+    }
+
+    /// The member `error`. Its types are those by which Stripe's clients choose their exception.
+    fn error(&self) -> Value {
+        let text = |name: &str| self.members.get(name).and_then(Value::as_str);
+        let (code, title) = (text("reply").unwrap_or_default(), text("title").unwrap_or_default());
+        let kind = match self.status.as_u16() {
+            409 | 410 | 422 => "idempotency_error",
+            429 => "rate_limit_error",
+            400..=499 => "invalid_request_error",
+            _ => "api_error",
+        };
+        let message = text("detail").map_or_else(|| title.to_owned(), |detail| format!("{title}: {detail}"));
+        json!({ "type": kind, "code": code, "message": message })
     }
 }
 

@@ -3,10 +3,11 @@
 use super::body::Body;
 use super::headers;
 use super::memory::Share;
+use super::origins::Own;
 use super::problem::Problem;
 use crate::reply::ClaimReply;
 use hapax_core::reply::{InDoubtReply, InFlight, Replayed, SpentReply};
-use hapax_core::{OutcomeClass, Payload};
+use hapax_core::{Fields, OutcomeClass, Payload};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 
 /// The header that marks a replay.
@@ -19,7 +20,9 @@ pub(super) fn answer(reply: ClaimReply, share: Share) -> Response<Body> {
         ClaimReply::InFlight(running) => in_flight(&running),
         ClaimReply::InDoubt(doubt) => in_doubt(&doubt),
         ClaimReply::Spent(spent) => gone(&spent),
-        ClaimReply::Mismatch(mismatch) => {
+        ClaimReply::Mismatch(mut mismatch) => {
+            // To a node of version 0.1 it is a field like any other.
+            mismatch.fields.retain(|name| name != Fields::EXACT);
             let title = "this key was used with another request";
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "mismatch", title).with("fields", mismatch.fields)
         }
@@ -53,12 +56,13 @@ fn replay(replayed: Replayed, share: Share) -> Response<Body> {
     let stored = metadata.status.and_then(|status| StatusCode::from_u16(status).ok());
     *response.status_mut() = stored.unwrap_or_else(by_class);
     *response.headers_mut() = headers;
+    response.extensions_mut().insert(Own::Replay);
     response
 }
 
 /// It ran, and its response was a stream or too large to be stored. Running it again would repeat the effect.
 fn without_body(class: OutcomeClass, completed_at_ms: u64, mut headers: HeaderMap) -> Response<Body> {
-    for of_the_body in ["content-type", "content-encoding", "content-language"] {
+    for of_the_body in headers::OF_THE_BODY {
         headers.remove(of_the_body);
     }
     Problem::new(StatusCode::GONE, "replayed", "the request was run, but its response was not stored")
@@ -159,6 +163,10 @@ mod tests {
             let body: serde_json::Value = serde_json::from_slice(&body).expect("json");
             assert_eq!((&body["reply"], &body["status"]), (&name.into(), &status.into()));
             assert_eq!(body["type"], format!("/hapax/problems/{name}"));
+            assert!(super::super::explain(name).is_some(), "{name}");
+            let error =
+                serde_json::json!({"type": "idempotency_error", "code": name, "message": body["title"]});
+            assert_eq!(body["error"], error);
         }
     }
 }

@@ -119,6 +119,9 @@ pub struct Report {
     pub added: Option<Duration>,
     /// If it ran under the policy's mode `observe`: the reply that `enforce` would have given instead.
     pub would: Option<&'static str>,
+    /// If its whole body was compared although members are chosen or ignored: the reason. A retry that differs in an
+    /// ignored member is then a mismatch.
+    pub fallback: Option<&'static str>,
 }
 
 /// Collects a report and sends it when dropped, so that requests of disconnected clients are counted, too.
@@ -128,16 +131,25 @@ pub(super) struct Reporter {
     served: Option<Duration>,
     handled: Option<Handled>,
     would: Option<&'static str>,
+    fallback: Option<&'static str>,
 }
 
 impl Reporter {
     pub(super) fn new(shared: &Arc<Shared>) -> Self {
-        Self { shared: Arc::clone(shared), begun: None, served: None, handled: None, would: None }
+        Self {
+            shared: Arc::clone(shared),
+            begun: None,
+            served: None,
+            handled: None,
+            would: None,
+            fallback: None,
+        }
     }
 
-    /// Notes that the request has arrived completely.
-    pub(super) fn begin(&mut self) {
-        self.begun = Some(self.shared.now());
+    /// Notes when the request had arrived completely, and whether its whole body was compared as a fallback.
+    pub(super) fn begin(&mut self, arrived: Instant, fallback: Option<&'static str>) {
+        self.begun = Some(arrived);
+        self.fallback = fallback;
     }
 
     /// Sets the result; the last call applies.
@@ -161,6 +173,6 @@ impl Drop for Reporter {
         let (Some(watch), Some(handled)) = (self.shared.watch(), self.handled) else { return };
         let waited = self.begun.map(|begun| self.shared.now().saturating_duration_since(begun));
         let added = waited.zip(self.served).map(|(waited, served)| waited.saturating_sub(served));
-        watch(&Report { handled, added, would: self.would });
+        watch(&Report { handled, added, would: self.would, fallback: self.fallback });
     }
 }

@@ -1,17 +1,27 @@
 //! One run of the inner service under its claim. It runs to completion even if the client disconnects.
 
-use super::Settings;
-use super::answer;
+use super::answer::{self, Call, Read};
 use super::body::Body;
+use super::claim::CALL_TIMEOUT;
 use super::memory::Share;
 use super::problem::Problem;
+use super::redirect::Redirect;
 use super::report::{Handled, Reporter};
+use super::{Settings, grpc};
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
 use http::{HeaderValue, Request, Response, StatusCode};
 use std::future::Future;
 use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// A request that is about to run.
+pub(super) struct Pending {
+    pub(super) request: Request<Body>,
+    /// Memory reserved for the response.
+    pub(super) share: Share,
+    pub(super) redirect: Redirect,
+}
 
 /// The response for the client once the claim is closed.
 pub(super) struct Ran<E> {
@@ -24,7 +34,7 @@ pub(super) struct Ran<E> {
 pub(super) async fn run<F, E>(
     execution: Execution,
     inner: impl FnOnce(Request<Body>) -> F,
-    (mut request, share): (Request<Body>, Share),
+    Pending { mut request, share, redirect }: Pending,
     settings: &Settings,
     mut report: Reporter,
     give: oneshot::Sender<Ran<E>>,
@@ -42,16 +52,23 @@ where
     let (address, is_shadow) = (execution.address().clone(), execution.is_shadow());
     request.extensions_mut().insert(execution.clone());
     let env = settings.client.env();
-    let begun = env.now();
+    let (begun, is_grpc) = (env.now(), grpc::expects_status(request.headers()));
     let answering = async {
         let answer = inner(request).await?;
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
-        Ok(answer::read(answer, &settings.keep_headers, share, until).await)
+        Ok(answer::read(answer, settings, share, Call { begun, until, is_grpc }).await)
     };
-    let (answer, ending) = match env::by(env::after(begun, settings.give_up), answering).await {
-        Some(Ok((mut answer, ending))) => {
+    let answered = env::by(env::after(begun, settings.give_up), answering).await;
+    report.served(env.now().saturating_duration_since(begun));
+    let (answer, ending) = match answered {
+        Some(Ok(Read { mut answer, ending, redirect: metadata })) => {
+            if let Some(metadata) = metadata.filter(|_| !is_shadow)
+                && let Err(error) = redirect.store(&settings.client.within(CALL_TIMEOUT), metadata).await
+            {
+                tracing::warn!(%error, "a redirect was not stored: a retry of its request may be a mismatch");
+            }
             if let Some(reply) = execution.shadow_of() {
                 report.would(reply.name());
                 if settings.warn {
@@ -78,7 +95,6 @@ where
         );
     }
     report.handled(Handled::by_ending(&ending));
-    report.served(env.now().saturating_duration_since(begun));
     let _client_may_have_gone = give.send(Ran { answer, report });
     ending
 }

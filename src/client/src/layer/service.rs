@@ -1,23 +1,24 @@
 //! The layer's service: handles a request from its arrival to the first byte of its response.
 
 use super::body::{Body, BoxError, discard, read_request};
-use super::fingerprint::fingerprint_of;
+use super::claim::{CALL_TIMEOUT, Claim, Decision};
+use super::fingerprint::identify;
 use super::key::{self, key_of};
 use super::memory::Share;
 use super::problem::{Problem, is_away};
+use super::redirect::{Redirect, look_up};
 use super::report::{Handled, Reporter};
-use super::run::{Ran, run};
-use super::{CallerOf, Settings, Watch, outcome, replay};
+use super::run::{Pending, Ran, run};
+use super::{CallerOf, Settings, Watch, grpc, method, outcome, replay};
 use crate::env::{self, Instant};
 use crate::error::Error;
-use crate::execute::{Acquired, Executed, OwnClaim, stored};
-use crate::reply::ClaimReply;
+use crate::execute::{Executed, OwnClaim, stored};
 use bytes::Bytes;
 use hapax_core::limits::RESULT_BYTES;
-use hapax_core::{Address, Fingerprint, Invalid};
-use http::header::{ACCEPT_ENCODING, CONTENT_TYPE, EXPECT};
+use hapax_core::{Address, Invalid, StateKind, Trace};
+use http::header::{ACCEPT_ENCODING, EXPECT, ORIGIN};
 use http::request::Parts;
-use http::{Request, Response, StatusCode, Version};
+use http::{HeaderMap, Request, Response, StatusCode};
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
@@ -27,14 +28,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tower_service::Service;
 
-/// How long a request waits while another one with the same key runs.
-const WAIT: Duration = Duration::from_secs(10);
-/// The timeout of one call to the cluster.
-const CALL_WITHIN: Duration = Duration::from_secs(2);
 /// The time limit for reading the rest of a refused request.
 const DISCARD_WITHIN: Duration = Duration::from_secs(5);
-/// The requested lease: how long the keys of a dead process stay in flight.
-const LEASE: Duration = Duration::from_secs(10);
 
 /// A service whose keyed requests run once; created by [`IdempotencyLayer`](super::IdempotencyLayer).
 ///
@@ -52,17 +47,9 @@ pub(super) struct Shared {
     caller: CallerOf,
 }
 
-/// A request, prepared for claiming.
-enum Prepared {
-    /// It has no key and needs none.
-    WithoutKey,
-    Keyed(Keyed),
-}
-
 /// A protected request whose body was read.
 struct Keyed {
-    address: Address,
-    fingerprint: Fingerprint,
+    claim: Claim,
     body: Bytes,
     /// Memory reserved for the response.
     share: Share,
@@ -71,6 +58,18 @@ struct Keyed {
 impl<S> Idempotency<S> {
     pub(super) fn new(inner: S, settings: Settings, caller: CallerOf) -> Self {
         Self { inner, shared: Arc::new(Shared { settings, caller }) }
+    }
+
+    /// Whether the key of `request` is in use in this service's operation: running, in doubt or done. For requests that
+    /// move to another operation, whose retries must still reach the first.
+    ///
+    /// # Errors
+    /// The refusal for the client if the cluster does not answer.
+    pub async fn has_key_of(&self, request: &Parts) -> Result<bool, Problem> {
+        let Ok(Some(address)) = self.shared.address_of(request) else { return Ok(false) };
+        let view = look_up(&self.shared.settings.client.within(CALL_TIMEOUT), &address).await;
+        let view = view.map_err(|error| Problem::not_claimed(&error))?;
+        Ok(!matches!(view.state, StateKind::Absent | StateKind::Open))
     }
 }
 
@@ -107,7 +106,13 @@ where
             let answer = ready.call(request);
             async move { Ok(answer.await?.map(Body::new)) }
         };
-        Box::pin(Arc::clone(&self.shared).answer(inner, request.map(Body::new)))
+        let (shared, request) = (Arc::clone(&self.shared), request.map(Body::new));
+        Box::pin(async move {
+            let origin = request.headers().get(ORIGIN).cloned();
+            let mut answer = Arc::clone(&shared).answer(inner, request).await?;
+            shared.settings.origins.allow(origin.as_ref(), &mut answer);
+            Ok(answer)
+        })
     }
 }
 
@@ -129,21 +134,19 @@ impl Shared {
         F: Future<Output = Result<Response<Body>, E>> + Send + 'static,
         E: Send + 'static,
     {
-        if !self.settings.methods.contains(request.method()) {
-            return pass(inner, request).await;
+        let (mut parts, mut body) = request.into_parts();
+        let is_protected = |method| self.settings.methods.contains(method);
+        if !is_protected(&parts.method) && !method::overrides(&parts).iter().any(is_protected) {
+            return pass(inner, Request::from_parts(parts, body)).await;
         }
         let mut report = Reporter::new(&self);
-        if is_grpc(&request) {
+        if grpc::is_exempt(&parts) {
             report.handled(Handled::Grpc);
-            return pass(inner, request).await;
+            return pass(inner, Request::from_parts(parts, body)).await;
         }
-        let (mut parts, mut body) = request.into_parts();
-        match self.prepare(&mut parts, &mut body).await {
-            Ok(Prepared::Keyed(keyed)) => {
-                report.begin();
-                self.run_once(inner, parts, keyed, report).await
-            }
-            Ok(Prepared::WithoutKey) => {
+        match self.prepare(&mut parts, &mut body, &mut report).await {
+            Ok(Some(keyed)) => self.run_once(inner, parts, keyed, report).await,
+            Ok(None) => {
                 report.handled(Handled::WithoutKey);
                 pass(inner, Request::from_parts(parts, body)).await
             }
@@ -158,28 +161,45 @@ impl Shared {
         }
     }
 
-    /// Reads the data for the claim. The order matters: a request without key or caller is refused before its body is
-    /// read.
-    async fn prepare(&self, parts: &mut Parts, body: &mut Body) -> Result<Prepared, Problem> {
+    /// The address of a request; `None` if it has no key and needs none.
+    fn address_of(&self, parts: &Parts) -> Result<Option<Address>, Invalid> {
+        match key_of(&parts.headers)? {
+            Some(key) => Ok(Some(Address::new(&(self.caller)(parts)?, &self.settings.operation, &key))),
+            None if self.settings.key_required => Err(Invalid::new(key::HEADER, "is missing")),
+            None => Ok(None),
+        }
+    }
+
+    /// Reads the data for the claim; `None` if the request has no key and needs none. The order matters: a request
+    /// without key or caller is refused before its body is read.
+    async fn prepare(
+        &self,
+        parts: &mut Parts,
+        body: &mut Body,
+        report: &mut Reporter,
+    ) -> Result<Option<Keyed>, Problem> {
         let settings = &self.settings;
-        let refused = |invalid: Invalid| Problem::invalid(&invalid);
-        let key = match key_of(&parts.headers).map_err(refused)? {
-            Some(key) => key,
-            None if settings.key_required => return Err(refused(Invalid::new(key::HEADER, "is missing"))),
-            None => return Ok(Prepared::WithoutKey),
-        };
-        let tenant = (self.caller)(parts).map_err(refused)?;
+        let address = self.address_of(parts).map_err(|invalid| Problem::invalid(&invalid))?;
+        let Some(address) = address else { return Ok(None) };
         let until = env::after(self.now(), settings.answer_within);
         let too_slow = || {
             let title = "timed out reading the request body";
             Problem::new(StatusCode::REQUEST_TIMEOUT, "deadline", title).retry_after_ms(0)
         };
-        let body = env::by(until, read_request(body, &settings.memory)).await.ok_or_else(too_slow)??;
+        let reading = read_request(body, settings.request_bytes, &settings.memory);
+        let body = env::by(until, reading).await.ok_or_else(too_slow)??;
         let share = settings.memory.take(RESULT_BYTES).ok_or_else(Problem::overloaded)?;
-        let fingerprint = fingerprint_of(parts, &body, &settings.members);
+        let arrived = self.now();
+        let identity = identify(parts, &body, &settings.rules, settings.request_bytes);
+        report.begin(arrived, identity.fallback);
+        if let Some(why) = identity.fallback {
+            let operation = address.operation();
+            tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
+        }
         parts.headers.remove(ACCEPT_ENCODING);
-        let address = Address::new(&tenant, &settings.operation, &key);
-        Ok(Prepared::Keyed(Keyed { address, fingerprint, body, share }))
+        let redirect = Redirect::new(&address, &identity.exact);
+        let claim = Claim { address, print: identity.print, trace: trace_of(&parts.headers), redirect };
+        Ok(Some(Keyed { claim, body, share }))
     }
 
     /// Claims the key and runs the request, or replays the response of an earlier run.
@@ -194,37 +214,26 @@ impl Shared {
         F: Future<Output = Result<Response<Body>, E>> + Send + 'static,
         E: Send + 'static,
     {
-        let Keyed { address, fingerprint, body, share } = keyed;
+        let Keyed { claim, body, share } = keyed;
         let request = Request::from_parts(parts, body.into());
-        match self.claim(address, fingerprint).await {
-            Ok(Acquired::Ours(claim)) => self.run_claimed(claim, inner, (request, share), report).await,
-            Ok(Acquired::Not(replied)) => {
-                report.handled(Handled::by_reply(&replied.reply));
-                Ok(replay::answer(replied.reply, share))
+        match claim.decide(&self.settings.client).await {
+            Ok(Decision::Run(own)) => {
+                self.run_claimed(own, inner, Pending { request, share, redirect: claim.redirect }, report)
+                    .await
+            }
+            Ok(Decision::Answer(reply)) => {
+                report.handled(Handled::by_reply(&reply));
+                Ok(replay::answer(reply, share))
             }
             Err(error) if self.may_pass(&error) => {
                 tracing::warn!(%error, "running a request unprotected");
                 report.handled(Handled::Unprotected);
                 pass(inner, request).await
             }
-            Err(error) => {
+            Ok(Decision::Undecided(error)) | Err(error) => {
                 report.handled(Handled::Unavailable);
                 Ok(Problem::not_claimed(&error).into_response())
             }
-        }
-    }
-
-    /// Claims without a wait first, to detect an unavailable cluster within [`CALL_WITHIN`]; waits only for a request
-    /// that is known to run.
-    async fn claim(&self, address: Address, fingerprint: Fingerprint) -> Result<Acquired, Error> {
-        let client = self.settings.client.within(CALL_WITHIN);
-        let execute = client.execute(address, fingerprint).lease(LEASE);
-        match execute.clone().wait(Duration::ZERO).acquire().await? {
-            Acquired::Not(running) if matches!(running.reply, ClaimReply::InFlight(_)) => {
-                // Even if the cluster stops answering now, this request must not run.
-                Ok(execute.wait(WAIT).acquire().await.unwrap_or(Acquired::Not(running)))
-            }
-            acquired => Ok(acquired),
         }
     }
 
@@ -240,7 +249,7 @@ impl Shared {
         self: Arc<Self>,
         claim: Box<OwnClaim>,
         inner: impl FnOnce(Request<Body>) -> F + Send + 'static,
-        request: (Request<Body>, Share),
+        request: Pending,
         report: Reporter,
     ) -> Result<Response<Body>, E>
     where
@@ -273,13 +282,13 @@ impl Shared {
     }
 }
 
-/// The outcome of gRPC is in the trailers, which this layer does not read. A gRPC content type that says JSON, over
-/// HTTP/1.1, does not count: a service may treat it as a plain JSON request, which would bypass the protection.
-fn is_grpc(request: &Request<Body>) -> bool {
-    let content_type = request.headers().get(CONTENT_TYPE).map_or(&b""[..], |it| it.as_bytes());
-    let essence = content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
-    let is_plain = request.version() < Version::HTTP_2 && essence.ends_with(b"+json");
-    essence.starts_with(b"application/grpc") && !is_plain
+/// The `traceparent` of a request, if it has one in the form of W3C Trace Context.
+fn trace_of(headers: &HeaderMap) -> Option<Trace> {
+    let text = headers.get("traceparent")?.to_str().ok()?;
+    let is_hex = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    // Later versions may add fields.
+    let is_parent = is_hex && text.split('-').take(4).map(str::len).eq([2, 32, 16, 2]);
+    Trace::new(text).ok().filter(|_| is_parent)
 }
 
 /// Runs a request unprotected. Removes the outcome header, which is for this layer alone.

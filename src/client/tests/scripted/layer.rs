@@ -35,6 +35,14 @@ pub(crate) struct Answer {
     pub(crate) body: Vec<u8>,
 }
 
+impl Answer {
+    async fn read(response: Response) -> Self {
+        let (parts, body) = response.into_parts();
+        let body = to_bytes(body, usize::MAX).await.expect("a whole answer").to_vec();
+        Self { status: parts.status.as_u16(), headers: parts.headers, body }
+    }
+}
+
 impl Shop {
     async fn new(
         mode: Mode,
@@ -79,9 +87,11 @@ impl Shop {
     }
 
     async fn send_as(&self, method: Method, headers: &[(&str, &str)], body: impl Into<Body>) -> Answer {
-        let (parts, body) = self.begin(method, headers, body.into()).await.into_parts();
-        let body = to_bytes(body, usize::MAX).await.expect("a whole answer").to_vec();
-        Answer { status: parts.status.as_u16(), headers: parts.headers, body }
+        Answer::read(self.begin(method, headers, body.into()).await).await
+    }
+
+    pub(crate) async fn ask(&self, request: Request) -> Answer {
+        Answer::read(self.routes.clone().call(request).await.expect("routes do not fail")).await
     }
 
     /// An answer whose body may still be arriving.
@@ -193,7 +203,6 @@ async fn what_cannot_be_protected_is_refused_and_the_rest_passes() {
     assert_eq!(shop.send(&[("x-merchant", "m2"), key], "").await.status, 200, "another caller's key");
     assert_eq!(shop.runs(), 2);
     assert_eq!(shop.send_as(Method::GET, &[], "").await.status, 200);
-    assert_eq!(shop.send(&[("content-type", "application/grpc+proto")], "").await.status, 200);
     let optional = Shop::new(Mode::Enforce, IdempotencyLayer::optional_key, |_| ().into_response()).await;
     assert_eq!(optional.send(&[], "").await.status, 200);
 }

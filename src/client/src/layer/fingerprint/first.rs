@@ -1,9 +1,11 @@
-//! The fingerprint of an HTTP request: method, host, path with query, and body.
+//! The first form of a request's fingerprint: method, host, path with query, and body. Records and callers of version
+//! 0.1 have only this form, so it must never change, not even where it rounds numbers or gives up on a body.
 //!
 //! A JSON body is compared in its canonical form, if it has one: key order and whitespace do not matter. Any other body
 //! is compared byte by byte, except for data that clients generate per attempt: the boundary between the parts of a
 //! form, and the time in a gzip header. Headers do not count.
 
+use super::Members;
 use crate::fingerprint::{canonical, canonical_text, parse};
 use hapax_core::{Fingerprint, Invalid};
 use http::HeaderValue;
@@ -11,15 +13,6 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST};
 use http::request::Parts;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
-
-/// The members of a JSON body that are compared, as JSON pointers (RFC 6901). A body that is not JSON is compared as a
-/// whole.
-#[derive(Clone, Debug)]
-pub(super) enum Members {
-    All,
-    Only(Vec<String>),
-    Ignore(Vec<String>),
-}
 
 /// The fingerprint of a request. Its form is frozen: a change would make every retry across an upgrade a mismatch.
 pub(super) fn fingerprint_of(request: &Parts, body: &[u8], members: &Members) -> Fingerprint {
@@ -43,14 +36,14 @@ pub(super) fn fingerprint_of(request: &Parts, body: &[u8], members: &Members) ->
 }
 
 /// Removes the port: some clients send `shop:443`, others `shop`.
-fn without_port(host: &[u8]) -> &[u8] {
+pub(super) fn without_port(host: &[u8]) -> &[u8] {
     let digits = host.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     let name = &host[..host.len() - digits];
     name.strip_suffix(b":").unwrap_or(host)
 }
 
 /// Removes from a non-JSON body what differs between two attempts of a client.
-fn lasting<'a>(request: &Parts, body: &'a [u8]) -> Cow<'a, [u8]> {
+pub(super) fn lasting<'a>(request: &Parts, body: &'a [u8]) -> Cow<'a, [u8]> {
     let text = |name| request.headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
     if let Some(boundary) = text(CONTENT_TYPE).and_then(boundary) {
         return without(body, boundary.as_bytes()).into();
@@ -63,7 +56,7 @@ fn lasting<'a>(request: &Parts, body: &'a [u8]) -> Cow<'a, [u8]> {
 }
 
 /// The boundary of a multipart form.
-fn boundary(content_type: &str) -> Option<&str> {
+pub(super) fn boundary(content_type: &str) -> Option<&str> {
     let (essence, parameters) = content_type.split_once(';')?;
     let is_form = essence.trim().to_ascii_lowercase().starts_with("multipart/");
     let named = parameters.split(';').find_map(|parameter| {

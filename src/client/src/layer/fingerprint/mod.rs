@@ -1,0 +1,155 @@
+//! The fingerprint of an HTTP request, in two forms.
+//!
+//! The [`first`] form is the claim's fingerprint, which every version computes and compares. The exact form travels
+//! among the claim's fields, and decides if the record has one too. It consists of named parts: method (with its
+//! overrides), host, path, query, chosen headers, and the [`body`] or its chosen members. The other fields are the
+//! digests of these parts, so that a mismatch names those that differ.
+//!
+//! Both forms are frozen: a change would make every retry across an upgrade a mismatch.
+
+mod body;
+mod first;
+mod multipart;
+#[cfg(test)]
+mod tests;
+
+use super::{method, parameters};
+use crate::digest::sha256;
+use crate::fingerprint::Print;
+use hapax_core::limits::{FIELD_NAME_BYTES, FIELDS};
+use hapax_core::{FieldDigest, Fields};
+use http::HeaderValue;
+use http::header::{HOST, HeaderName};
+use http::request::Parts;
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+
+/// The fields left for chosen headers and members, after the exact form and the six that may always be needed.
+const CHOSEN_FIELDS: usize = FIELDS - 7;
+
+/// The members of a JSON body that are compared, as JSON pointers (RFC 6901). A body that is not JSON is compared as a
+/// whole.
+#[derive(Clone, Debug)]
+pub(super) enum Members {
+    All,
+    Only(Vec<String>),
+    Ignore(Vec<String>),
+}
+
+/// What counts in the requests of one layer.
+#[derive(Clone, Debug)]
+pub(super) struct Rules {
+    pub(super) members: Members,
+    pub(super) headers: Vec<HeaderName>,
+}
+
+/// What identifies a request.
+#[derive(Clone, Debug)]
+pub(super) struct Identity {
+    /// Both forms and the digests of the parts, as they are claimed.
+    pub(super) print: Print,
+    /// The exact form.
+    pub(super) exact: [u8; 32],
+    /// Why the whole body counts, although members are chosen or ignored.
+    pub(super) fallback: Option<&'static str>,
+}
+
+/// Digests by name. A chosen header or member that the request lacks has none.
+type Chosen = BTreeMap<String, Option<[u8; 32]>>;
+
+/// Identifies a request. A compressed body is decoded up to `limit` bytes.
+pub(super) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize) -> Identity {
+    let overrides = method::overrides(request);
+    let methods = std::iter::once(&request.method).chain(&overrides);
+    let mut query = parameters::decode(request.uri.query().unwrap_or_default().as_bytes());
+    query.retain(|parameter| method::named_by(parameter).is_none());
+    let target = [
+        ("method", digest_of(methods.map(http::Method::as_str))),
+        ("host", sha256(&host_of(request))),
+        ("path", sha256(&path_of(request.uri.path()))),
+        ("query", sha256(&parameters::canonical(query))),
+    ];
+    let headers = headers_of(request, &rules.headers);
+    let body::Content { whole, members, fallback } = body::content_of(request, body, &rules.members, limit);
+
+    let parts = [digest_of_chosen(&headers), digest_of_chosen(&members), whole];
+    let exact = digest_of(target.iter().map(|(_, digest)| digest).chain(&parts));
+
+    let mut fields: Vec<FieldDigest> = target.map(|(name, digest)| field(name, digest)).into();
+    let mut room = CHOSEN_FIELDS;
+    let other_members = name_each(members, "/", &mut room, &mut fields);
+    fields.push(field("body", digest_of([whole, digest_of_chosen(&other_members)])));
+    let other_headers = name_each(headers, "header:", &mut room, &mut fields);
+    if !other_headers.is_empty() {
+        fields.push(field("headers", digest_of_chosen(&other_headers)));
+    }
+    let fields = Fields::new(fields).expect("the names are few, short and distinct").with_exact(exact);
+    let fingerprint = first::fingerprint_of(request, body, &rules.members);
+    Identity { print: Print { fingerprint, fields }, exact, fallback }
+}
+
+/// Whether the fields of a mismatch leave it possible that the request follows a redirect. A policy may hide them all.
+pub(super) fn may_differ_in_target(fields: &[String]) -> bool {
+    fields.is_empty() || fields.iter().any(|name| ["host", "path", "query"].contains(&name.as_str()))
+}
+
+fn field(name: &str, digest: [u8; 32]) -> FieldDigest {
+    FieldDigest { name: name.to_owned(), digest }
+}
+
+/// Gives chosen parts a field each while there is room. Returns those that got none.
+fn name_each(mut chosen: Chosen, prefix: &str, room: &mut usize, fields: &mut Vec<FieldDigest>) -> Chosen {
+    chosen.retain(|name, digest| {
+        // The prefix keeps a malformed pointer from taking the name of another field.
+        let is_named = *room > 0 && name.len() <= FIELD_NAME_BYTES && name.starts_with(prefix);
+        if is_named {
+            *room -= 1;
+            fields.push(field(name, digest.unwrap_or_default()));
+        }
+        !is_named
+    });
+    chosen
+}
+
+/// The digest of a list. Each item is preceded by its length, so that no two lists have the same bytes.
+pub(super) fn digest_of<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> [u8; 32] {
+    let mut hash = Sha256::new();
+    for item in items {
+        hash.update((item.as_ref().len() as u64).to_be_bytes());
+        hash.update(item);
+    }
+    hash.finalize().into()
+}
+
+/// Absent parts add nothing: choosing another header does not change the requests that lack it.
+fn digest_of_chosen(chosen: &Chosen) -> [u8; 32] {
+    let present = chosen.iter().filter_map(|(name, digest)| Some([name.as_bytes(), digest.as_ref()?]));
+    digest_of(present.flatten())
+}
+
+fn headers_of(request: &Parts, names: &[HeaderName]) -> Chosen {
+    let of = |name: &HeaderName| {
+        let digest = request.headers.contains_key(name).then(|| digest_of(request.headers.get_all(name)));
+        (format!("header:{name}"), digest)
+    };
+    names.iter().map(of).collect()
+}
+
+fn host_of(request: &Parts) -> Vec<u8> {
+    let host = match request.uri.authority() {
+        Some(authority) => authority.as_str().as_bytes(),
+        None => request.headers.get(HOST).map_or(&b""[..], HeaderValue::as_bytes),
+    };
+    first::without_port(host).to_ascii_lowercase()
+}
+
+/// The path with its escapes in one spelling. An escaped `/` or `;` stays data, and so differs from the delimiter.
+fn path_of(path: &str) -> Vec<u8> {
+    let mut canonical = Vec::with_capacity(path.len());
+    for piece in path.split_inclusive(['/', ';']) {
+        let (data, delimiter) = piece.split_at(piece.trim_end_matches(['/', ';']).len());
+        parameters::escape(percent_encoding::percent_decode_str(data), &mut canonical);
+        canonical.extend_from_slice(delimiter.as_bytes());
+    }
+    canonical
+}
