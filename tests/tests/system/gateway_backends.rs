@@ -107,7 +107,7 @@ async fn read_on(stream: &mut TcpStream, mut read: String, end: &str) -> Result<
 }
 
 /// Sends a request as it stands, and reads until the gateway closes.
-async fn exchange(at: &str, request: &str) -> Result<String> {
+pub(crate) async fn exchange(at: &str, request: &str) -> Result<String> {
     let mut stream = TcpStream::connect(at).await?;
     stream.write_all(request.as_bytes()).await?;
     let mut answer = Vec::new();

@@ -3,17 +3,24 @@
 //! Contract: as for a node, unknown fields are errors, every error names its field by path, all errors are reported at
 //! once, and the effective configuration can be printed as an equivalent file.
 
-use super::caller::Caller;
+use super::caller::{Caller, CallerConfig};
+use super::hops::is_of_connection;
 use super::target::Target;
 use crate::config::{ConfigError, Errors, LogSection, field_error, read};
 use axum::http::uri::{Authority, Uri};
-use hapax_client::layer::can_be_kept;
+use axum::http::{HeaderName, StatusCode};
+use hapax_client::layer::{Origins, Outcome, can_be_dropped, can_be_kept};
+use hapax_client::limits::RESULT_BYTES;
 use hapax_client::{ClientConfig, Operation, Tenant};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use toml::Table;
+
+/// The maximum of `shed_within_ms`.
+const SHED_WITHIN_MAX_MS: u64 = 60_000;
 
 /// The configuration of a gateway.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,9 +47,18 @@ pub struct GatewayConfig {
     /// The tenant of the keys; default: from the command line.
     #[serde(default)]
     pub tenant: String,
-    /// The owner of a key within that tenant: `header:NAME`, `authorization` or `one`. Required.
+    /// The owner of a key within that tenant: `header:NAME`, `authorization`, `one`, or a list of them. Required.
     #[serde(default)]
-    pub caller: String,
+    pub caller: CallerConfig,
+    /// What happens to a request with a key that matches no route.
+    #[serde(default)]
+    pub unmatched: Unmatched,
+    /// The web origins whose pages may read refusals and replays.
+    #[serde(default)]
+    pub origins: Vec<String>,
+    /// How soon a 503 or 408 must come to release its key, ms; 0 if the backend has a shorter timeout.
+    #[serde(default = "default_shed_within")]
+    pub shed_within_ms: u64,
     /// Adds `Hapax-Would` to answers under the policy's mode `observe`.
     #[serde(default)]
     pub warn: bool,
@@ -80,11 +96,13 @@ pub struct GatewayLimits {
     /// The maximum total size of the bodies of running protected requests, bytes. Each request counts with its own body
     /// plus 256 KiB for the answer.
     pub body_bytes: u64,
+    /// The maximum size of the body of one protected request, bytes.
+    pub request_bytes: u64,
 }
 
 impl Default for GatewayLimits {
     fn default() -> Self {
-        Self { connections: 10_000, body_bytes: 1 << 30 }
+        Self { connections: 10_000, body_bytes: 1 << 30, request_bytes: 1 << 20 }
     }
 }
 
@@ -107,12 +125,35 @@ pub struct RouteConfig {
     /// JSON pointers to members of a JSON body that are ignored in the comparison.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
+    /// Headers of a request that distinguish it, too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fingerprint_headers: Vec<String>,
     /// Additional headers of the first answer to include in replays.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keep_headers: Vec<String>,
+    /// Headers that replays have by default, and that are left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drop_headers: Vec<String>,
     /// What happens to requests while the cluster does not answer.
     #[serde(default)]
     pub unavailable: Unavailable,
+    /// Replaces the gateway's `shed_within_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shed_within_ms: Option<u64>,
+    /// The outcome of the backend's answers by their status, where it differs from the default.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub outcomes: BTreeMap<String, String>,
+}
+
+/// What happens to a request with a key that matches no route.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Unmatched {
+    /// It is forwarded unprotected.
+    #[default]
+    Pass,
+    /// It gets status 400.
+    Refuse,
 }
 
 /// Whether a request needs a key.
@@ -147,6 +188,10 @@ fn default_metrics() -> String {
 
 fn default_answer_within() -> u64 {
     60_000
+}
+
+fn default_shed_within() -> u64 {
+    500
 }
 
 fn default_give_up() -> u64 {
@@ -248,25 +293,35 @@ impl GatewayConfig {
             "is not 1 to 4 segments of a-z 0-9 . _ -, joined by /",
         );
         match Caller::parse(&self.caller) {
-            None => errors.add("caller", "is not header:NAME, authorization or one"),
-            Some(Caller::One) => {}
-            Some(_) => errors.that(
-                Tenant::new(format!("{}/x", self.tenant)).is_ok(),
+            Err(why) => errors.add("caller", why),
+            Ok(caller) => errors.that(
+                !caller.adds_segment() || Tenant::new(format!("{}/x", self.tenant)).is_ok(),
                 "tenant",
                 "has no room for the caller: 3 segments at most",
             ),
         }
-        let bounded: [(&str, u64, u64, u64); 6] = [
+        if let Err(invalid) = Origins::new(&self.origins) {
+            errors.add("origins", invalid.why);
+        }
+        let bounded: [(&str, u64, u64, u64); 8] = [
+            ("shed_within_ms", self.shed_within_ms, 0, SHED_WITHIN_MAX_MS),
             ("answer_within_ms", self.answer_within_ms, 100, 3_600_000),
             ("give_up_ms", self.give_up_ms, self.answer_within_ms.min(86_400_000), 86_400_000),
             ("leave_ms", self.leave_ms, 0, 600_000),
             ("drain_ms", self.drain_ms, 0, 3_600_000),
             ("limits.connections", self.limits.connections.into(), 1, 1_000_000),
             ("limits.body_bytes", self.limits.body_bytes, 2 << 20, 1 << 50),
+            ("limits.request_bytes", self.limits.request_bytes, 1, 1 << 30),
         ];
         for (field, value, min, max) in bounded {
             errors.between(field, value, min, max);
         }
+        errors.that(
+            self.limits.request_bytes.saturating_add(RESULT_BYTES as u64)
+                <= self.limits.body_bytes.max(2 << 20),
+            "limits.body_bytes",
+            "has no room for one request of limits.request_bytes and 256 KiB for its answer",
+        );
         self.log.check(&mut errors);
         for (i, route) in self.routes.iter().enumerate() {
             route.check(&mut errors, &|name: &str| format!("route[{i}].{name}"));
@@ -294,17 +349,34 @@ impl RouteConfig {
             field("ignore"),
             "must not be combined with only",
         );
-        for name in &self.keep_headers {
-            match name.parse::<axum::http::HeaderName>() {
-                Err(_) => errors.add(field("keep_headers"), format!("{name:?} is not a header name")),
-                Ok(name) if !can_be_kept(&name) => {
-                    errors.add(
-                        field("keep_headers"),
-                        format!("{name} applies to a single client or connection, and cannot be stored"),
-                    );
+        let mut headers = |list: &str, names: &[String], is_allowed: fn(&HeaderName) -> bool, why: &str| {
+            for name in names {
+                match name.parse::<HeaderName>() {
+                    Err(_) => errors.add(field(list), format!("{name:?} is not a header name")),
+                    Ok(name) => errors.that(is_allowed(&name), field(list), format!("{name} {why}")),
                 }
-                Ok(_) => {}
             }
+        };
+        let why = "applies to a single client or connection, and cannot be stored";
+        headers("keep_headers", &self.keep_headers, can_be_kept, why);
+        headers("drop_headers", &self.drop_headers, can_be_dropped, "is needed to read a replay");
+        let why = "applies to a single connection, and cannot be compared";
+        headers("fingerprint_headers", &self.fingerprint_headers, |name| !is_of_connection(name), why);
+        for name in &self.drop_headers {
+            let is_kept = self.keep_headers.iter().any(|kept| kept.eq_ignore_ascii_case(name));
+            errors.that(!is_kept, field("drop_headers"), format!("{name:?} is also in keep_headers"));
+        }
+        if let Some(ms) = self.shed_within_ms {
+            errors.between(&field("shed_within_ms"), ms, 0, SHED_WITHIN_MAX_MS);
+        }
+        for (status, outcome) in &self.outcomes {
+            let is_final = status.parse::<StatusCode>().is_ok_and(|status| !status.is_informational());
+            errors.that(is_final, field("outcomes"), format!("{status:?} is not a status from 200 to 999"));
+            errors.that(
+                Outcome::by_name(outcome).is_some(),
+                field("outcomes"),
+                format!("{outcome:?} is not success, rejected, error, release or in_doubt"),
+            );
         }
     }
 }

@@ -9,6 +9,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Version};
 use hapax_client::layer::Problem;
 
+/// The key of a request.
+pub(super) const KEY: HeaderName = HeaderName::from_static("idempotency-key");
 /// The fencing token of a protected request.
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("hapax-token");
 /// The outcome reported by a backend.
@@ -16,6 +18,10 @@ pub(super) const OUTCOME: HeaderName = HeaderName::from_static("hapax-outcome");
 
 const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
 const PROXY_CONNECTION: HeaderName = HeaderName::from_static("proxy-connection");
+
+/// The headers that always apply to one connection only.
+const OF_CONNECTION: [HeaderName; 6] =
+    [CONNECTION, KEEP_ALIVE, PROXY_CONNECTION, TE, TRANSFER_ENCODING, UPGRADE];
 
 /// What a request requires of its connection.
 #[derive(Debug, Default)]
@@ -88,13 +94,18 @@ pub(super) fn strip_answer(headers: &mut HeaderMap) {
     strip(headers);
 }
 
+/// Whether a header is removed from every message.
+pub(super) fn is_of_connection(name: &HeaderName) -> bool {
+    OF_CONNECTION.contains(name)
+}
+
 fn strip(headers: &mut HeaderMap) {
     let lines = headers.get_all(CONNECTION).iter();
     let named = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
     let named: Vec<HeaderName> =
         named.filter_map(|name| HeaderName::from_bytes(name.trim_ascii()).ok()).collect();
-    let always = [CONNECTION, KEEP_ALIVE, PROXY_CONNECTION, TE, TRANSFER_ENCODING, UPGRADE];
-    for name in named.into_iter().chain(always) {
+    // Without its key, a request could pass unprotected.
+    for name in named.into_iter().filter(|name| *name != KEY).chain(OF_CONNECTION) {
         headers.remove(name);
     }
 }
@@ -159,7 +170,8 @@ mod tests {
     fn what_belongs_to_a_connection_stays_there() {
         let lines = [
             ("host", "shop"),
-            ("connection", "close, X-Mine"),
+            ("connection", "close, X-Mine, Idempotency-Key"),
+            ("idempotency-key", "k"),
             ("x-mine", "1"),
             ("x-yours", "2"),
             ("keep-alive", "5"),
@@ -169,7 +181,7 @@ mod tests {
             ("hapax-outcome", "success"),
         ];
         let (headers, wishes) = taken("/", &lines).expect("accepted");
-        assert_eq!(names(&headers), ["host", "via", "x-yours"]);
+        assert_eq!(names(&headers), ["host", "idempotency-key", "via", "x-yours"]);
         assert!(wishes.upgrade.is_none());
     }
 

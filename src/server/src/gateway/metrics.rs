@@ -4,7 +4,9 @@ use crate::http::{Figures, Health};
 use crate::metrics::{Families, Kind, counter_vec, register, render};
 use hapax_client::Client;
 use hapax_client::layer::{Handled, Report};
-use prometheus::{Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry};
+use prometheus::{
+    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Upper bounds for the latency added by the gateway, s.
@@ -16,6 +18,7 @@ pub(super) struct GatewayMetrics {
     registry: Registry,
     requests: IntCounterVec,
     would_refuse: IntCounterVec,
+    fallbacks: IntCounter,
     added: Histogram,
     connections: IntGaugeVec,
 }
@@ -31,6 +34,11 @@ impl GatewayMetrics {
             "Requests that ran under observe but would have been refused under enforce, by reply",
             &["reply"],
         )?;
+        let fallbacks = IntCounter::new(
+            "hapax_gateway_fingerprint_fallbacks_total",
+            "Requests whose whole body was compared although their route has only or ignore",
+        );
+        let fallbacks = register(&registry, fallbacks?)?;
         let added = HistogramOpts::new(
             "hapax_gateway_added_seconds",
             "Latency added by the gateway itself, without the backend's",
@@ -43,10 +51,11 @@ impl GatewayMetrics {
         {
             requests.with_label_values(&[outcome]);
         }
-        Ok(Self { registry, requests, would_refuse, added, connections })
+        Ok(Self { registry, requests, would_refuse, fallbacks, added, connections })
     }
 
-    /// Counts a request without a layer: `passed`, `unmatched` (it had a key, but no route) or `malformed`.
+    /// Counts a request. Those that reach no layer may also be `passed`, `unmatched` (it had a key, but no route) or
+    /// `malformed`.
     pub(super) fn request(&self, outcome: &'static str) {
         self.requests.with_label_values(&[outcome]).inc();
     }
@@ -56,6 +65,9 @@ impl GatewayMetrics {
         self.request(report.handled.name());
         if let Some(added) = report.added {
             self.added.observe(added.as_secs_f64());
+        }
+        if report.fallback.is_some() {
+            self.fallbacks.inc();
         }
         if let Some(reply) = report.would {
             self.would_refuse.with_label_values(&[reply]).inc();

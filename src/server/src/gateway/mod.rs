@@ -7,36 +7,34 @@
 
 mod caller;
 mod config;
+mod front;
 mod hops;
 mod metrics;
 mod moving;
 mod proxy;
+mod routes;
 mod serve;
+mod spellings;
 mod target;
 #[cfg(test)]
 mod tests;
 
-pub use config::{GatewayConfig, GatewayLimits, KeyRule, RouteConfig, Unavailable, load};
+pub use caller::CallerConfig;
+pub use config::{GatewayConfig, GatewayLimits, KeyRule, RouteConfig, Unavailable, Unmatched, load};
 
 use crate::http::{self, HttpLimits};
 use crate::server::{affordable, on_signals, start_log};
 use anyhow::Context as _;
-use axum::http::Method;
-use caller::Caller;
-use hapax_client::layer::IdempotencyLayer;
+use front::Front;
 use hapax_client::{Client, ClientConfig, fingerprint};
 use hapax_raft::env::net::TcpListener;
 use metrics::{GatewayHealth, GatewayMetrics};
-use proxy::Proxy;
-use serve::{Front, Route};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use target::Target;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
-use tower_layer::Layer as _;
 
 /// How soon an unresponsive node is skipped: three can be tried within the time of one call.
 const NODE_WITHIN: Duration = Duration::from_millis(700);
@@ -99,7 +97,7 @@ impl Gateway {
         let connections = affordable(config.limits.connections, 2);
         let places = Arc::new(Semaphore::new(usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS)));
         let (stop, stopped) = watch::channel(false);
-        let front = Arc::new(front(config, &client, &metrics)?);
+        let front = Arc::new(Front::new(config, &client, &metrics)?);
         let serving = http::serve(
             figures,
             METRICS_LIMITS,
@@ -160,56 +158,6 @@ fn client_config(config: &GatewayConfig) -> ClientConfig {
         max_executions: usize::try_from(config.limits.connections).unwrap_or(usize::MAX),
         ..ClientConfig::from_list(&config.cluster)
     }
-}
-
-/// The routes, each with a layer with its own settings around the same proxy.
-fn front(config: &GatewayConfig, client: &Client, metrics: &Arc<GatewayMetrics>) -> anyhow::Result<Front> {
-    let proxy = Proxy::new(config.authority().context("backend: is not http://HOST:PORT")?);
-    let caller = Caller::parse(&config.caller).context("caller: is not header:NAME, authorization or one")?;
-    let (tenant, told) = (config.tenant.clone(), Arc::clone(metrics));
-    let mut layer = IdempotencyLayer::new(client.clone(), "http")
-        .caller(move |request| caller.tenant(request, &tenant))
-        .answer_within(config.answer_within())
-        .give_up(config.give_up())
-        .body_memory(usize::try_from(config.limits.body_bytes).unwrap_or(usize::MAX))
-        .watch(move |report| told.report(report));
-    if config.warn {
-        layer = layer.warn();
-    }
-    let mut routes = Vec::new();
-    for route in &config.routes {
-        let target = Target::parse(&route.target).map_err(|why| anyhow::anyhow!("route: match {why}"))?;
-        routes.push(Route {
-            target: Some(target),
-            service: protect(layer.clone(), route)?.layer(proxy.clone()),
-        });
-    }
-    if routes.is_empty() {
-        routes.push(Route { target: None, service: layer.optional_key().layer(proxy.clone()) });
-    }
-    Ok(Front { routes, proxy, metrics: Arc::clone(metrics), crowded: Notify::new() })
-}
-
-fn protect(layer: IdempotencyLayer, route: &RouteConfig) -> anyhow::Result<IdempotencyLayer> {
-    let methods = [Method::POST, Method::PATCH, Method::PUT, Method::DELETE];
-    // The route has already matched the method.
-    let mut layer = layer.operation(&route.operation).methods(methods);
-    if route.key == KeyRule::Optional {
-        layer = layer.optional_key();
-    }
-    if !route.only.is_empty() {
-        layer = layer.only(&route.only);
-    }
-    if !route.ignore.is_empty() {
-        layer = layer.ignore(&route.ignore);
-    }
-    if route.unavailable == Unavailable::Pass {
-        layer = layer.pass_when_unavailable();
-    }
-    for name in &route.keep_headers {
-        layer = layer.keep_header(name.parse().context("route: keep_headers")?);
-    }
-    Ok(layer)
 }
 
 /// Periodically checks whether the cluster answers, and logs changes.

@@ -87,9 +87,7 @@ impl Proxy {
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
             let Some(protocol) = protocol.filter(|_| may_switch) else {
                 let title = "the backend switched to another protocol without being asked";
-                return Problem::new(StatusCode::BAD_GATEWAY, "unavailable", title)
-                    .indefinite()
-                    .into_response();
+                return in_doubt(title);
             };
             answer.headers_mut().insert(UPGRADE, protocol);
             answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
@@ -131,14 +129,21 @@ fn failed(error: &Error) -> Response<Body> {
         let title = "the backend cannot be reached";
         let problem =
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", title).retry_after_ms(1000);
-        let mut answer = problem.into_response();
-        answer.headers_mut().insert(OUTCOME, HeaderValue::from_static("release"));
-        return answer;
+        return stating("release", problem);
     }
     tracing::warn!(error = error as &dyn std::error::Error, "the backend did not answer");
-    Problem::new(StatusCode::BAD_GATEWAY, "unavailable", "the backend did not answer")
-        .indefinite()
-        .into_response()
+    in_doubt("the backend did not answer")
+}
+
+fn in_doubt(title: &str) -> Response<Body> {
+    stating("in_doubt", Problem::new(StatusCode::BAD_GATEWAY, "unavailable", title).indefinite())
+}
+
+/// An answer of the proxy itself states its outcome: what a route says about a status applies only to the backend's.
+fn stating(outcome: &'static str, problem: Problem) -> Response<Body> {
+    let mut answer = problem.into_response();
+    answer.headers_mut().insert(OUTCOME, HeaderValue::from_static(outcome));
+    answer
 }
 
 /// Copies data in both directions until both sides have ended.

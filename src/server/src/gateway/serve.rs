@@ -1,18 +1,12 @@
-//! The gateway's port: accepts connections, and dispatches each request to its route.
+//! The gateway's port: accepts connections, and hands each request to the front.
 //!
 //! Contract: the number of connections, the size of heads and the time for both are limited. A client is disconnected
 //! if it is idle for 75 s, or reads nothing of its answer for 60 s. If the connection limit is reached, the oldest
 //! connection is closed for a new one, as soon as its request has been answered. After a stop, no further connections
 //! or requests are accepted; running requests continue.
 
-use super::hops;
-use super::metrics::GatewayMetrics;
-use super::proxy::Proxy;
-use super::target::Target;
+use super::front::Front;
 use crate::http::Figures as _;
-use axum::http::{Method, Request, Response};
-use hapax_client::layer::{Body, Idempotency};
-use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -24,7 +18,6 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
-use tower_service::Service as _;
 
 /// The time limit for idle clients, and for the head of a request.
 const IDLE: Duration = Duration::from_secs(75);
@@ -41,31 +34,6 @@ const FIRST_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Dispatches requests to the routes.
-pub(super) struct Front {
-    pub(super) routes: Vec<Route>,
-    pub(super) proxy: Proxy,
-    pub(super) metrics: Arc<GatewayMetrics>,
-    /// Asks the longest-waiting connection to yield.
-    pub(super) crowded: Notify,
-}
-
-/// Requests with the same protection.
-pub(super) struct Route {
-    /// `None` for every POST and PATCH.
-    pub(super) target: Option<Target>,
-    pub(super) service: Idempotency<Proxy>,
-}
-
-impl Route {
-    fn matches(&self, method: &Method, path: &str) -> bool {
-        match &self.target {
-            Some(target) => target.matches(method, path),
-            None => [Method::POST, Method::PATCH].contains(method),
-        }
-    }
-}
-
 /// The slot of one connection.
 pub(super) struct Place {
     open: IntGauge,
@@ -75,36 +43,6 @@ pub(super) struct Place {
 impl Drop for Place {
     fn drop(&mut self) {
         self.open.dec();
-    }
-}
-
-impl Front {
-    async fn answer(&self, mut request: Request<Incoming>, place: Arc<Place>) -> Response<Body> {
-        let client_side = hyper::upgrade::on(&mut request);
-        let (mut parts, body) = request.into_parts();
-        let wishes = match hops::take(&mut parts) {
-            Ok(wishes) => wishes,
-            Err(problem) => {
-                self.metrics.request("malformed");
-                return problem.into_response();
-            }
-        };
-        let route = self.routes.iter().find(|route| route.matches(&parts.method, parts.uri.path()));
-        let request = Request::from_parts(parts, Body::new(body));
-        match route.map(|route| route.service.clone()) {
-            // The request's body is read completely, so it cannot switch to another protocol.
-            Some(mut service) => service.call(request).await.unwrap_or_else(|never| match never {}),
-            None => {
-                if !request.method().is_safe() && request.headers().contains_key("idempotency-key") {
-                    // The client expects protection, but no route provides it.
-                    tracing::warn!(method = %request.method(), path = request.uri().path(), "a request with a key matches no route");
-                    self.metrics.request("unmatched");
-                } else {
-                    self.metrics.request("passed");
-                }
-                self.proxy.pass(request, &wishes, client_side, place).await
-            }
-        }
     }
 }
 

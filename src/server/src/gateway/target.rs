@@ -1,14 +1,17 @@
 //! The requests that a route matches: a method, and a path in axum's syntax.
 
+use super::spellings::{Spellings, decode, short};
 use axum::http::Method;
-use std::borrow::Cow;
+use matchit::Router;
 
 /// A method and a path.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     method: Method,
-    /// In lower case.
-    path: matchit::Router<()>,
+    /// As written, in lower case.
+    written: Router<()>,
+    /// Decoded, and also shortened: a route, too, may be written with escapes or a slash at its end.
+    decoded: Vec<Router<()>>,
 }
 
 impl Target {
@@ -28,69 +31,37 @@ impl Target {
         if path.split('/').any(|segment| segment.starts_with([':', '*'])) {
             return Err("has a parameter that is not in braces: {name}, {*rest}".to_owned());
         }
-        let mut router = matchit::Router::new();
-        let malformed = |error| format!("has a malformed path: {error}");
-        let path = path.to_ascii_lowercase();
-        router.insert(&path, ()).map_err(malformed)?;
-        // Protecting all paths below another one includes that path itself; `/{*path}` alone does not match `/`.
-        if let Some((above, _)) = path.split_once("/{*") {
-            router.insert(if above.is_empty() { "/" } else { above }, ()).map_err(malformed)?;
-        }
-        Ok(Self { method, path: router })
+        let written =
+            router(&path.to_ascii_lowercase()).map_err(|why| format!("has a malformed path: {why}"))?;
+        // An escaped brace is text, and not a parameter.
+        let literal = path.to_ascii_lowercase().replace("%7b", "{{").replace("%7d", "}}");
+        let decoded = decode(&literal);
+        let decoded = [short(&decoded), decoded].iter().filter_map(|path| router(path).ok()).collect();
+        Ok(Self { method, written, decoded })
     }
 
-    /// Whether a request matches the route, including paths that many frameworks treat as equivalent: `/charges/`,
-    /// `//charges`, `/Charges`, `/x/../charges`, `/charges;v=1`. Such a request must not bypass its protection.
-    pub(super) fn matches(&self, method: &Method, path: &str) -> bool {
-        let path = plain(path).to_ascii_lowercase();
-        self.method == *method && (self.path.at(&path).is_ok() || self.path.at(&short(&path)).is_ok())
+    /// Whether a request may reach the route's handler: with any of `methods`, and any spelling of its path. Such a
+    /// request must not bypass its protection.
+    pub(super) fn matches(&self, methods: &[Method], path: &Spellings) -> bool {
+        let has = |router: &Router<()>| path.sent.iter().chain(&path.decoded).any(|it| router.at(it).is_ok());
+        methods.contains(&self.method) && (has(&self.written) || self.decoded.iter().any(has))
+    }
+
+    /// Whether a request matches without an override or decoding, though perhaps as `/charges/`, `//charges`,
+    /// `/Charges`, `/x/../charges` or `/charges;v=1`.
+    pub(super) fn matches_as_sent(&self, method: &Method, path: &Spellings) -> bool {
+        self.method == *method && path.sent.iter().any(|it| self.written.at(it).is_ok())
     }
 }
 
-/// Removes empty and dot segments and parameters from a path.
-fn short(path: &str) -> String {
-    let mut kept = Vec::new();
-    for segment in path.split('/') {
-        match segment.split(';').next().unwrap_or_default() {
-            "" | "." => {}
-            ".." => {
-                kept.pop();
-            }
-            name => kept.push(name),
-        }
+fn router(path: &str) -> Result<Router<()>, matchit::InsertError> {
+    let mut router = Router::new();
+    router.insert(path, ())?;
+    // Protecting all paths below another one includes that path itself; `/{*path}` alone does not match `/`.
+    if let Some((above, _)) = path.split_once("/{*") {
+        router.insert(if above.is_empty() { "/" } else { above }, ())?;
     }
-    format!("/{}", kept.join("/"))
-}
-
-/// Decodes unnecessary escapes: `%63harges` means `charges` to a backend (RFC 3986, section 6.2.2.2), and must be
-/// protected like it.
-fn plain(path: &str) -> Cow<'_, str> {
-    if !path.contains('%') {
-        return path.into();
-    }
-    let (mut plain, mut rest) = (String::with_capacity(path.len()), path);
-    while let Some(at) = rest.find('%') {
-        plain.push_str(&rest[..at]);
-        match unreserved(&rest[at..]) {
-            Some(character) => {
-                plain.push(character);
-                rest = &rest[at + 3..];
-            }
-            None => {
-                plain.push('%');
-                rest = &rest[at + 1..];
-            }
-        }
-    }
-    plain.push_str(rest);
-    plain.into()
-}
-
-/// The character of an escape sequence, if it needs no escaping.
-fn unreserved(escape: &str) -> Option<char> {
-    let digits = escape.get(1..3)?;
-    let character = char::from(u8::from_str_radix(digits, 16).ok()?);
-    (character.is_ascii_alphanumeric() || "-._~".contains(character)).then_some(character)
+    Ok(router)
 }
 
 #[cfg(test)]
@@ -100,7 +71,7 @@ mod tests {
     #[test]
     fn paths_match_as_in_axum() {
         let matches = |target: &str, method: Method, path: &str| {
-            Target::parse(target).expect("a target").matches(&method, path)
+            Target::parse(target).expect("a target").matches(&[method], &Spellings::of(path))
         };
         for (target, path, expected) in [
             ("POST /charges", "/charges", true),
@@ -109,7 +80,6 @@ mod tests {
             ("POST /charges", "/x/%2E%2e/charges/.;v=1", true),
             ("POST /charges", "/charges/7", false),
             ("POST /charges", "/%63harges", true),
-            ("POST /charges", "/charges%2F", false),
             ("POST /charges", "/charges%", false),
             ("POST /charges/{id}/refund", "/charges/7/refund", true),
             ("POST /charges/{id}/refund", "/charges/a%2Fb/refund", true),
@@ -123,6 +93,36 @@ mod tests {
             assert_eq!(matches(target, Method::POST, path), expected, "{target} {path}");
         }
         assert!(!matches("PUT /charges", Method::POST, "/charges"));
+    }
+
+    #[test]
+    fn a_path_matches_however_it_is_escaped() {
+        for (target, path) in [
+            ("POST /charges:capture", "/charges%3Acapture"),
+            ("POST /charges:capture", "/charges%253acapture/"),
+            ("POST /charges%3Acapture", "/charges:capture"),
+            ("POST /überweisung", "/%C3%BCberweisung"),
+            ("POST /überweisung", "/%C3%9CBERWEISUNG"),
+            ("POST /%C3%BCberweisung", "/überweisung"),
+            ("POST /a/b", "/a%2Fb"),
+            ("POST /a/b", "/a%5Cb"),
+            ("POST /a/b", "/x%2F..%2Fa%2F%2Fb%2F"),
+            ("POST /a b", "/a%20b"),
+            ("POST /a:b", "/x%2Fy/../a%3Ab"),
+            ("POST /charges/", "/charges"),
+            ("POST /charges/{id}/a:b", "/charges/7%2F8/a%3Ab"),
+            ("POST /charges/{id}/a:b", "/charges/%FF/a%3Ab"),
+        ] {
+            let (parsed, spellings) = (Target::parse(target).expect("a target"), Spellings::of(path));
+            assert!(parsed.matches(&[Method::POST], &spellings), "{target} {path}");
+            assert!(!parsed.matches_as_sent(&Method::POST, &spellings), "{target} {path}");
+        }
+        for (target, path) in
+            [("POST /charges", "/charges.json"), ("POST /%7Bid%7D", "/7"), ("POST /a/b", "/a%3Ab")]
+        {
+            let parsed = Target::parse(target).expect("a target");
+            assert!(!parsed.matches(&[Method::POST], &Spellings::of(path)), "{target} {path}");
+        }
     }
 
     #[test]

@@ -16,6 +16,10 @@ match = "PATCH /charges/{id}"
 key = "optional"
 unavailable = "pass"
 keep_headers = ["x-request-id"]
+drop_headers = ["etag"]
+fingerprint_headers = ["api-version"]
+shed_within_ms = 0
+outcomes = { 409 = "rejected" }
 "#;
 
 fn load(text: &str) -> Result<GatewayConfig, ConfigError> {
@@ -63,9 +67,42 @@ fn every_error_names_its_field() {
         ("\"/amount\"", "\"amount\"", "route[0].only"),
         ("x-request-id", "x request id", "route[1].keep_headers"),
         ("x-request-id", "Set-Cookie", "route[1].keep_headers"),
+        ("\"header:x-merchant\"", "[]", "caller"),
+        ("\"header:x-merchant\"", "7", "caller"),
+        ("\"header:x-merchant\"", "[\"authorization\", \"one\"]", "caller"),
+        ("caller = ", "origins = [\"https://shop.example/\"]\ncaller = ", "origins"),
+        ("caller = ", "unmatched = \"drop\"\ncaller = ", "unmatched"),
+        ("caller = ", "limits.request_bytes = 0\ncaller = ", "limits.request_bytes"),
+        ("caller = ", "limits.request_bytes = 1073741824\ncaller = ", "limits.body_bytes"),
+        ("etag", "Content-Encoding", "route[1].drop_headers"),
+        ("etag", "X-Request-Id", "route[1].drop_headers"),
+        ("api-version", "connection", "route[1].fingerprint_headers"),
+        ("shed_within_ms = 0", "shed_within_ms = 60001", "route[1].shed_within_ms"),
+        ("409 =", "5xx =", "route[1].outcomes"),
+        ("rejected", "refused", "route[1].outcomes"),
         ("caller = ", "leave_ms = 600001\ncaller = ", "leave_ms"),
     ] {
         assert_eq!(faults(from, to), [field], "{to}");
     }
     assert_eq!(faults("caller = \"header:x-merchant\"", ""), ["caller"]);
+}
+
+#[test]
+fn a_list_of_callers_requires_credentials_or_else_its_first_entry() {
+    let tenant = |list: &str, names: &[&str]| {
+        let config = load(&FILE.replace("\"header:x-merchant\"", list)).unwrap();
+        assert_eq!(load(&config.to_toml()).unwrap(), config);
+        let request = names.iter().fold(axum::http::Request::builder(), |it, name| it.header(*name, "m1"));
+        let (request, ()) = request.body(()).unwrap().into_parts();
+        let tenant = caller::Caller::parse(&config.caller).unwrap().tenant(&request, "acme");
+        tenant.ok().map(|tenant| tenant.as_str().to_owned())
+    };
+    let headers = r#"["header:x-merchant", "header:x-account"]"#;
+    assert_eq!(tenant(headers, &["x-merchant"]).unwrap(), "acme/m1");
+    assert_ne!(tenant(headers, &["x-merchant", "x-account"]).unwrap(), "acme/m1");
+    assert_eq!(tenant(headers, &["x-account"]), None);
+    let credentials = r#"["header:x-account", "authorization"]"#;
+    let alone = tenant("\"authorization\"", &["authorization"]).unwrap();
+    assert_eq!(tenant(credentials, &["authorization"]).unwrap(), alone);
+    assert_eq!(tenant(credentials, &["x-account"]), None);
 }

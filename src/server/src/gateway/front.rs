@@ -1,0 +1,129 @@
+//! What becomes of one request: it is refused, protected by its route, answered with the page of a problem, or passed.
+
+use super::config::{GatewayConfig, Unmatched};
+use super::hops::{self, KEY};
+use super::metrics::GatewayMetrics;
+use super::proxy::Proxy;
+use super::routes::{Routes, methods_of};
+use super::serve::Place;
+use anyhow::Context as _;
+use axum::body::Bytes;
+use axum::http::header::{CONTENT_TYPE, EXPECT, ORIGIN};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, Request, Response, StatusCode};
+use hapax_client::Client;
+use hapax_client::layer::{Body, Handled, Origins, PROBLEMS_PATH, Problem, explain};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Incoming;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+use tower_service::Service as _;
+
+/// The time limit for reading the body of a refused request.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
+/// How much of that body is read, bytes.
+const DISCARD_BYTES: usize = 16 << 20;
+
+/// Dispatches requests to the routes.
+pub(super) struct Front {
+    routes: Routes,
+    proxy: Proxy,
+    origins: Origins,
+    unmatched: Unmatched,
+    pub(super) metrics: Arc<GatewayMetrics>,
+    /// Asks the longest-waiting connection to yield.
+    pub(super) crowded: Notify,
+}
+
+impl Front {
+    /// The front of a valid configuration.
+    pub(super) fn new(
+        config: &GatewayConfig,
+        client: &Client,
+        metrics: &Arc<GatewayMetrics>,
+    ) -> anyhow::Result<Self> {
+        let proxy = Proxy::new(config.authority().context("backend: is not http://HOST:PORT")?);
+        Ok(Self {
+            routes: Routes::new(config, client, &proxy, metrics)?,
+            proxy,
+            origins: Origins::new(&config.origins)?,
+            unmatched: config.unmatched,
+            metrics: Arc::clone(metrics),
+            crowded: Notify::new(),
+        })
+    }
+
+    pub(super) async fn answer(&self, request: Request<Incoming>, place: Arc<Place>) -> Response<Body> {
+        let origin = request.headers().get(ORIGIN).cloned();
+        let mut answer = self.dispatch(request, place).await;
+        self.origins.allow(origin.as_ref(), &mut answer);
+        answer
+    }
+
+    async fn dispatch(&self, mut request: Request<Incoming>, place: Arc<Place>) -> Response<Body> {
+        let client_side = hyper::upgrade::on(&mut request);
+        let (mut parts, body) = request.into_parts();
+        let wishes = match hops::take(&mut parts) {
+            Ok(wishes) => wishes,
+            Err(problem) => {
+                self.metrics.request("malformed");
+                return problem.into_response();
+            }
+        };
+        if let Some(page) = page_of(&parts) {
+            return page;
+        }
+        match self.routes.choose(&parts).await {
+            // The request's body is read completely, so it cannot switch to another protocol.
+            Ok(Some(service)) => {
+                let answering = service.clone().call(Request::from_parts(parts, body));
+                return answering.await.unwrap_or_else(|never| match never {});
+            }
+            Ok(None) => {}
+            Err(problem) => {
+                self.metrics.request(Handled::Unavailable.name());
+                return refuse(problem, &parts, body).await;
+            }
+        }
+        // The client expects protection, but no route provides it.
+        if parts.headers.contains_key(KEY) && !methods_of(&parts).iter().all(Method::is_safe) {
+            tracing::warn!(method = %parts.method, path = parts.uri.path(), "a request with a key matches no route");
+            if self.unmatched == Unmatched::Refuse {
+                self.metrics.request(Handled::Refused.name());
+                let title = "the request has a key, but its method and path are not protected";
+                return refuse(Problem::new(StatusCode::BAD_REQUEST, "unmatched", title), &parts, body).await;
+            }
+            self.metrics.request("unmatched");
+        } else {
+            self.metrics.request("passed");
+        }
+        self.proxy.pass(Request::from_parts(parts, Body::new(body)), &wishes, client_side, place).await
+    }
+}
+
+/// Reads the body before it refuses: closing a connection with unread bytes resets it, which may lose the refusal.
+async fn refuse(problem: Problem, request: &Parts, body: Incoming) -> Response<Body> {
+    // A client that sent `Expect` has not sent its body.
+    if !request.headers.contains_key(EXPECT) {
+        let mut body = Limited::new(body, DISCARD_BYTES);
+        let discarding = async { while let Some(Ok(_)) = body.frame().await {} };
+        let _refused_either_way = timeout(DISCARD_TIMEOUT, discarding).await;
+    }
+    problem.into_response()
+}
+
+/// The page that the `type` of a problem links to, if the request asks for one.
+fn page_of(request: &Parts) -> Option<Response<Body>> {
+    let is_read = [Method::GET, Method::HEAD].contains(&request.method);
+    let name = request.uri.path().strip_prefix(PROBLEMS_PATH).filter(|_| is_read)?;
+    let Some(text) = explain(name) else {
+        return Some(
+            Problem::new(StatusCode::NOT_FOUND, "not_found", "no problem has this name").into_response(),
+        );
+    };
+    let mut page = Response::new(Bytes::from(format!("{name}\n\n{text}\n")).into());
+    page.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    Some(page)
+}

@@ -1,0 +1,156 @@
+//! The routes of a gateway, and the choice of one for a request.
+//!
+//! Contract: the first route that matches any spelling of the request applies, with two exceptions.
+//! - A request needs a key if it would need one as sent, or under any of its methods: an override must not lift that.
+//! - Version 0.1 matched only the request as sent, and may have given it to a later route with another operation. A key
+//!   that is in use there stays there, or its retry would run again.
+
+use super::caller::Caller;
+use super::config::{GatewayConfig, KeyRule, RouteConfig, Unavailable};
+use super::hops::KEY;
+use super::metrics::GatewayMetrics;
+use super::proxy::Proxy;
+use super::spellings::Spellings;
+use super::target::Target;
+use anyhow::{Context as _, anyhow};
+use axum::http::Method;
+use axum::http::request::Parts;
+use hapax_client::Client;
+use hapax_client::layer::{Idempotency, IdempotencyLayer, Outcome, Problem, method_overrides};
+use std::sync::Arc;
+use std::time::Duration;
+use tower_layer::Layer as _;
+
+/// The methods that a route may have.
+const METHODS: [Method; 4] = [Method::POST, Method::PATCH, Method::PUT, Method::DELETE];
+
+/// The routes, each with a layer with its own settings around the same proxy.
+pub(super) enum Routes {
+    /// None is configured: every POST and PATCH with a key is protected.
+    Default(Box<Idempotency<Proxy>>),
+    Listed(Vec<Route>),
+}
+
+/// Requests with the same protection.
+pub(super) struct Route {
+    target: Target,
+    operation: String,
+    key: KeyRule,
+    unavailable: Unavailable,
+    service: Idempotency<Proxy>,
+}
+
+impl Routes {
+    /// The routes of a valid configuration.
+    pub(super) fn new(
+        config: &GatewayConfig,
+        client: &Client,
+        proxy: &Proxy,
+        metrics: &Arc<GatewayMetrics>,
+    ) -> anyhow::Result<Self> {
+        let caller = Caller::parse(&config.caller).map_err(|why| anyhow!("caller: {why}"))?;
+        let (tenant, metrics) = (config.tenant.clone(), Arc::clone(metrics));
+        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        let mut layer = IdempotencyLayer::new(client.clone(), "http")
+            .caller(move |request| caller.tenant(request, &tenant))
+            .answer_within(config.answer_within())
+            .give_up(config.give_up())
+            .shed_within(Duration::from_millis(config.shed_within_ms))
+            .body_memory(size(config.limits.body_bytes))
+            .request_bytes(size(config.limits.request_bytes))
+            .watch(move |report| metrics.report(report));
+        if config.warn {
+            layer = layer.warn();
+        }
+        if config.routes.is_empty() {
+            return Ok(Self::Default(Box::new(layer.optional_key().layer(proxy.clone()))));
+        }
+        let route = |route: &RouteConfig| {
+            Ok(Route {
+                target: Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?,
+                operation: route.operation.clone(),
+                key: route.key,
+                unavailable: route.unavailable,
+                service: protect(layer.clone(), route)?.layer(proxy.clone()),
+            })
+        };
+        config.routes.iter().map(route).collect::<anyhow::Result<_>>().map(Self::Listed)
+    }
+
+    /// The service that protects a request; `None` if it matches no route.
+    ///
+    /// # Errors
+    /// The refusal of a request whose route depends on a cluster that does not answer.
+    pub(super) async fn choose(&self, request: &Parts) -> Result<Option<&Idempotency<Proxy>>, Problem> {
+        let methods = methods_of(request);
+        let routes = match self {
+            Self::Listed(routes) => routes,
+            Self::Default(service) => {
+                let is_protected = methods.contains(&Method::POST) || methods.contains(&Method::PATCH);
+                return Ok(is_protected.then_some(&**service));
+            }
+        };
+        if !methods.iter().any(|method| METHODS.contains(method)) {
+            return Ok(None);
+        }
+        let path = Spellings::of(request.uri.path());
+        let first_for = |methods: &[Method]| routes.iter().find(|it| it.target.matches(methods, &path));
+        let Some(first) = first_for(&methods) else { return Ok(None) };
+        let as_sent = routes.iter().find(|it| it.target.matches_as_sent(&request.method, &path));
+        if !request.headers.contains_key(KEY) {
+            let each =
+                METHODS.into_iter().filter(|it| methods.contains(it)).filter_map(|it| first_for(&[it]));
+            let required = each.chain(as_sent).find(|route| route.key == KeyRule::Required);
+            return Ok(Some(&required.unwrap_or(first).service));
+        }
+        if let Some(earlier) = as_sent.filter(|it| it.operation != first.operation) {
+            match earlier.service.has_key_of(request).await {
+                Ok(true) => return Ok(Some(&earlier.service)),
+                Err(problem) if first.unavailable == Unavailable::Refuse => return Err(problem),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        Ok(Some(&first.service))
+    }
+}
+
+/// The methods that a backend may run a request as: its own, and its overrides.
+pub(super) fn methods_of(request: &Parts) -> Vec<Method> {
+    let mut methods = method_overrides(request);
+    methods.push(request.method.clone());
+    methods
+}
+
+fn protect(layer: IdempotencyLayer, route: &RouteConfig) -> anyhow::Result<IdempotencyLayer> {
+    // The route has already matched the method.
+    let mut layer = layer.operation(&route.operation).methods(METHODS);
+    if route.key == KeyRule::Optional {
+        layer = layer.optional_key();
+    }
+    if !route.only.is_empty() {
+        layer = layer.only(&route.only);
+    }
+    if !route.ignore.is_empty() {
+        layer = layer.ignore(&route.ignore);
+    }
+    if route.unavailable == Unavailable::Pass {
+        layer = layer.pass_when_unavailable();
+    }
+    if let Some(ms) = route.shed_within_ms {
+        layer = layer.shed_within(Duration::from_millis(ms));
+    }
+    for (status, name) in &route.outcomes {
+        let outcome = Outcome::by_name(name).context("route: outcomes")?;
+        layer = layer.outcome(status.parse().context("route: outcomes")?, outcome);
+    }
+    for name in &route.fingerprint_headers {
+        layer = layer.fingerprint_header(name.parse().context("route: fingerprint_headers")?);
+    }
+    for name in &route.keep_headers {
+        layer = layer.keep_header(name.parse().context("route: keep_headers")?);
+    }
+    for name in &route.drop_headers {
+        layer = layer.drop_header(name.parse().context("route: drop_headers")?);
+    }
+    Ok(layer)
+}
