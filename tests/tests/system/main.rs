@@ -15,6 +15,7 @@ mod five_nodes;
 mod flipped_bits;
 mod gateway;
 mod gateway_backends;
+mod gateway_routes;
 mod hanging_up;
 mod http_api;
 mod http_layer;

@@ -8,6 +8,8 @@ mod holder;
 mod layer;
 #[cfg(feature = "tower")]
 mod layer_losses;
+#[cfg(feature = "tower")]
+mod layer_requests;
 mod leaving;
 mod losing;
 mod model;
