@@ -22,9 +22,9 @@ limits.request_bytes = 100
 
 const ROUTES: &str = r#"
 [[route]]
-match = "POST /v1/charges:capture"
+match     = "POST /v1/charges:capture"
 operation = "capture"
-ignore = ["/sent"]
+ignore    = ["/sent"]
 fingerprint_headers = ["api-version"]
 drop_headers = ["etag"]
 
