@@ -36,7 +36,12 @@ impl Customer<'_> {
     /// Four requests at least.
     pub(super) async fn buy(&self, rng: &mut Rng) -> Result<Ended> {
         let answers = match rng.below(4) {
-            0 => try_join_all((0..3).map(|_| self.insist())).await?,
+            0 => {
+                let mut answers = try_join_all((0..3).map(|_| self.insist())).await?;
+                // They were sent at once, so any of them may have been answered first.
+                answers.sort_by_key(|answer| matches!(answer, Ended::Receipt(_)));
+                answers
+            }
             1 => {
                 self.hang_up(rng.span(0, 15)).await;
                 vec![self.insist().await?, self.insist().await?]
@@ -49,10 +54,10 @@ impl Customer<'_> {
             _ => vec![self.insist().await?, self.insist().await?, self.insist().await?],
         };
         let last = self.insist().await?;
-        for answer in &answers {
+        // A holder whose lease lapsed may still report its outcome: doubt may end in a receipt, but never follow one.
+        for answer in answers.iter().skip_while(|answer| matches!(answer, Ended::InDoubt)) {
             match (answer, &last) {
                 (Ended::Receipt(answer), Ended::Receipt(last)) if answer.is_same_as(last) => {}
-                (Ended::InDoubt, Ended::InDoubt) => {}
                 _ => bail!("order {} got {answer:?} and then {last:?}", self.number),
             }
         }
