@@ -169,12 +169,16 @@ pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Identity>, IdentityErr
     decode(&bytes, path).map(Some)
 }
 
+/// Whether an entry with this name shows that a directory is not new.
+#[must_use]
+pub fn is_data(name: &str) -> bool {
+    // The directory may be the mount point of a new disk.
+    name != "lost+found" && name != LOCK_NAME && !name.starts_with(FILE_NAME)
+}
+
 fn create(disk: &dyn Disk, dir: &Path, expected: Expected) -> Result<Identity, IdentityError> {
     let names = disk.list(dir).map_err(io_error("list the data directory"))?;
-    // The directory may be the mount point of a new disk.
-    let others =
-        names.iter().any(|name| name != "lost+found" && name != LOCK_NAME && !name.starts_with(FILE_NAME));
-    if others {
+    if names.iter().any(|name| is_data(name)) {
         return Err(IdentityError::Missing(dir.to_owned()));
     }
     let node_id = expected.node_id.unwrap_or(expected.fresh_node_id);

@@ -100,6 +100,7 @@ impl FjallEngine {
         let database = guarded("open the database", || {
             Database::builder(dir)
                 .cache_size(config.block_cache_bytes)
+                .max_cached_files(Some(config.open_files))
                 .max_journaling_size(config.journal_bytes.max(64 << 20))
                 .worker_threads_unchecked(config.worker_threads)
                 .with_compaction_filter_factories(Arc::new(move |name| {

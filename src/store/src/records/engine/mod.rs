@@ -206,6 +206,8 @@ pub struct EngineConfig {
     /// The number of threads that flush and compact (fjall). With 0 neither happens, for opening a store only to
     /// inspect it.
     pub worker_threads: usize,
+    /// The number of tables whose files are kept open (fjall).
+    pub open_files: usize,
 }
 
 impl Default for EngineConfig {
@@ -216,6 +218,7 @@ impl Default for EngineConfig {
             table_bytes_min: 4 << 20,
             journal_bytes: 128 << 20,
             worker_threads: 2,
+            open_files: 900,
         }
     }
 }

@@ -37,6 +37,7 @@ pub(crate) fn config(kind: EngineKind) -> RecordConfig {
         table_bytes_min: 8 << 10,
         journal_bytes: 64 << 20,
         worker_threads: 1,
+        open_files: 16,
     };
     RecordConfig { kind, engine, batch_ms: 500, cache_bytes_max: 64 << 10, ..RecordConfig::default() }
 }
