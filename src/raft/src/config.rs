@@ -146,6 +146,8 @@ pub struct NodeLimits {
     /// Log entries kept below the applied index, so that a follower that was away for a while catches up from the log
     /// instead of a snapshot.
     pub log_kept_entries: u64,
+    /// Sockets of the peer port; each node has two connections.
+    pub peer_port: crate::arrivals::PortLimits,
 }
 
 impl Default for NodeLimits {
@@ -158,6 +160,7 @@ impl Default for NodeLimits {
             payload_bytes_per_node: 256 << 20,
             peer_queue_bytes: 64 << 20,
             log_kept_entries: 20_000,
+            peer_port: crate::arrivals::PortLimits::of(256),
         }
     }
 }

@@ -16,12 +16,13 @@
 //! | [`task`] | starting tasks |
 //! | [`atomic_file`] | small files, replaced as a whole |
 //! | [`security`] | authentication and access rights |
-//! | [`greetings`], [`usage`] | limits for connections and clients |
+//! | [`arrivals`], [`greetings`], [`usage`] | limits for connections and clients |
 //! | [`peer`] | communication between nodes: links, the acceptor, openraft's network |
 //! | [`mod@env`] | the only access to clocks, randomness and sockets |
 //!
 //! openraft stays inside this crate: its types are named in [`types`], and its bytes never reach a disk or a peer.
 
+pub mod arrivals;
 pub mod atomic_file;
 pub mod call;
 pub mod codec;

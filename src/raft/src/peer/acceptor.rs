@@ -3,6 +3,7 @@
 //! A peer of another cluster, or without a common version, is refused with the reason. Until a router is attached, only
 //! the roster is served.
 
+use crate::arrivals::{Arrival, Arrivals, PortLimits};
 use crate::config::NodeConfig;
 use crate::env::Env;
 use crate::env::net::{Stream, TcpListener, TcpStream};
@@ -26,9 +27,6 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-/// Maximum number of connections from peers; each node has two.
-const CONNECTIONS: usize = 256;
-
 /// The peer port.
 pub struct PeerAcceptor {
     host: Arc<Host>,
@@ -41,7 +39,7 @@ impl PeerAcceptor {
     pub fn start(listener: TcpListener, config: &NodeConfig, env: Env, lives: Arc<Lives>) -> Arc<Self> {
         let host = Arc::new(Host::new(Introduction::of(config), env, lives));
         let acceptor = Arc::new(Self { host, stop: StopFlag::new() });
-        crate::task::spawn(Arc::clone(&acceptor).accept(listener));
+        crate::task::spawn(Arc::clone(&acceptor).accept(listener, config.limits.peer_port));
         acceptor
     }
 
@@ -56,21 +54,22 @@ impl PeerAcceptor {
         self.stop.raise();
     }
 
-    async fn accept(self: Arc<Self>, listener: TcpListener) {
-        let (places, greetings) = (Arc::new(Semaphore::new(CONNECTIONS)), Greetings::new());
+    async fn accept(self: Arc<Self>, listener: TcpListener, limits: PortLimits) {
+        let (places, greetings) = (Arc::new(Semaphore::new(limits.connections)), Greetings::new());
+        let mut arrivals = Arrivals::new(limits.arrivals);
         let mut stop = self.stop.subscribe();
         loop {
             tokio::select! {
                 () = stop.wait() => return,
                 accepted = listener.accept() => match accepted {
                     Ok((stream, from)) => {
-                        let acceptor = Arc::clone(&self);
+                        let (acceptor, arrival) = (Arc::clone(&self), arrivals.take().await);
                         let (places, greetings) = (Arc::clone(&places), Arc::clone(&greetings));
                         let mut stop = self.stop.subscribe();
                         crate::task::spawn(async move {
                             tokio::select! {
                                 () = stop.wait() => {}
-                                () = acceptor.welcome((stream, from), &greetings, places) => {}
+                                () = acceptor.welcome((stream, from, arrival), &greetings, places) => {}
                             }
                         });
                     }
@@ -86,14 +85,14 @@ impl PeerAcceptor {
 
     async fn welcome(
         self: Arc<Self>,
-        (stream, from): (TcpStream, SocketAddr),
+        (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
         greetings: &Arc<Greetings>,
         places: Arc<Semaphore>,
     ) {
         let handshake = async {
             Some(timeout(Duration::from_millis(limits::HANDSHAKE_MS), self.greet(stream, from)).await)
         };
-        let Some(handshake) = greetings.greet(from.ip(), handshake).await else { return };
+        let Some(handshake) = arrival.admit(greetings.greet(from.ip(), handshake)).await else { return };
         let Ok(_place) = places.try_acquire() else { return };
         let result = match handshake {
             Ok(Ok((stream, decoder, hello))) => {
