@@ -33,6 +33,11 @@ impl Error {
         }
     }
 
+    /// A node whose certificate has expired. Another node may work.
+    pub(crate) fn expired_node(text: String) -> Self {
+        Self { field: Some("certificate".to_owned()), ..Self::definite(ErrorCode::Unavailable, text) }
+    }
+
     pub(crate) fn too_large(field: &str, limit_bytes: usize) -> Self {
         let text = format!("{field} has more than {limit_bytes} bytes");
         Self { field: Some(field.to_owned()), ..Self::definite(ErrorCode::TooLarge, text) }
@@ -95,7 +100,8 @@ impl Error {
         &self.text
     }
 
-    /// The field at fault, for `invalid` and `too_large`.
+    /// The field at fault, for `invalid` and `too_large`; `certificate` for a node that is `unavailable` because its
+    /// certificate has expired.
     #[must_use]
     pub fn field(&self) -> Option<&str> {
         self.field.as_deref()

@@ -58,6 +58,9 @@ impl Certificates {
         }
         // A node without TLS answers with a frame, or not at all.
         let failed = |error: io::Error| {
+            if hapax_tls::is_expiry(&error) {
+                return error;
+            }
             io::Error::new(
                 error.kind(),
                 format!("no secure connection ({error}); does the node have security.dir?"),

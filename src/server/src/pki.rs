@@ -8,7 +8,7 @@ use crate::config::ClusterSection;
 use anyhow::{Context as _, bail};
 use hapax_core::access::{AccessTable, ClientTable, is_client_name};
 use hapax_tls::authority::{Authority, Issued};
-use hapax_tls::{CA_FILE, CERTIFICATE_FILE, Identity, KEY_FILE, Kind};
+use hapax_tls::{ANY_NODE, CA_FILE, CERTIFICATE_FILE, Identity, KEY_FILE, Kind};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write as _;
@@ -116,7 +116,7 @@ pub(crate) fn issue(
     dir: &Path,
     (days, now_s): (u64, u64),
 ) -> anyhow::Result<()> {
-    if !is_client_name(name) {
+    if !is_client_name(name) && (kind, name) != (Kind::Node, ANY_NODE) {
         bail!("{name:?} is not a valid name: 1 to 64 of a-z 0-9 . _ -");
     }
     let wanted = Identity { cluster: authority.cluster(), kind, name: name.to_owned() };

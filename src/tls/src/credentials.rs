@@ -77,7 +77,8 @@ impl Credentials {
         }
         let chain = certificates("own.crt", &files.certificate)?;
         let certificate = chain.first().ok_or_else(|| wrong("own.crt", "has no certificate"))?;
-        let why = "the certificate has no name of the form hapax://CLUSTER/client/NAME or hapax://CLUSTER/node/NAME";
+        let why = "the certificate has no name of the form hapax://CLUSTER/client/NAME or hapax://CLUSTER/node/NAME, \
+                   or more than one that begins with hapax://";
         let identity = Identity::of(certificate).ok_or_else(|| wrong("own.crt", why))?;
         let (expires_s, digest) = (chain.iter().map(expires_s_of).min().unwrap_or(0), digest(certificate));
         let key =

@@ -1,4 +1,5 @@
-//! A security directory: `ca.crt`, `own.crt`, `own.key`.
+//! A security directory: `ca.crt`, `own.crt`, `own.key`; or `tls.crt` and `tls.key` for the last two, as in a
+//! Kubernetes secret.
 
 use crate::credentials::CredentialsError;
 use std::path::{Path, PathBuf};
@@ -9,6 +10,9 @@ pub const CA_FILE: &str = "ca.crt";
 pub const CERTIFICATE_FILE: &str = "own.crt";
 /// The private key of the own certificate.
 pub const KEY_FILE: &str = "own.key";
+
+/// The names that count if there is no [`CERTIFICATE_FILE`].
+const OTHER_NAMES: (&str, &str) = ("tls.crt", "tls.key");
 
 /// The maximum size of a file in a security directory.
 const FILE_BYTES: u64 = 1 << 20;
@@ -35,18 +39,26 @@ impl Directory {
         Self(path.into())
     }
 
+    /// The names of the own certificate and its key in this directory.
+    #[must_use]
+    pub fn names(&self) -> (&'static str, &'static str) {
+        let has = |name| self.0.join(name).exists();
+        if !has(CERTIFICATE_FILE) && has(OTHER_NAMES.0) { OTHER_NAMES } else { (CERTIFICATE_FILE, KEY_FILE) }
+    }
+
     /// Reads all three files.
     ///
     /// # Errors
     /// [`CredentialsError::Read`], and [`CredentialsError::Exposed`] if every user of the machine can read the key.
     pub fn read(&self) -> Result<Files, CredentialsError> {
-        let key = self.0.join(KEY_FILE);
+        let (certificate, key) = self.names();
+        let key = self.0.join(key);
         if is_exposed(&key) {
             return Err(CredentialsError::Exposed { path: key });
         }
         Ok(Files {
             ca: read(&self.0.join(CA_FILE))?,
-            certificate: read(&self.0.join(CERTIFICATE_FILE))?,
+            certificate: read(&self.0.join(certificate))?,
             key: read(&key)?,
         })
     }

@@ -20,9 +20,12 @@ pub struct Identity {
     pub cluster: [u8; 16],
     /// Client or node.
     pub kind: Kind,
-    /// The name, 1–64 of `a-z 0-9 . _ -`.
+    /// The name, 1–64 of `a-z 0-9 . _ -`; for a node also [`ANY_NODE`].
     pub name: String,
 }
+
+/// The name in a certificate that serves every node of its cluster.
+pub const ANY_NODE: &str = "*";
 
 const SCHEME: &str = "hapax://";
 
@@ -40,6 +43,7 @@ impl Identity {
         };
         let is_name = (1..=64).contains(&name.len())
             && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-'));
+        let is_name = is_name || (kind == Kind::Node && name == ANY_NODE);
         let is_hex =
             cluster.len() == 32 && cluster.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
         if parts.next().is_some() || !is_name || !is_hex {
@@ -47,6 +51,12 @@ impl Identity {
         }
         let cluster = u128::from_str_radix(cluster, 16).ok()?.to_be_bytes();
         Some(Self { cluster, kind, name: name.to_owned() })
+    }
+
+    /// Whether its holder may act as the node with this name.
+    #[must_use]
+    pub fn is_node(&self, name: &str) -> bool {
+        self.kind == Kind::Node && (self.name == name || self.name == ANY_NODE)
     }
 
     /// The identity in a certificate; `None` unless it has exactly one URI that starts with `hapax://`.
@@ -72,6 +82,15 @@ impl fmt::Display for Identity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_nodes_have_a_name_for_all() {
+        let parse = |rest: &str| Identity::parse(&format!("hapax://{}/{rest}", "07".repeat(16)));
+        let is_node = |rest| parse(rest).map(|identity| identity.is_node("node-1"));
+        assert_eq!(["node/*", "node/node-1"].map(is_node), [Some(true); 2]);
+        assert_eq!(["node/node-2", "client/node-1"].map(is_node), [Some(false); 2]);
+        assert_eq!(["client/*", "node/node-*", "node/**"].map(is_node), [None; 3]);
+    }
 
     #[test]
     fn a_name_is_taken_whole_or_not_at_all() {

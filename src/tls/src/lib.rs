@@ -5,13 +5,14 @@
 //! would skip the check of the certificate. This crate knows nothing about what a client may do.
 //!
 //! A certificate identifies a client or a node by one URI, `hapax://CLUSTER/client/NAME` or
-//! `hapax://CLUSTER/node/NAME`. Subject, common name and DNS names are ignored: a connection to a node's port needs
-//! some node of the cluster, not a certain host.
+//! `hapax://CLUSTER/node/NAME`; `hapax://CLUSTER/node/*` serves any node. Subject, common name and DNS names are
+//! ignored: a connection to a node's port needs some node of the cluster, not a certain host.
 
 #[cfg(feature = "authority")]
 pub mod authority;
 mod credentials;
 mod directory;
+mod expiry;
 mod identity;
 mod stream;
 mod tls;
@@ -20,9 +21,10 @@ mod wall_clock;
 
 pub use credentials::{Credentials, CredentialsError, identity_in};
 pub use directory::{CA_FILE, CERTIFICATE_FILE, Directory, Files, KEY_FILE};
-pub use identity::{Identity, Kind};
+pub use expiry::EXPIRY_WARNING_S;
+pub use identity::{ANY_NODE, Identity, Kind};
 pub use stream::Stream;
-pub use tls::{Peer, Port, Tls, refusal_of};
+pub use tls::{Peer, Port, Tls, is_expiry, refusal_of};
 pub use wall_clock::wall_clock;
 
 pub use rustls::pki_types::UnixTime;

@@ -2,6 +2,7 @@
 
 use crate::credentials::{Credentials, CredentialsError, digest, expires_s};
 use crate::directory::Files;
+use crate::expiry::is_expired;
 use crate::identity::{Identity, Kind};
 use crate::stream::{Stream, buffered};
 use crate::verifier::Verifier;
@@ -28,12 +29,14 @@ pub enum Port {
     Client,
     /// Other nodes, always with a certificate.
     Peer,
-    /// HTTP: the API, metrics and health.
+    /// HTTP/1.1: metrics and health. The API accepts such a connection, too.
     Http,
+    /// The HTTP API, which prefers HTTP/2.
+    Api,
 }
 
 impl Port {
-    const ALL: [Self; 3] = [Self::Client, Self::Peer, Self::Http];
+    const ALL: [Self; 4] = [Self::Client, Self::Peer, Self::Http, Self::Api];
 
     /// `client`, `peer` or `http`.
     #[must_use]
@@ -41,7 +44,7 @@ impl Port {
         match self {
             Self::Client => "client",
             Self::Peer => "peer",
-            Self::Http => "http",
+            Self::Http | Self::Api => "http",
         }
     }
 
@@ -51,6 +54,7 @@ impl Port {
             Self::Client => b"hapax",
             Self::Peer => b"hapax-peer",
             Self::Http => b"http/1.1",
+            Self::Api => b"h2",
         }
     }
 }
@@ -91,8 +95,8 @@ impl Peer {
 /// The handshake configurations for one set of credentials.
 struct Configs {
     credentials: Arc<Credentials>,
-    accept: [Arc<ServerConfig>; 3],
-    dial: [Arc<ClientConfig>; 3],
+    accept: [Arc<ServerConfig>; 4],
+    dial: [Arc<ClientConfig>; 4],
     clients: Arc<Verifier>,
     nodes: Arc<Verifier>,
 }
@@ -152,7 +156,7 @@ impl Tls {
         let stream = TlsAcceptor::from(config).accept(buffered(stream)).await?;
         let session = stream.get_ref().1;
         // The library accepts peers that request no protocol at all. HTTP tools may do that.
-        if port != Port::Http && session.alpn_protocol() != Some(port.protocol()) {
+        if !matches!(port, Port::Http | Port::Api) && session.alpn_protocol() != Some(port.protocol()) {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 "the client did not request this port's protocol",
@@ -224,7 +228,12 @@ impl Tls {
         let any = ServerName::try_from("node.hapax.invalid").map_err(|error| wrong(error.to_string()))?;
         let dialled = configs.nodes.verify_server_cert(own, others, &any, &[], now).map(drop);
         let dials = configs.nodes.verify_client_cert(own, others, now).map(drop);
-        dialled.and(dials).map_err(|error| wrong(error.to_string()))
+        dialled.and(dials).map_err(|error| match error {
+            rustls::Error::InvalidCertificate(
+                CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
+            ) => wrong(format!("{error}; a node needs both serverAuth and clientAuth")),
+            error => wrong(error.to_string()),
+        })
     }
 
     /// The clock used to check certificates.
@@ -268,6 +277,9 @@ impl Configs {
                 .with_client_cert_verifier(Arc::clone(verifier) as _)
                 .with_cert_resolver(own());
             config.alpn_protocols = vec![port.protocol().to_vec()];
+            if port == Port::Api {
+                config.alpn_protocols.push(Port::Http.protocol().to_vec());
+            }
             // A resumed session would skip the check of its certificate.
             config.session_storage = Arc::new(NoServerSessionStorage {});
             config.send_tls13_tickets = 0;
@@ -285,10 +297,10 @@ impl Configs {
             config.enable_sni = false;
             Ok(Arc::new(config))
         };
-        let [client, peer, http] = Port::ALL;
+        let [client, peer, http, api] = Port::ALL;
         Ok(Self {
-            accept: [accept(client)?, accept(peer)?, accept(http)?],
-            dial: [dial(client)?, dial(peer)?, dial(http)?],
+            accept: [accept(client)?, accept(peer)?, accept(http)?, accept(api)?],
+            dial: [dial(client)?, dial(peer)?, dial(http)?, dial(api)?],
             credentials,
             clients,
             nodes: peers,
@@ -296,11 +308,25 @@ impl Configs {
     }
 }
 
-/// The library has no specific error for a wrong name.
+/// The error of [`Tls::dial`] if the other side's certificate has expired.
+#[derive(Debug, thiserror::Error)]
+#[error("the node's certificate has expired")]
+struct Expired;
+
+/// Whether [`Tls::dial`] failed because the node's certificate has expired.
+#[must_use]
+pub fn is_expiry(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|error| error.is::<Expired>())
+}
+
+/// The library has no specific error for a wrong name, and gives times as seconds since 1970.
 fn explain(error: io::Error) -> io::Error {
     const WRONG_NAME: rustls::Error =
         rustls::Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure);
     let found = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());
+    if found.is_some_and(is_expired) {
+        return io::Error::new(io::ErrorKind::InvalidData, Expired);
+    }
     if found == Some(&WRONG_NAME) {
         return io::Error::new(
             io::ErrorKind::InvalidData,

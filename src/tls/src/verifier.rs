@@ -1,6 +1,7 @@
 //! Verification of the peer's certificate: signed by a trusted authority, currently valid, for the right use, and with
 //! the identity of a client or node of this cluster.
 
+use crate::expiry::ExpiryLog;
 use crate::identity::{Identity, Kind};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
@@ -24,6 +25,7 @@ pub(crate) struct Verifier {
     roots: Arc<RootCertStore>,
     clients: Arc<dyn ClientCertVerifier>,
     provider: Arc<CryptoProvider>,
+    expiry: ExpiryLog,
 }
 
 impl Verifier {
@@ -35,7 +37,15 @@ impl Verifier {
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), Arc::clone(provider)).build()?;
         let (roots, provider) = (Arc::clone(roots), Arc::clone(provider));
-        Ok(Arc::new(Self { cluster, kind, is_mandatory, roots, clients, provider }))
+        Ok(Arc::new(Self {
+            cluster,
+            kind,
+            is_mandatory,
+            roots,
+            clients,
+            provider,
+            expiry: ExpiryLog::default(),
+        }))
     }
 
     fn check_name(&self, certificate: &CertificateDer<'_>) -> Result<(), Error> {
@@ -61,9 +71,10 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.clients.verify_client_cert(end_entity, intermediates, now)?;
-        self.check_name(end_entity)?;
-        Ok(verified)
+        let verified = self.clients.verify_client_cert(end_entity, intermediates, now);
+        let verified = verified.and_then(|verified| self.check_name(end_entity).map(|()| verified));
+        self.expiry.note(end_entity, verified.as_ref().err(), now);
+        verified
     }
 
     fn verify_tls12_signature(
@@ -102,7 +113,8 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let parsed = ParsedCertificate::try_from(end_entity)?;
         let algorithms = self.provider.signature_verification_algorithms.all;
-        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)?;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)
+            .inspect_err(|error| self.expiry.note(end_entity, Some(error), now))?;
         self.check_name(end_entity)?;
         Ok(ServerCertVerified::assertion())
     }

@@ -4,16 +4,17 @@ use super::exit::Exit;
 use super::render::{Screen, utc};
 use crate::config;
 use crate::pki;
-use anyhow::Context as _;
+use anyhow::ensure;
 use clap::{Args, Subcommand};
 use hapax_raft::env::Env;
-use hapax_tls::{Credentials, Directory, Kind};
+use hapax_tls::{ANY_NODE, Credentials, Directory, Kind};
 use std::path::PathBuf;
 
 /// Create the certificates of a cluster
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
-A security directory contains ca.crt, own.crt and own.key; a node's also access.toml, which grants roles.
+A security directory contains ca.crt, own.crt and own.key (or tls.crt and tls.key); a node's also access.toml,
+which grants roles.
 
 Examples:
   hapax cert init --config node-1.toml --out pki
@@ -51,7 +52,7 @@ enum CertCommand {
     },
     /// Create or renew a node's certificate
     Node {
-        /// Its name in [cluster]
+        /// Its name in [cluster], or '*' for one certificate that serves every node
         name: String,
         /// The configuration of any node, for the addresses under which HTTP tools reach this one
         #[arg(long, value_name = "FILE", required_unless_present = "host")]
@@ -126,10 +127,14 @@ impl CertArgs {
                 hosts.extend_from_slice(host);
                 if let Some(config) = config {
                     let (cluster, _) = config::cluster_of(config)?;
-                    let node = cluster.nodes.iter().find(|node| node.name == *name);
-                    let node = node.with_context(|| format!("{} has no node {name}", config.display()))?;
-                    hosts.extend(pki::hosts(name, &node.client, &node.peer));
+                    let nodes: Vec<_> =
+                        cluster.nodes.iter().filter(|node| node.name == *name || name == ANY_NODE).collect();
+                    ensure!(!nodes.is_empty(), "{} has no node {name}", config.display());
+                    hosts.extend(
+                        nodes.iter().flat_map(|node| pki::hosts(&node.name, &node.client, &node.peer)),
+                    );
                 }
+                hosts.retain(|host| host != ANY_NODE);
                 hosts.sort();
                 hosts.dedup();
                 issue(by, (Kind::Node, name), &hosts)?;

@@ -66,6 +66,19 @@ impl Identified {
         Origin { from: self.from, certificate: self.peer.as_ref().map(|peer| peer.digest) }
     }
 
+    /// Counts one request against this caller's rate.
+    ///
+    /// # Errors
+    /// `overloaded`, definite, if it is beyond the rate.
+    pub(crate) fn count_request(&self, security: &Security) -> Result<(), Refusal> {
+        match (security.usage(&self.principal), security.access().rate(&self.principal)) {
+            (Some(usage), Some(rate)) if usage.may_call(1, rate, tokio::time::Instant::now()) == 0 => {
+                Err(Refusal::definite(ErrorCode::Overloaded, OVER_RATE))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Completes when this caller would no longer be accepted, or has lost permissions; returns the reason. Never
     /// completes on a node without security.
     pub(crate) async fn until_distrusted(self, security: Arc<Security>) -> Refusal {

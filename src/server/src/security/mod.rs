@@ -2,10 +2,11 @@
 //!
 //! Contract: the directory is read every 5 s. If two consecutive readings are identical and valid, they replace the
 //! current state; otherwise the old state is kept, and a metric shows that. After a change, all open connections are
-//! checked again.
+//! checked again. The end of the certificates in use is logged ahead.
 
 mod callers;
 mod contents;
+mod expiry;
 
 pub(crate) use callers::{Identified, OVER_RATE, identify};
 
@@ -15,9 +16,10 @@ use crate::metrics::{Families, Kind as MetricKind};
 use crate::values::show_hex;
 use anyhow::{Context as _, bail};
 use contents::Contents;
+use expiry::Report;
 use hapax_raft::env::{self, Env};
 use hapax_raft::security::{Denials, Denied, Security};
-use hapax_tls::{Kind, TimeProvider, Tls};
+use hapax_tls::{CA_FILE, CERTIFICATE_FILE, Directory, Kind, TimeProvider, Tls};
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
@@ -39,6 +41,8 @@ pub(crate) struct SecurityDir {
     in_force: Mutex<Contents>,
     /// Why the newest files are not in use.
     failure: Mutex<Option<String>>,
+    /// The current reports of expiry, which are logged already.
+    reported: Mutex<Vec<Report>>,
 }
 
 /// The audit log, set once this process has locked the data directory. Until then nothing is served, and refusals are
@@ -76,7 +80,7 @@ impl SecurityDir {
         // Clients use a variable with the same name.
         let by =
             if std::env::var_os("HAPAX_SECURITY_DIR").is_some() { " (of HAPAX_SECURITY_DIR)" } else { "" };
-        let within = || format!("security.dir: {}{by}", path.display());
+        let within = || format!("security.dir: {}{by}{}", path.display(), other_names(path));
         let contents = Contents::read(path).with_context(within)?;
         let access = contents.access().with_context(within)?;
         let tls = Arc::new(Tls::new(&contents.files, wall_clock(env)).with_context(within)?);
@@ -85,8 +89,8 @@ impl SecurityDir {
         let audit = Arc::new(Late::default());
         let security = Security::new(Arc::clone(&tls), access, Arc::<Late>::clone(&audit));
         let (in_force, failure) = (Mutex::new(contents), Mutex::default());
-        let path = path.clone();
-        Ok(Some(Arc::new(Self { path, node, cluster, security, tls, audit, in_force, failure })))
+        let (path, reported) = (path.clone(), Mutex::default());
+        Ok(Some(Arc::new(Self { path, node, cluster, security, tls, audit, in_force, failure, reported })))
     }
 
     /// The state used by the node's ports.
@@ -105,6 +109,7 @@ impl SecurityDir {
         let mut last = None;
         loop {
             tokio::time::sleep(EVERY).await;
+            self.log_expiry();
             let path = self.path.clone();
             let read = env::aside(move || Contents::read(&path)).await;
             let Some(Ok(read)) = read else {
@@ -126,6 +131,23 @@ impl SecurityDir {
             }
             last = Some(read);
         }
+    }
+
+    /// One line for each certificate in use that expires soon, or has expired.
+    pub(crate) fn expiry_warnings(&self) -> Vec<String> {
+        expiry_reports(&self.tls, &self.path).into_iter().map(|report| report.text).collect()
+    }
+
+    /// Logs those lines, if they are due.
+    pub(crate) fn log_expiry(&self) {
+        let (reports, mut reported) = (expiry_reports(&self.tls, &self.path), self.reported.lock());
+        for report in reports.iter().filter(|new| reported.iter().all(|old| old.period != new.period)) {
+            match report.is_expired {
+                true => tracing::error!("{}", report.text),
+                false => tracing::warn!("{}", report.text),
+            }
+        }
+        *reported = reports;
     }
 
     fn replace(&self, contents: &Contents) -> anyhow::Result<()> {
@@ -168,6 +190,34 @@ impl SecurityDir {
     }
 }
 
+/// Checks a client's security directory, and returns warnings about the end of its certificates.
+///
+/// # Errors
+/// Names the invalid file.
+pub(crate) fn check_client_dir(dir: &Path) -> anyhow::Result<Vec<String>> {
+    let tls = Tls::new(&Directory::new(dir).read()?, wall_clock(&Env::real()))?;
+    Ok(expiry_reports(&tls, dir).into_iter().map(|report| report.text).collect())
+}
+
+fn expiry_reports(tls: &Tls, dir: &Path) -> Vec<Report> {
+    let credentials = tls.credentials();
+    let ends = [(None, credentials.expires_s), (Some(CA_FILE), credentials.ca_expires_s)];
+    let report = |(file, end_s): (Option<&str>, u64)| {
+        let name =
+            file.map_or_else(|| dir.display().to_string(), |file| dir.join(file).display().to_string());
+        expiry::report(&name, end_s, tls.now_s())
+    };
+    ends.into_iter().filter_map(report).collect()
+}
+
+/// A note for errors, which use the usual names of the files.
+fn other_names(dir: &Path) -> String {
+    match Directory::new(dir).names() {
+        (CERTIFICATE_FILE, _) => String::new(),
+        (certificate, key) => format!(" (with {certificate} as own.crt, {key} as own.key)"),
+    }
+}
+
 fn check_identity(tls: &Tls, node: &str, cluster: [u8; 16]) -> anyhow::Result<()> {
     let credentials = tls.credentials();
     let own = &credentials.identity;
@@ -180,7 +230,7 @@ fn check_identity(tls: &Tls, node: &str, cluster: [u8; 16]) -> anyhow::Result<()
     if own.cluster != cluster {
         bail!("own.crt is for another cluster than cluster.id");
     }
-    if own.name != node {
+    if !own.is_node(node) {
         bail!("own.crt is the certificate of {}, and this is {node}", own.name);
     }
     // A certificate that is not valid yet, lacks a usage or is from another authority would cut the node off from its
