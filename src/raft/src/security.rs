@@ -195,7 +195,7 @@ impl Security {
         }
         let refused = |why: &str| Err(Refusal::definite(ErrorCode::Unauthenticated, why));
         let Some(peer) = peer else { return refused("a node needs a certificate") };
-        if peer.identity.name != name {
+        if !peer.identity.is_node(name) {
             return refused("the certificate belongs to another node than the one that connects");
         }
         if self.access().is_revoked(&peer.digest) {
