@@ -44,6 +44,8 @@ struct Node {
 struct Dial {
     pause: Backoff,
     not_before: Option<Instant>,
+    /// The error of the last attempt, if it names what is at fault.
+    fault: Option<Error>,
 }
 
 impl Pool {
@@ -77,7 +79,10 @@ impl Pool {
         }
         if dialling.not_before.is_some_and(|at| self.shared.env.now() < at) {
             let text = format!("node {addr}: unreachable");
-            return Err(Error::definite(ErrorCode::Unavailable, text));
+            return Err(dialling
+                .fault
+                .clone()
+                .unwrap_or_else(|| Error::definite(ErrorCode::Unavailable, text)));
         }
         // In a task of its own: a caller with a short deadline, or one that disconnects, must not interrupt what others
         // need.
@@ -121,7 +126,11 @@ impl Pool {
             return Err(Error::definite(ErrorCode::Unavailable, "too many node addresses"));
         }
         let fresh = || {
-            let dial = Dial { pause: Backoff::new(self.shared.config.connect_backoff), not_before: None };
+            let dial = Dial {
+                pause: Backoff::new(self.shared.config.connect_backoff),
+                not_before: None,
+                fault: None,
+            };
             Arc::new(Node { link: RwLock::new(None), dial: Arc::new(Mutex::new(dial)) })
         };
         Ok(Arc::clone(nodes.entry(Arc::clone(addr)).or_insert_with(fresh)))
@@ -149,6 +158,7 @@ impl Shared {
                 Ok(link)
             }
             Err(error) => {
+                dialling.fault = (error.field() == Some("certificate")).then(|| error.clone());
                 dialling.not_before = Some(self.env.now() + dialling.pause.next(&self.env));
                 Err(error)
             }

@@ -47,6 +47,7 @@ pub(crate) async fn dial(
             None if error.kind() == std::io::ErrorKind::PermissionDenied => {
                 Error::invalid("security", format!("node {addr}: {error}"))
             }
+            None if hapax_tls::is_expiry(&error) => Error::expired_node(format!("node {addr}: {error}")),
             Some(_) => unreachable(error.kind().to_string()),
             None => unreachable(error.to_string()),
         })?;
