@@ -68,7 +68,7 @@ impl PolicyArgs {
                 )
             }
             PolicyCommand::Diff { file } => {
-                let (new, _) = read(file)?;
+                let (new, _) = read(file, screen)?;
                 let lines = policies::differences(&current.context(NEVER_SET)?, &new);
                 report(
                     screen,
@@ -78,7 +78,7 @@ impl PolicyArgs {
                 )
             }
             PolicyCommand::Set { file, replaces } => {
-                let (new, table) = read(file)?;
+                let (new, table) = read(file, screen)?;
                 if current.is_none() && replaces.is_none() {
                     bail!("{NEVER_SET}; add --replaces 0 to replace all of them with this file");
                 }
@@ -91,11 +91,12 @@ impl PolicyArgs {
     }
 }
 
-/// Reads and checks a file.
-fn read(file: &Path) -> anyhow::Result<(PolicyTable, PackedPolicies)> {
+/// Reads and checks a file, and prints its warnings.
+fn read(file: &Path, screen: Screen) -> anyhow::Result<(PolicyTable, PackedPolicies)> {
     let name = || file.display().to_string();
-    let table = policies::from_toml(config::read(file)?).with_context(name)?;
+    let (table, warnings) = policies::from_toml(config::read(file)?).with_context(name)?;
     let packed = PackedPolicies::pack(&table).with_context(name)?;
+    screen.warn(&warnings)?;
     Ok((table, packed))
 }
 

@@ -1,7 +1,7 @@
 //! The validation of fields, and values derived from other fields.
 
 use super::error::FieldError;
-use super::schema::{Config, Engine, LogSection};
+use super::schema::{Config, Engine};
 use crate::values::hex;
 use hapax_core::PolicyTable;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
@@ -66,7 +66,7 @@ impl Config {
     }
 
     /// The addresses that the node listens on, each with its field.
-    fn listeners(&self) -> [(&'static str, &String); 4] {
+    pub(crate) fn listeners(&self) -> [(&'static str, &String); 4] {
         [
             ("node.client_listen", &self.node.client_listen),
             ("node.peer_listen", &self.node.peer_listen),
@@ -262,13 +262,6 @@ impl Config {
         if let (false, Err(PolicyError { rule: Some(i), invalid })) = (any, between) {
             errors.add(format!("policies.rules[{i}].{}", invalid.field), invalid.why);
         }
-    }
-}
-
-impl LogSection {
-    pub(crate) fn check(&self, errors: &mut Errors) {
-        let level = self.level.parse::<tracing_subscriber::filter::Targets>();
-        errors.that(level.is_ok(), "log.level", "is not a level or a list of directives");
     }
 }
 

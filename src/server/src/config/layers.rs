@@ -2,16 +2,21 @@
 //!
 //! The layers are merged as a TOML table, which is then parsed as a whole, so a layer may omit fields that another one
 //! sets. The type of an override is looked up in a complete configuration, so that there is no separate list of fields
-//! to maintain.
+//! to maintain. An empty override is usually a variable that a script or template did not fill in: it never removes what
+//! an earlier layer has set.
 
 use super::error::ConfigError;
 use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
     TimingSection,
 };
+use super::units::{self, Quantity};
 use hapax_core::PolicyTable;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
+
+/// The fields other than lists in which empty text would be valid.
+const MAY_BE_EMPTY: [&str; 3] = ["security.dir", "audit.dir", "log.level"];
 
 /// The sources of a configuration.
 #[derive(Clone, Debug, Default)]
@@ -40,16 +45,24 @@ pub struct Flag {
 /// # Errors
 /// [`ConfigError`] names every invalid field.
 pub fn load(layers: &Layers) -> Result<Config, ConfigError> {
+    load_with_warnings(layers).map(|(config, _)| config)
+}
+
+/// Like [`load`], and returns a warning for each empty override and each rule that inherits less protection.
+///
+/// # Errors
+/// [`ConfigError`] names every invalid field.
+pub fn load_with_warnings(layers: &Layers) -> Result<(Config, Vec<String>), ConfigError> {
     match &layers.file {
         Some(path) => load_table(read(path)?, layers),
         None => load_table(Table::new(), layers),
     }
 }
 
-/// Reads a TOML file.
+/// Reads a TOML file. Durations and sizes with units become numbers: see [`units`].
 ///
 /// # Errors
-/// [`ConfigError::Read`] and [`ConfigError::Syntax`].
+/// [`ConfigError::Read`] and [`ConfigError::Syntax`]; [`ConfigError::Fields`] for a malformed duration or size.
 pub(crate) fn read(path: &Path) -> Result<Table, ConfigError> {
     let text =
         std::fs::read_to_string(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
@@ -71,10 +84,12 @@ pub(crate) fn cluster_of(path: &Path) -> Result<(ClusterSection, [u8; 16]), Conf
 }
 
 fn parse(text: &str, path: &Path) -> Result<Table, ConfigError> {
-    text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
+    let mut table = text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
         path: path.to_owned(),
         text: error.to_string().trim_end().to_owned(),
-    })
+    })?;
+    units::expand(&mut table)?;
+    Ok(table)
 }
 
 /// Like [`load`], with the text of the file given.
@@ -82,29 +97,40 @@ fn parse(text: &str, path: &Path) -> Result<Table, ConfigError> {
 /// # Errors
 /// [`ConfigError`] names every invalid field.
 pub fn load_text(text: &str, layers: &Layers) -> Result<Config, ConfigError> {
-    load_table(parse(text, layers.file.as_deref().unwrap_or(Path::new("")))?, layers)
+    let table = parse(text, layers.file.as_deref().unwrap_or(Path::new("")))?;
+    load_table(table, layers).map(|(config, _)| config)
 }
 
-fn load_table(mut table: Table, layers: &Layers) -> Result<Config, ConfigError> {
+fn load_table(mut table: Table, layers: &Layers) -> Result<(Config, Vec<String>), ConfigError> {
     place_security(&mut table, layers.file.as_deref());
-    let template = template();
+    let (template, mut warnings) = (template(), Vec::new());
+    let mut apply = |kind: &Value, text: &str, from: &str, path: &str| {
+        let value = typed(kind, text, from, path)?;
+        if value.as_array().is_some_and(Vec::is_empty)
+            || (text.trim().is_empty() && MAY_BE_EMPTY.contains(&path))
+        {
+            warnings.push(format!("{path}: {from} is empty, and counts as unset"));
+            return Ok(());
+        }
+        set(&mut table, path, value)
+    };
     for (path, kind) in leaves(&template) {
         let variable = variable_of(&path);
         if let Some((_, text)) = layers.environment.iter().find(|(name, _)| *name == variable) {
-            set(&mut table, &path, typed(&kind, text, &variable, &path)?)?;
+            apply(&kind, text, &variable, &path)?;
         }
     }
     for flag in &layers.flags {
         let kind = leaf(&template, &flag.path)
             .ok_or_else(|| ConfigError::field(&flag.path, format!("no such field (from {})", flag.name)))?;
-        set(&mut table, &flag.path, typed(kind, &flag.value, &flag.name, &flag.path)?)?;
+        apply(kind, &flag.value, &flag.name, &flag.path)?;
     }
     fill_shards(&mut table);
-    super::inherit::fill_rules(&mut table);
+    warnings.extend(super::inherit::fill_rules(&mut table));
     let mut config: Config = table.try_into().map_err(|error: toml::de::Error| field_error(&error))?;
     config.fill();
     let errors = config.check();
-    if errors.is_empty() { Ok(config) } else { Err(ConfigError::Fields(errors)) }
+    if errors.is_empty() { Ok((config, warnings)) } else { Err(ConfigError::Fields(errors)) }
 }
 
 impl Config {
@@ -211,7 +237,10 @@ fn leaf<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
 fn typed(kind: &Value, text: &str, from: &str, path: &str) -> Result<Value, ConfigError> {
     let wrong = |what: &str| ConfigError::field(path, format!("expected {what} from {from}"));
     Ok(match kind {
-        Value::Integer(_) => Value::Integer(text.trim().parse().map_err(|_| wrong("a whole number"))?),
+        Value::Integer(_) => Value::Integer(match Quantity::of(path) {
+            Some(quantity) => quantity.parse(text).ok_or_else(|| wrong(quantity.expected()))?,
+            None => text.trim().parse().map_err(|_| wrong("a whole number"))?,
+        }),
         Value::Float(_) => Value::Float(text.trim().parse().map_err(|_| wrong("a number"))?),
         Value::Boolean(_) => Value::Boolean(text.trim().parse().map_err(|_| wrong("true or false"))?),
         Value::Array(_) => {

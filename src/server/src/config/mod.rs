@@ -3,22 +3,24 @@
 //! Contract: there are three layers, and later ones override earlier ones: the TOML file, the environment (`HAPAX_` and
 //! the field's path in capitals, e.g. `HAPAX_NODE_DATA_DIR` for `node.data_dir`), the flags. Unknown fields are errors,
 //! every error names its field by path, all errors are reported at once, and the effective configuration can be printed
-//! as an equivalent file.
+//! as an equivalent file. What is valid but probably not meant gives a warning.
 
 mod check;
 mod error;
 mod inherit;
 mod layers;
+mod log_level;
 pub(crate) mod policies;
 mod schema;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod units;
 
 pub(crate) use check::Errors;
 pub use error::{ConfigError, FieldError};
 pub(crate) use layers::cluster_of;
-pub use layers::{Flag, Layers, load, load_text};
+pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
 pub(crate) use layers::{field_error, read};
 pub use schema::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,

@@ -6,16 +6,16 @@ use hapax_core::{Policies, Policy, PolicyTable};
 use std::collections::BTreeSet;
 use toml::{Table, Value};
 
-/// The section `policies` of a file, which may be a node's whole configuration.
-pub(crate) fn from_toml(mut file: Table) -> anyhow::Result<PolicyTable> {
+/// The section `policies` of a file, which may be a node's whole configuration, and warnings about its rules.
+pub(crate) fn from_toml(mut file: Table) -> anyhow::Result<(PolicyTable, Vec<String>)> {
     // A misspelled section would silently drop its rules.
     let known = template();
     if let Some(section) = file.keys().find(|section| !known.contains_key(*section)) {
         bail!("unknown section `{section}`: policies go under [policies.default] and [[policies.rules]]");
     }
-    super::inherit::fill_rules(&mut file);
+    let warnings = super::inherit::fill_rules(&mut file);
     let policies = file.remove("policies").context("there is no [policies.default] or [[policies.rules]]")?;
-    Ok(policies.try_into().map_err(|error| field_error(&error))?)
+    Ok((policies.try_into().map_err(|error| field_error(&error))?, warnings))
 }
 
 /// A file with these policies: the default in full, and of each rule what it does not inherit.
@@ -98,7 +98,7 @@ mod tests {
     ";
 
     fn parse(text: &str) -> anyhow::Result<PolicyTable> {
-        from_toml(text.parse()?)
+        Ok(from_toml(text.parse()?)?.0)
     }
 
     #[test]

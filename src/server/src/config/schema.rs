@@ -267,7 +267,7 @@ pub struct SecuritySection {
     pub open: bool,
 }
 
-/// The audit log; a node with `security.dir` always has one.
+/// The audit log; a node has one with `security.dir`, or with any field of this section.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditSection {

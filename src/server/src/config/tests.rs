@@ -258,3 +258,75 @@ fn bad_files_are_told_apart() {
     assert!(matches!(load(&missing).unwrap_err(), ConfigError::Read { .. }));
     assert_eq!(fields(load(&Layers::default())), ["node"]);
 }
+
+/// The configuration and the warnings, with these variables.
+fn with_warnings(text: &str, environment: &[(&str, &str)]) -> (Config, Vec<String>) {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    let environment = environment.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
+    load_with_warnings(&Layers { file: Some(file.path().to_owned()), environment, flags: vec![] }).unwrap()
+}
+
+#[test]
+fn an_empty_override_removes_nothing() {
+    let text = FILE.replace("[cluster]", "[cluster]\njoin = ['10.0.0.9:7411']")
+        + "[security]\ndir = '/pki'\n[audit]\ndir = '/audit'\n[log]\nlevel = 'debug'\n";
+    let (of_file, warnings) = with_warnings(&text, &[]);
+    assert_eq!(warnings, [""; 0]);
+    let variables = Config::variables();
+    let empty = variables.iter().flat_map(|name| [(name.as_str(), ""), (name.as_str(), " ")]);
+    for variable in empty.chain([("HAPAX_CLUSTER_JOIN", " , ")]) {
+        // Every other field refuses it.
+        if variable != ("HAPAX_NODE_DATA_DIR", " ") && load_text(&text, &[variable], vec![]).is_ok() {
+            let (config, warnings) = with_warnings(&text, &[variable]);
+            assert_eq!(config, of_file, "{variable:?}");
+            assert!(warnings.len() == 1 && warnings[0].contains(variable.0), "{warnings:?}");
+        }
+    }
+    let joined = load_text(&text, &[("HAPAX_CLUSTER_JOIN", "a:1")], vec![flag("cluster.join", "")]).unwrap();
+    assert_eq!(joined.cluster.join, ["a:1"]);
+}
+
+#[test]
+fn each_rule_that_inherits_less_protection_is_named() {
+    let rules = "[[policies.rules]]\ntenant = 'own'\nmode = 'off'\n[[policies.rules]]\ntenant = 'shop'\n";
+    let heads = |default: &str, environment: &[(&str, &str)]| -> Vec<String> {
+        let (_, warnings) =
+            with_warnings(&format!("{FILE}{rules}[policies.default]\n{default}"), environment);
+        warnings.iter().map(|warning| warning.split(" from ").next().unwrap().to_owned()).collect()
+    };
+    let expected = |mode| {
+        ["policies.rules[0] (acme:payments.charge)", "policies.rules[2] (shop:*)"]
+            .map(|rule| format!("{rule} inherits mode = \"{mode}\""))
+    };
+    assert_eq!(heads("mode = 'observe'", &[]), expected("observe"));
+    assert_eq!(heads("", &[("HAPAX_POLICIES_DEFAULT_MODE", "off")]), expected("off"));
+    assert_eq!(heads("on_lapse = 'always_takeover'", &[]).len(), 2);
+    assert_eq!(heads("fingerprint = 'optional'\nmemory_ms = '1h'", &[]).len(), 6);
+    assert_eq!(heads("mode = 'enforce'\nmemory_ms = '365d'\nlease_ms = 5000", &[]), [""; 0]);
+}
+
+#[test]
+fn every_duration_and_size_takes_a_unit_in_every_layer() {
+    let plain = load_text(FILE, &[], vec![]).unwrap();
+    let mut with_units = String::new();
+    for line in plain.to_toml().lines() {
+        with_units += &match line.split_once(" = ") {
+            Some((name, ms)) if name.ends_with("_ms") => format!("{name} = '{ms}ms'\n"),
+            Some((name, bytes)) if name.contains("bytes") => format!("{name} = '{bytes} B'\n"),
+            _ => format!("{line}\n"),
+        };
+    }
+    assert!(with_units.matches("ms'").count() > 25 && with_units.matches(" B'").count() > 6);
+    assert_eq!(load_text(&with_units, &[], vec![]).unwrap(), plain);
+    let flags = vec![flag("storage.reserve_bytes", "1GiB")];
+    let config = load_text(FILE, &[("HAPAX_POLICIES_DEFAULT_LEASE_MS", "45s")], flags).unwrap();
+    assert_eq!((config.storage.reserve_bytes, config.policies.rules[0].policy.lease_ms), (1 << 30, 45_000));
+    assert_eq!(faults("timing.shutdown_ms", "1GiB"), ["timing.shutdown_ms"]);
+    assert_eq!(faults("limits.connections", "1kB"), ["limits.connections"]);
+    let wrong = format!("{FILE}lease_ms = 'soon'\n[storage]\nreserve_bytes = '1G'");
+    assert_eq!(
+        fields(load_text(&wrong, &[], vec![])),
+        ["policies.rules[0].lease_ms", "storage.reserve_bytes"]
+    );
+}
