@@ -11,6 +11,7 @@
 //! | [`api`] | the protocol over HTTP, for any language |
 //! | `security` | a node's certificates, its access table, and the identification of callers |
 //! | `pki` | creates certificates |
+//! | `printable` | makes text safe for a terminal |
 //! | `audit` | the log of privileged calls and refusals |
 //! | `backup` | the files of a backup |
 //! | [`metrics`] | counters and gauges |
@@ -32,6 +33,7 @@ pub mod listen;
 pub mod metrics;
 pub(crate) mod pki;
 pub mod placement;
+pub(crate) mod printable;
 pub(crate) mod security;
 pub mod server;
 pub(crate) mod times;

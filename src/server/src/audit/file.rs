@@ -127,7 +127,9 @@ impl AuditFile {
         for mut entry in entries {
             head.seq += 1;
             entry.seq = head.seq;
-            let mut line = serde_json::to_string(&entry).map_err(|error| error.to_string())?;
+            let line = serde_json::to_string(&entry).map_err(|error| error.to_string())?;
+            // People also read these files with `cat` and `grep`.
+            let mut line = crate::printable::text(&line).into_owned();
             head.chain = chain::add(&head.chain, &mut line);
             text.push_str(&line);
             text.push('\n');

@@ -211,6 +211,9 @@ fn human(line: &Map<String, Value>) -> String {
     let first: Vec<String> = FIRST.iter().map(text).collect();
     let is_rest =
         |name: &&String| !FIRST.contains(&name.as_str()) && !["chain", "seq"].contains(&name.as_str());
-    let rest = line.iter().filter(|(name, _)| is_rest(name)).map(|(name, value)| format!("{name}={value}"));
+    let rest = line
+        .iter()
+        .filter(|(name, _)| is_rest(name))
+        .map(|(name, value)| format!("{}={value}", name.escape_debug()));
     first.into_iter().chain(rest).collect::<Vec<_>>().join(" ")
 }

@@ -2,6 +2,7 @@
 
 use super::{Shown, plain_table};
 use crate::cli::paste;
+use crate::printable;
 use crate::times::{span, utc};
 use crate::values::{show_hex, show_money};
 use hapax_core::outcome::Metadata;
@@ -260,13 +261,13 @@ struct Page {
 
 impl Page {
     fn title(&mut self, title: &str) {
-        title.clone_into(&mut self.title);
+        self.title = printable::text(title).into_owned();
     }
 
-    /// Control characters are escaped: a label must not control the user's terminal.
+    /// Special characters are escaped: a label must not control the user's terminal.
     fn row(&mut self, name: &'static str, value: String) {
         let plain =
-            if value.chars().any(char::is_control) { value.escape_debug().to_string() } else { value };
+            if value.chars().any(printable::is_special) { value.escape_debug().to_string() } else { value };
         self.rows.push((name, plain));
     }
 

@@ -1,4 +1,7 @@
 //! User output: one JSON object, or text.
+//!
+//! Contract: nothing that is printed here can control a terminal, whoever wrote it: see [`printable`]. Only a stored
+//! result that goes to a file or a pipe keeps its bytes.
 
 mod human;
 mod json;
@@ -11,10 +14,11 @@ use human::{answer as human_answer, error as human_error, rows as human_rows};
 pub(super) use json::text as json_text;
 use json::{answer as json_answer, error as json_error, page as json_page};
 
+use crate::printable;
 use comfy_table::{Table, presets};
 use hapax_core::view::Row;
 use hapax_core::{Answer, ErrorCode};
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 
 /// An error to display, found on either side.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,12 +43,22 @@ pub(super) struct Screen {
 impl Screen {
     /// Writes to standard output; it is not an error if the reader has gone.
     pub(super) fn out(self, text: &[u8]) -> io::Result<()> {
-        quiet(io::stdout().lock(), text)
+        quiet(io::stdout().lock(), printable::bytes(text).as_bytes())
+    }
+
+    /// Clears the terminal.
+    pub(super) fn clear(self) -> io::Result<()> {
+        quiet(io::stdout().lock(), b"\x1b[2J\x1b[H")
     }
 
     /// Writes to standard error.
     pub(super) fn err(self, text: &str) -> io::Result<()> {
-        quiet(io::stderr().lock(), text.as_bytes())
+        quiet(io::stderr().lock(), printable::text(text).as_bytes())
+    }
+
+    /// Writes warnings to standard error.
+    pub(super) fn warn(self, warnings: &[String]) -> io::Result<()> {
+        warnings.iter().try_for_each(|warning| self.err(&format!("warning: {warning}\n")))
     }
 
     /// Prints an answer; `then` suggests the user's next step.
@@ -52,7 +66,8 @@ impl Screen {
         if self.json {
             return self.json(&json_answer(answer));
         }
-        self.out(&human_answer(answer))?;
+        let text = human_answer(answer);
+        if io::stdout().is_terminal() { self.out(&text) } else { quiet(io::stdout().lock(), &text) }?;
         match then {
             Some(then) => self.err(&format!("\nnext: {then}\n")),
             None => Ok(()),
