@@ -117,7 +117,11 @@ pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce(
         Ok(cli) => cli,
         Err(error) => {
             // Help and version are not errors: clap prints them to standard output.
-            let _closed = error.print();
+            let _closed = if error.use_stderr() {
+                Screen { json: false }.err(&error.to_string())
+            } else {
+                error.print()
+            };
             return if error.use_stderr() { Exit::Usage } else { Exit::Ok };
         }
     };

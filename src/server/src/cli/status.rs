@@ -40,8 +40,10 @@ impl StatusArgs {
             if screen.json {
                 screen.json(&as_json(&reports, &table))?;
             } else {
-                let clear = if self.watch { "\x1b[2J\x1b[H" } else { "" };
-                screen.out(format!("{clear}{}", as_text(&reports, &table)).as_bytes())?;
+                if self.watch {
+                    screen.clear()?;
+                }
+                screen.out(as_text(&reports, &table).as_bytes())?;
             }
             if !self.watch {
                 return Ok(exit);
@@ -110,7 +112,11 @@ fn nodes(reports: &[NodeReport]) -> Table {
         match &report.status {
             Ok(status) => table.add_row(node_row(report, status)),
             Err(error) => {
-                let state = if is_refusal(error) { "refuses" } else { "silent" };
+                let state = match error.field() {
+                    Some("certificate") => "certificate expired",
+                    _ if is_refusal(error) => "refuses",
+                    _ => "silent",
+                };
                 table.add_row([report.name.as_str(), &report.client_addr, state, "", "", "", "", "", ""])
             }
         };

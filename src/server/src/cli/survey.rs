@@ -192,7 +192,9 @@ async fn ask(client: &Client, addrs: impl Iterator<Item = String>) -> anyhow::Re
 async fn ask_node(client: Client, client_addr: String) -> anyhow::Result<Option<Survivor>> {
     let inventory = match client.admin(&client_addr, AdminRequest::Inventory).await {
         Ok(AdminReply::Inventory(inventory)) => inventory,
-        Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version) => {
+        Err(error)
+            if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version | ErrorCode::Overloaded) =>
+        {
             return Err(error.into());
         }
         _ => return Ok(None),
