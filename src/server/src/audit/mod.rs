@@ -18,7 +18,7 @@ pub(crate) use entry::{Entry, Event};
 pub(crate) use file::DAMAGED;
 pub(crate) use service::Audited;
 
-use crate::config::Config;
+use crate::config::{AuditSection, Config};
 use crate::times;
 use file::{AuditFile, Bounds};
 use floods::{Decision, Floods};
@@ -73,14 +73,18 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
-    /// Opens the configured log, and starts the task that writes it.
+    /// Opens the configured log, and starts the task that writes it. `None` if the node has neither security nor an
+    /// `audit` setting.
     ///
     /// # Errors
     /// Names the file that cannot be continued.
-    pub(crate) fn open(config: &Config, env: &Env, disk: Arc<dyn Disk>) -> anyhow::Result<Arc<Self>> {
+    pub(crate) fn open(config: &Config, env: &Env, disk: Arc<dyn Disk>) -> anyhow::Result<Option<Arc<Self>>> {
+        if config.security.dir.is_none() && config.audit == AuditSection::default() {
+            return Ok(None);
+        }
         let dir = config.audit.dir.clone().unwrap_or_else(|| config.node.data_dir.join("audit"));
         let bounds = Bounds { free_bytes_min: 2 * config.storage.reserve_bytes, ..Bounds::default() };
-        Self::with(dir, bounds, &config.node.name, config.audit_tenants(), env, disk)
+        Self::with(dir, bounds, &config.node.name, config.audit_tenants(), env, disk).map(Some)
     }
 
     fn with(

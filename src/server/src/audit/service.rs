@@ -58,7 +58,10 @@ impl Audit {
             ask,
             Ask::Claim(_) | Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_)
         );
-        let is_privileged = !is_everyday && grants.check(ask).is_ok_and(|permit| permit.role > Role::Caller);
+        // Without security there are no roles, and only a `get` is a verb that a caller would have.
+        let needs_role =
+            |role| role > Role::Caller || (matches!(grants, Grants::All) && !matches!(ask, Ask::Get(_)));
+        let is_privileged = !is_everyday && grants.check(ask).is_ok_and(|permit| needs_role(permit.role));
         if is_privileged {
             return Care::First;
         }
