@@ -1,6 +1,6 @@
-//! The port of the HTTP API: HTTP/1.1, and HTTP/2 with prior knowledge.
+//! The port of the HTTP API: HTTP/1.1, and HTTP/2 by the TLS handshake or with prior knowledge.
 //!
-//! Contract: beyond 1024 connections, a new one gets an error and is closed; with TLS see [`super::places`]. Each
+//! Contract: beyond the limit of connections, a new one gets an error and is closed; with TLS see [`super::places`]. Each
 //! connection has at most 128 concurrent requests, and heads of at most 16 KiB; see [`super::pace`] for the time
 //! limits. A shutdown lets running requests finish.
 
@@ -13,6 +13,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use hapax_core::{ErrorCode, Refusal};
+use hapax_raft::arrivals::{Arrival, Arrivals, PortLimits};
 use hapax_raft::env::Env;
 use hapax_raft::env::net::{Stream, TcpListener, TcpStream};
 use hapax_raft::greetings::Greetings;
@@ -32,8 +33,6 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
-/// The maximum number of connections.
-const CONNECTIONS: usize = 1024;
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const STREAMS: u32 = 128;
 /// The maximum size of a request's head, bytes.
@@ -57,7 +56,7 @@ impl Port {
     /// Starts to serve `listener` on the current runtime.
     #[must_use]
     pub fn start(
-        listener: TcpListener,
+        (listener, limits): (TcpListener, PortLimits),
         backend: Arc<dyn Backend>,
         metrics: Arc<Metrics>,
         env: Env,
@@ -66,13 +65,13 @@ impl Port {
         let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
         let (room, greetings) = (Room::new(), Greetings::new());
         let api = Arc::new(Api { backend, metrics, env, room, security, greetings, is_local });
-        Self::with_places(listener, api, CONNECTIONS)
+        Self::serving(listener, api, limits)
     }
 
-    /// Like [`Port::start`], with this number of connection slots.
-    pub(super) fn with_places(listener: TcpListener, api: Arc<Api>, places: usize) -> Self {
+    /// Like [`Port::start`], with the state of its requests given.
+    pub(super) fn serving(listener: TcpListener, api: Arc<Api>, limits: PortLimits) -> Self {
         let (stop, stopped) = watch::channel(false);
-        Self { stop, task: hapax_raft::task::spawn(accept(listener, api, places, stopped)) }
+        Self { stop, task: hapax_raft::task::spawn(accept(listener, api, limits, stopped)) }
     }
 
     /// Accepts no new connections or requests; running requests are completed.
@@ -100,8 +99,16 @@ impl Drop for Port {
     }
 }
 
-async fn accept(listener: TcpListener, api: Arc<Api>, places: usize, mut stopped: watch::Receiver<bool>) {
-    let (places, refused) = (Arc::new(Places::new(places)), Arc::new(Semaphore::new(REFUSED)));
+async fn accept(
+    listener: TcpListener,
+    api: Arc<Api>,
+    limits: PortLimits,
+    mut stopped: watch::Receiver<bool>,
+) {
+    let places = Arc::new(Places::new(limits.connections));
+    // The sockets without a connection slot are handshakes with TLS, and refusals without it.
+    let mut arrivals = Arrivals::new(limits.arrivals);
+    let refused = Arc::new(Semaphore::new(REFUSED.min(limits.arrivals)));
     let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
     let mut open = JoinSet::new();
     loop {
@@ -123,9 +130,10 @@ async fn accept(listener: TcpListener, api: Arc<Api>, places: usize, mut stopped
         let (api, router) = (Arc::clone(&api), router.clone());
         let (stopped, gauge, places) = (stopped.clone(), gauge.clone(), Arc::clone(&places));
         if api.security.tls().is_some() {
+            let arrival = arrivals.take().await;
             open.spawn(async move {
                 gauge.inc();
-                secure((stream, from), api, router, &places, stopped).await;
+                secure((stream, from, arrival), api, router, &places, stopped).await;
                 gauge.dec();
             });
             continue;
@@ -153,7 +161,7 @@ async fn accept(listener: TcpListener, api: Arc<Api>, places: usize, mut stopped
 
 /// Serves one TLS connection: its handshake needs a greeting slot, and then the connection needs a slot here.
 async fn secure(
-    (stream, from): (TcpStream, SocketAddr),
+    (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
     api: Arc<Api>,
     router: Router,
     places: &Places,
@@ -161,11 +169,16 @@ async fn secure(
 ) {
     let greeting = async {
         let tls = api.security.tls()?;
-        timeout(HANDSHAKE, tls.accept(Secured::Http, stream)).await.ok()?.ok()
+        timeout(HANDSHAKE, tls.accept(Secured::Api, stream)).await.ok()?.ok()
     };
-    let Some(stream) = api.greetings.greet(from.ip(), greeting).await else { return };
-    let connection = Connection::new(from, stream.peer(), places.count);
-    let Some((_place, needed)) = places.take(&connection).await else { return };
+    let admission = async {
+        let stream = api.greetings.greet(from.ip(), greeting).await?;
+        let connection = Connection::new(from, stream.peer(), places.count);
+        Some((places.take(&connection).await?, stream, connection))
+    };
+    let Some(((_place, needed), stream, connection)) = arrival.admit(Box::pin(admission)).await else {
+        return;
+    };
     tokio::select! {
         () = serve(stream, connection, api, router, stopped) => {}
         Ok(()) = needed => {}

@@ -3,8 +3,10 @@
 use super::args::Globals;
 use super::exit::Exit;
 use super::render::Screen;
-use super::server::refuse;
-use crate::gateway;
+use super::server::{refuse, report};
+use crate::gateway::{self, GatewayConfig};
+use crate::server::Findings;
+use anyhow::Context as _;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -42,7 +44,7 @@ pub(super) struct GatewayArgs {
     /// Print the effective configuration, and exit
     #[arg(long)]
     dump_config: bool,
-    /// Check the configuration, and exit
+    /// Check the configuration, and the directory and addresses that it names on this machine, and exit
     #[arg(long, conflicts_with = "dump_config")]
     check_config: bool,
     /// Stop when standard input ends, because the parent process has gone
@@ -59,8 +61,7 @@ impl GatewayArgs {
             Err(error) => return refuse(screen, &error),
         };
         if self.check_config {
-            screen.out(b"the configuration is valid\n")?;
-            return Ok(Exit::Ok);
+            return report(screen, &check(&config));
         }
         if self.dump_config {
             screen.out(config.to_toml().as_bytes())?;
@@ -69,4 +70,18 @@ impl GatewayArgs {
         gateway::run(&config, self.end_with_stdin)?;
         Ok(Exit::Ok)
     }
+}
+
+/// Checks what a gateway with this configuration would find on this machine, as this user.
+fn check(config: &GatewayConfig) -> Findings {
+    let mut findings = Findings { warnings: config.log.warnings(), ..Findings::default() };
+    if let Some(dir) = &config.security {
+        let checked =
+            crate::security::check_client_dir(dir).with_context(|| format!("security: {}", dir.display()));
+        let warnings = findings.note(checked).unwrap_or_default();
+        findings.warnings.extend(warnings);
+    }
+    findings.listen("listen", &config.listen);
+    findings.listen("metrics", &config.metrics);
+    findings
 }

@@ -3,7 +3,7 @@
 use super::exit::Exit;
 use super::render::Screen;
 use crate::config::{self, Config, ConfigError, Flag, Layers};
-use crate::server::World;
+use crate::server::{Findings, World};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -57,7 +57,7 @@ pub(super) struct ServerArgs {
     /// Print the effective configuration, and exit
     #[arg(long)]
     dump_config: bool,
-    /// Check the configuration, and exit
+    /// Check the configuration, and the directories and addresses that it names on this machine, and exit
     #[arg(long, conflicts_with = "dump_config")]
     check_config: bool,
     /// Stop when standard input ends, because the parent process has gone
@@ -68,19 +68,23 @@ pub(super) struct ServerArgs {
 impl ServerArgs {
     /// Runs the node until it is stopped; blocks.
     pub(super) fn run(&self, screen: Screen, world: impl FnOnce() -> World) -> anyhow::Result<Exit> {
-        let config = match config::load(&self.layers()) {
-            Ok(config) => config,
+        let (config, mut warnings) = match config::load_with_warnings(&self.layers()) {
+            Ok(loaded) => loaded,
             Err(error) => return refuse(screen, &error),
         };
+        let unknown = Config::unknown_variables().into_iter();
+        warnings.extend(unknown.map(|name| format!("{name}: this environment variable sets nothing")));
+        if self.check_config || self.dump_config {
+            screen.warn(&[warnings.clone(), config.log.warnings()].concat())?;
+        }
         if self.check_config {
-            screen.out(b"the configuration is valid\n")?;
-            return Ok(Exit::Ok);
+            return report(screen, &Findings::of_node(&config));
         }
         if self.dump_config {
             screen.out(config.to_toml().as_bytes())?;
             return Ok(Exit::Ok);
         }
-        crate::server::run(config, world(), self.end_with_stdin)?;
+        crate::server::run(config, &warnings, world(), self.end_with_stdin)?;
         Ok(Exit::Ok)
     }
 
@@ -116,6 +120,17 @@ pub(super) fn layers(file: Option<PathBuf>, flags: Vec<Flag>) -> Layers {
 pub(super) fn refuse(screen: Screen, error: &ConfigError) -> anyhow::Result<Exit> {
     screen.err(&format!("configuration error\n{error}\n"))?;
     Ok(Exit::Usage)
+}
+
+/// Prints the result of `--check-config`.
+pub(super) fn report(screen: Screen, findings: &Findings) -> anyhow::Result<Exit> {
+    screen.warn(&findings.warnings)?;
+    if !findings.errors.is_empty() {
+        screen.err(&format!("configuration error\n{}\n", findings.errors.join("\n")))?;
+        return Ok(Exit::Usage);
+    }
+    screen.out(b"the configuration is valid\n")?;
+    Ok(Exit::Ok)
 }
 
 pub(super) fn setting(text: &str) -> Result<Flag, String> {

@@ -6,10 +6,11 @@ use super::service::Service;
 use super::{Phase, Shared, writer};
 use crate::security::{Identified, OVER_RATE};
 use hapax_core::{Answer, ErrorCode, Refusal};
+use hapax_raft::arrivals::Arrival;
 use hapax_raft::call::{Call, Caller, Origin};
 use hapax_raft::env::net::{Stream, TcpStream};
 use hapax_raft::export::Export;
-use hapax_raft::security::Denied;
+use hapax_raft::security::{Denied, Security};
 use hapax_raft::usage::{Usage, Used};
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
@@ -28,6 +29,9 @@ use tokio::time::Instant;
 const IDLE: Duration = Duration::from_secs(900);
 /// Requests for the map that one connection may have in flight.
 const MAP_ASKS: usize = 16;
+/// How long the next part of an export may wait for its client's rate, and the pause between two looks.
+const PART_TIMEOUT: Duration = Duration::from_secs(5);
+const PART_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The slots of a connection, held until it ends.
 struct Place {
@@ -44,11 +48,12 @@ struct Opened {
 
 /// Serves the connection until it ends.
 pub(super) async fn run<S: Service>(
-    (stream, from): (TcpStream, SocketAddr),
+    (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
     shared: &Arc<Shared<S>>,
     phases: watch::Receiver<Phase>,
 ) {
-    let Some(Opened { stream, origin, greeted }) = open(stream, from, shared).await else { return };
+    let opened = arrival.admit(Box::pin(open(stream, from, shared))).await;
+    let Some(Opened { stream, origin, greeted }) = opened else { return };
     let Greeted { decoder, name, version, caller, place: _place } = greeted;
     tracing::debug!(client = name.escape_debug().to_string(), "a client connected");
     let security = &shared.settings.security;
@@ -178,6 +183,13 @@ async fn encrypted<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Sha
     }
 }
 
+/// Counts requests against the caller's rate, and returns how many are within it.
+fn within_rate(security: &Security, caller: &Caller, requests: usize) -> usize {
+    let Some(usage) = caller.usage() else { return requests };
+    let rate = security.access().rate(caller.principal());
+    rate.map_or(requests, |rate| usage.may_call(requests, rate, Instant::now()))
+}
+
 fn sink<S: Service>(outbox: &Arc<Outbox>, shared: &Arc<Shared<S>>) -> Sink {
     let shared = Arc::clone(shared);
     let answered = move |calls| {
@@ -257,6 +269,20 @@ impl<S: Service> Reader<'_, S> {
     }
 
     fn take_message(&self, message: ToServer, calls: &mut Vec<Call>) -> Result<(), Refusal> {
+        let counted = match &message {
+            ToServer::StatusAsk(ask) => Some(ask.id),
+            ToServer::MapAsk(ask) => Some(ask.id),
+            // The next part of an export waits for the rate: a refusal would end the export.
+            ToServer::AdminAsk(ask) if !matches!(ask.request, AdminRequest::NextPart) => Some(ask.id),
+            // Calls are counted one by one. A client needs the table and pings to make any.
+            _ => None,
+        };
+        if let Some(id) = counted
+            && self.within_rate(1) == 0
+        {
+            self.refuse(id, Refusal::definite(ErrorCode::Overloaded, OVER_RATE));
+            return Ok(());
+        }
         match message {
             ToServer::Calls(frame) => self.take_calls(frame, calls),
             ToServer::Cancel(cancel) => {
@@ -335,8 +361,17 @@ impl<S: Service> Reader<'_, S> {
             );
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
-        let outbox = Arc::clone(&self.outbox);
+        let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
         hapax_raft::task::spawn(async move {
+            let deadline = Instant::now() + PART_TIMEOUT;
+            while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
+                if Instant::now() >= deadline {
+                    drop(export);
+                    let refusal = Refusal::definite(ErrorCode::Overloaded, OVER_RATE);
+                    return outbox.put(Item::Answer(id, Answer::refused(refusal)));
+                }
+                tokio::time::sleep(PART_BACKOFF).await;
+            }
             let reply = service.admin(request, &mut export, &caller).await;
             // Before the reply, which the next request follows at once.
             drop(export);
@@ -394,9 +429,7 @@ impl<S: Service> Reader<'_, S> {
     }
 
     fn within_rate(&self, calls: usize) -> usize {
-        let Some(usage) = self.caller.usage() else { return calls };
-        let rate = self.shared.settings.security.access().rate(self.caller.principal());
-        rate.map_or(calls, |rate| usage.may_call(calls, rate, Instant::now()))
+        within_rate(&self.shared.settings.security, &self.caller, calls)
     }
 
     fn refuse(&self, id: u64, refusal: Refusal) {

@@ -19,6 +19,7 @@ pub use service::{MapChange, Service};
 
 use crate::metrics::Metrics;
 
+use hapax_raft::arrivals::{Arrival, Arrivals};
 use hapax_raft::env::net::{TcpListener, TcpStream};
 use hapax_raft::greetings::Greetings;
 use hapax_raft::security::Security;
@@ -43,6 +44,8 @@ pub struct Settings {
     pub node_name: String,
     /// The maximum number of connections.
     pub connections: usize,
+    /// The maximum number of sockets that are no connections yet.
+    pub arrivals: usize,
     /// The maximum number of calls in flight on one connection.
     pub calls_per_connection: usize,
     /// The maximum size of replies queued for one client, bytes.
@@ -144,6 +147,7 @@ async fn accept<S: Service>(
     shared: Arc<Shared<S>>,
     mut phases: watch::Receiver<Phase>,
 ) {
+    let mut arrivals = Arrivals::new(shared.settings.arrivals);
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -158,12 +162,12 @@ async fn accept<S: Service>(
             }
         };
         let (shared, phases) = (Arc::clone(&shared), phases.clone());
-        hapax_raft::task::spawn(serve((stream, from), shared, phases));
+        hapax_raft::task::spawn(serve((stream, from, arrivals.take().await), shared, phases));
     }
 }
 
 async fn serve<S: Service>(
-    stream: (TcpStream, SocketAddr),
+    stream: (TcpStream, SocketAddr, Arrival),
     shared: Arc<Shared<S>>,
     phases: watch::Receiver<Phase>,
 ) {

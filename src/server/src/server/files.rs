@@ -1,10 +1,13 @@
-//! The settings of the process for files: how many may be open, and who may read new ones.
+//! The rights of the process to files: how many may be open, where it may write, and who may read new ones.
 
-use rustix::fs::Mode;
+use super::Tuning;
+use super::budget::{self, Budget, Sockets};
+use crate::config::Config;
+use anyhow::{Context as _, ensure};
+use hapax_raft::arrivals::PortLimits;
+use rustix::fs::{Access, Mode, access};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
-
-/// The number of files reserved for the node itself: segments, engine files, peers, HTTP.
-const OWN_FILES: u64 = 1024;
+use std::path::Path;
 
 /// Denies other users access to the files that this process creates from now on: they hold results. The group keeps what
 /// the process was started with.
@@ -13,18 +16,44 @@ pub(crate) fn hide_new_files() {
     umask(inherited | Mode::RWXO);
 }
 
-/// Raises the soft limit to the hard one, and returns the number of client connections that fit below it, at most
-/// `connections`. Further clients are refused: if they could use up the file descriptors, the node could not write its
-/// own files, and would stop. Each connection takes `files` descriptors.
-pub(crate) fn affordable(connections: u32, files: u32) -> u32 {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::warn!(%error, "failed to raise the limit of open files");
+/// Checks that this process could create files in `dir`, and `dir` itself if it is missing.
+pub(super) fn check_writable(dir: &Path) -> anyhow::Result<()> {
+    let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."));
+    ensure!(existing.is_dir(), "{} is not a directory", existing.display());
+    access(existing, Access::WRITE_OK | Access::EXEC_OK)
+        .with_context(|| format!("cannot write in {}", existing.display()))
+}
+
+/// Lowers the limits of a node's ports and engine until they fit below the limit of open files. If sockets could use up
+/// the file descriptors, the node could not write its own files, and would stop.
+pub(super) fn fit_node(config: &mut Config, tuning: &mut Tuning) {
+    let allowed = raise_limit();
+    let wanted = Budget::wanted(count(config.limits.connections), count(config.http.connections));
+    let budget = wanted.within(allowed);
+    let Budget { engine, clients, api, peers, monitors, arrivals } = budget;
+    if budget.is_short_of(wanted) {
+        tracing::warn!(
+            allowed,
+            needed = wanted.needed(),
+            connections = clients,
+            api,
+            peers,
+            monitors,
+            "the limit of open files is too low for limits.connections: accepting fewer clients"
+        );
     }
-    let allowed = getrlimit(Resource::Nofile).current;
-    let affordable = below(allowed, connections.saturating_mul(files)).div_ceil(files);
-    if affordable < connections {
-        let needed = u64::from(connections) * u64::from(files) + OWN_FILES;
+    (config.limits.connections, config.http.connections) = (setting(clients), setting(monitors));
+    tuning.records.engine.open_files = engine;
+    tuning.limits.peer_port = PortLimits { connections: peers, arrivals };
+    tuning.sockets = Sockets { client_arrivals: arrivals, api: PortLimits { connections: api, arrivals } };
+}
+
+/// The number of a gateway's connections that fit below the limit of open files, at most `connections`. Each takes `files`
+/// descriptors.
+pub(crate) fn affordable(connections: u32, files: u32) -> u32 {
+    let allowed = raise_limit();
+    let (affordable, needed) = budget::of_gateway(allowed, count(connections), count(files));
+    if affordable < count(connections) {
         tracing::warn!(
             allowed,
             needed,
@@ -32,15 +61,24 @@ pub(crate) fn affordable(connections: u32, files: u32) -> u32 {
             "the limit of open files is too low for limits.connections: accepting fewer clients"
         );
     }
-    affordable
+    setting(affordable)
 }
 
-/// The number of connections below a limit of files, of which [`OWN_FILES`], or half if the limit is very low, are
-/// reserved for the node.
-fn below(allowed: Option<u64>, connections: u32) -> u32 {
-    let Some(allowed) = allowed else { return connections };
-    let left = allowed - OWN_FILES.min(allowed / 2);
-    connections.min(u32::try_from(left).unwrap_or(u32::MAX))
+/// Raises the soft limit of open files to the hard one, and returns it.
+fn raise_limit() -> usize {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::warn!(%error, "failed to raise the limit of open files");
+    }
+    getrlimit(Resource::Nofile).current.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX)
+}
+
+fn count(setting: u32) -> usize {
+    usize::try_from(setting).unwrap_or(usize::MAX)
+}
+
+fn setting(count: usize) -> u32 {
+    u32::try_from(count).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]
@@ -49,17 +87,8 @@ mod tests {
 
     #[test]
     fn the_soft_limit_becomes_the_hard_one() {
-        affordable(1, 1);
+        raise_limit();
         let limit = getrlimit(Resource::Nofile);
         assert_eq!(limit.current, limit.maximum);
-    }
-
-    #[test]
-    fn clients_never_get_the_files_that_the_node_needs() {
-        assert_eq!(below(None, 10_000), 10_000);
-        assert_eq!(below(Some(65_536), 10_000), 10_000);
-        assert_eq!(below(Some(4_096), 10_000), 3_072);
-        assert_eq!(below(Some(1_024), 10_000), 512);
-        assert_eq!(below(Some(1), 10_000), 1);
     }
 }

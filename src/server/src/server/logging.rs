@@ -2,10 +2,11 @@
 //!
 //! Contract: a slow or blocked reader of stderr never delays the node. Lines wait in a queue of [`QUEUED_LINES`]; when
 //! it is full, further lines are dropped and counted, and the count is logged when there is space again. Repeated
-//! messages do not hide others: see [`super::sparing`].
+//! messages do not hide others: see [`super::sparing`]. No line can control a terminal.
 
 use super::sparing::Sparing;
 use crate::config::{LogFormat, LogSection};
+use crate::printable;
 use anyhow::Context as _;
 use parking_lot::{Condvar, Mutex};
 use std::io::{self, Write};
@@ -14,7 +15,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tracing::Metadata;
-use tracing_subscriber::filter::{FilterExt as _, Targets};
+use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer as _, fmt, registry};
@@ -23,6 +24,11 @@ use tracing_subscriber::{Layer as _, fmt, registry};
 const QUEUED_LINES: usize = 4096;
 /// How long the process waits for the last lines when it exits.
 const FLUSH: Duration = Duration::from_secs(1);
+
+/// The modules of openraft that log an error when a request or a heartbeat meets a group that has stopped, as it does in
+/// every orderly stop and move. They return the error, too. A group that fails is logged elsewhere, with the cause.
+const CALLERS_OF_GROUPS: [&str; 3] =
+    ["openraft::raft", "openraft::core::heartbeat", "openraft::core::sm::handle"];
 
 /// The queue of this process, once logging has started.
 static QUEUE: OnceLock<Queue> = OnceLock::new();
@@ -38,13 +44,7 @@ impl Drop for Flush {
 
 /// Starts logging. If the process already has a logger (in tests), that one stays.
 pub(crate) fn start(section: &LogSection) -> anyhow::Result<Flush> {
-    let targets: Targets = section.level.parse().context("log.level")?;
-    // openraft logs every step of every group at `info`, and every late heartbeat at `warn`; the consensus layer logs
-    // what matters. `openraft=info` re-enables its messages.
-    let targets = match section.level.contains("openraft") {
-        true => targets,
-        false => targets.with_target("openraft", tracing::Level::ERROR),
-    };
+    let targets = targets(section)?;
     let queue = match QUEUE.get() {
         Some(queue) => queue.clone(),
         None => {
@@ -73,7 +73,21 @@ pub(crate) fn start(section: &LogSection) -> anyhow::Result<Flush> {
     });
     // An existing subscriber stays.
     let _already = registry().with(layer.with_filter(targets.and(sparing))).try_init();
+    for warning in section.warnings() {
+        tracing::warn!("{warning}");
+    }
     Ok(Flush)
+}
+
+/// The configured filter. openraft logs every step of every group at `info`, and every late heartbeat at `warn`; the
+/// consensus layer logs what matters. `openraft=info` re-enables its messages.
+fn targets(section: &LogSection) -> anyhow::Result<Targets> {
+    let targets = section.targets().context("log.level")?;
+    if section.level.contains("openraft") {
+        return Ok(targets);
+    }
+    let quiet = CALLERS_OF_GROUPS.map(|module| (module, LevelFilter::OFF));
+    Ok(targets.with_target("openraft", LevelFilter::ERROR).with_targets(quiet))
 }
 
 /// Waits until all logged lines are written, at most [`FLUSH`].
@@ -141,7 +155,7 @@ fn write(lines: &Receiver<Vec<u8>>, counts: &Counts, mut sink: impl Write) {
             let _closed =
                 writeln!(sink, "{lost} log lines were dropped here: stderr was not read fast enough");
         }
-        let _closed = sink.write_all(&line).and_then(|()| sink.flush());
+        let _closed = sink.write_all(printable::bytes(&line).as_bytes()).and_then(|()| sink.flush());
         *counts.written.lock() += 1;
         counts.progress.notify_all();
     }
@@ -183,6 +197,28 @@ mod tests {
         fn flush(&mut self) -> io::Result<()> {
             Ok(())
         }
+    }
+
+    #[test]
+    fn a_group_that_stops_is_no_error_and_one_that_fails_is() {
+        let logs = |level: &str, module| {
+            let section = LogSection { level: level.to_owned(), ..LogSection::default() };
+            targets(&section).unwrap().would_enable(module, &tracing::Level::ERROR)
+        };
+        for module in ["openraft::raft::raft_inner", "openraft::raft::stream_append"] {
+            assert!(!logs("info", module) && logs("info,openraft=error", module), "{module}");
+        }
+        assert!(logs("info", "openraft::core::raft_core") && logs("info", "openraft::storage::callback"));
+    }
+
+    #[test]
+    fn a_line_cannot_control_a_terminal() {
+        let gate = Gate::default();
+        gate.open();
+        let mut queue = Queue::start(gate.clone()).expect("started");
+        queue.write_all("why=\u{9b}2J\u{202e}\n".as_bytes()).expect("queued");
+        queue.drain(Duration::from_secs(30));
+        assert_eq!(gate.text(), "why=\\u009b2J\\u202e\n");
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! a failed record store ends the process immediately, and it restarts from durable state. A graceful stop first
 //! reports that the node is not ready, then transfers leadership, answers calls in flight, and flushes.
 
+mod budget;
 mod files;
 mod health;
 mod layout;
@@ -12,6 +13,7 @@ mod logging;
 mod observer;
 mod panic;
 mod ports;
+mod preflight;
 mod records;
 mod restore;
 mod sparing;
@@ -22,9 +24,11 @@ mod storage;
 mod tests;
 mod world;
 
+pub use budget::Sockets;
 pub(crate) use files::{affordable, hide_new_files};
 pub(crate) use logging::start as start_log;
 pub use ports::Ports;
+pub(crate) use preflight::Findings;
 pub(crate) use restore::Restore;
 pub use startup::Running;
 pub(crate) use stop::on_signals;
@@ -38,11 +42,16 @@ use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Runs a node in its world until it is stopped by SIGTERM, SIGINT or, with `end_with_stdin`, the end of standard
-/// input. Blocks.
+/// input. Logs the `warnings` about its configuration first. Blocks.
 ///
 /// # Errors
 /// The reason why the node could not start, or what could not be flushed at the end.
-pub fn run(mut config: Config, world: World, end_with_stdin: bool) -> anyhow::Result<()> {
+pub fn run(
+    mut config: Config,
+    warnings: &[String],
+    mut world: World,
+    end_with_stdin: bool,
+) -> anyhow::Result<()> {
     let _flushed_at_the_end = logging::start(&config.log)?;
     panic::abort_on_panic();
     hide_new_files();
@@ -50,9 +59,9 @@ pub fn run(mut config: Config, world: World, end_with_stdin: bool) -> anyhow::Re
         // A core dump, or a debugger of the same user, would expose keys and results.
         set_dumpable_behavior(DumpableBehavior::NotDumpable).context("cannot disable core dumps")?;
     }
-    config.limits.connections = files::affordable(config.limits.connections, 1);
-    for name in Config::unknown_variables() {
-        tracing::warn!(name, "this environment variable sets nothing");
+    files::fit_node(&mut config, &mut world.tuning);
+    for warning in warnings {
+        tracing::warn!("{warning}");
     }
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     if let Some(threads) = config.node.threads {

@@ -61,6 +61,7 @@ impl Running {
         tracing::info!(name = config.node.name, version = VERSION, "starting");
         let metrics = Arc::new(Metrics::new(VERSION).context("metrics")?);
         let certificates = SecurityDir::open(&config, &world.env)?;
+        certificates.iter().for_each(|it| it.log_expiry());
         let security = certificates.as_ref().map_or_else(Security::open, |it| Arc::clone(it.security()));
         if config.security.open {
             tracing::warn!(
@@ -71,7 +72,8 @@ impl Running {
         let health = NodeHealth::new(doing, Arc::clone(&world.disk), &config, certificates.clone());
         let http = hapax_raft::task::spawn(serve_http(&config, ports.http, &security, &metrics, &health));
         let (backend, env) = (Arc::<NodeHealth>::clone(&health), world.env.clone());
-        let api = api::Port::start(ports.api, backend, Arc::clone(&metrics), env, Arc::clone(&security));
+        let api_port = (ports.api, world.tuning.sockets.api);
+        let api = api::Port::start(api_port, backend, Arc::clone(&metrics), env, Arc::clone(&security));
         let opened = Storage::open(&config, &world, (&health, &security), &stop).await;
         let Ok(Some(storage)) = opened else {
             http.abort();
@@ -81,15 +83,13 @@ impl Running {
             Observer::anomaly(metrics.as_ref(), u32::MAX, Anomaly::RecordsDamaged);
         }
         // The data directory is locked by this process now.
-        let audit = match &certificates {
-            Some(certificates) => {
-                let audit = Audit::open(&config, &world.env, Arc::clone(&world.disk))?;
-                certificates.set_audit(&audit);
-                health.set_audit(&audit);
-                Some(audit)
+        let audit = Audit::open(&config, &world.env, Arc::clone(&world.disk))?;
+        if let Some(audit) = &audit {
+            health.set_audit(audit);
+            if let Some(certificates) = &certificates {
+                certificates.set_audit(audit);
             }
-            None => None,
-        };
+        }
         let own = node_config(&config, &world.tuning, storage.node(), &security);
         let joined = join((&config, &own), &world, ports.peer, &storage, &metrics, &health, &stop).await;
         let Ok(Some(node)) = joined else {
@@ -99,7 +99,7 @@ impl Running {
         };
         health.running(Arc::clone(&node));
         let service = Arc::new(health.audited(Arc::clone(&node)));
-        let settings = settings(&config, storage.node(), &security);
+        let settings = settings(&config, &world, storage.node(), &security);
         let port = Port::start(ports.client, settings, service, Arc::clone(&metrics));
         let watch = hapax_raft::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
         let replacing = hapax_raft::task::spawn(super::records::remove_set_aside(
@@ -109,11 +109,11 @@ impl Running {
         tracing::info!(node = %storage.node(), clients = config.node.client_listen, "serving");
         let refused = hapax_raft::task::spawn(stop_once_refused(Arc::clone(node.context()), stop));
         let mut tasks = vec![http, watch, replacing, refused];
-        if let (Some(certificates), Some(audit)) = (certificates, &audit) {
-            let config_sha256 = crate::security::sha256(config.to_toml().as_bytes());
-            let digests = [vec![("config_sha256", config_sha256)], certificates.digests()].concat();
+        if let Some(audit) = &audit {
+            let mut digests = vec![("config_sha256", crate::security::sha256(config.to_toml().as_bytes()))];
+            digests.extend(certificates.iter().flat_map(|it| it.digests()));
             audit.changed(Change::Started, &digests);
-            tasks.push(hapax_raft::task::spawn(certificates.watch(Arc::clone(audit))));
+            tasks.extend(certificates.map(|it| hapax_raft::task::spawn(it.watch(Arc::clone(audit)))));
         }
         Ok(Some(Self { config, health, storage, node, port, api, audit, tasks }))
     }
@@ -266,7 +266,7 @@ async fn form(
 }
 
 /// Checks the settings that cannot change after the cluster was formed.
-fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
+pub(super) fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
     let shards = map.shards();
     if config.cluster.shards != shards {
         bail!("cluster.shards: the cluster was formed with {shards} shards");
@@ -286,7 +286,7 @@ fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn settings(config: &Config, node: NodeId, security: &Arc<Security>) -> Settings {
+fn settings(config: &Config, world: &World, node: NodeId, security: &Arc<Security>) -> Settings {
     let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
     let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
     Settings {
@@ -295,6 +295,7 @@ fn settings(config: &Config, node: NodeId, security: &Arc<Security>) -> Settings
         node: node.as_u64(),
         node_name: config.node.name.clone(),
         connections: count(config.limits.connections),
+        arrivals: world.tuning.sockets.client_arrivals,
         calls_per_connection: count(config.limits.calls_per_connection),
         reply_bytes_per_connection: bytes(config.limits.reply_bytes_per_connection),
         reply_bytes: bytes(config.limits.reply_bytes_per_node),

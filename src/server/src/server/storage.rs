@@ -117,7 +117,7 @@ pub(super) fn log_config(config: &Config, world: &World) -> LogConfig {
 }
 
 /// The cluster id, folded into the eight bytes stored in a data directory.
-fn fold(cluster: [u8; 16]) -> u64 {
+pub(super) fn fold(cluster: [u8; 16]) -> u64 {
     let number = u128::from_be_bytes(cluster);
     let folded = (number >> 64) ^ (number & u128::from(u64::MAX));
     // 0 means none.

@@ -39,6 +39,8 @@ pub struct Tuning {
     pub timing: Timing,
     /// For the node's queues, and the amount of log that it keeps.
     pub limits: NodeLimits,
+    /// For the ports.
+    pub sockets: super::Sockets,
 }
 
 /// Everything outside the node; cheap to clone.

@@ -116,7 +116,7 @@ async fn start_with(fake: Option<Arc<Fake>>, places: usize) -> (Port, SocketAddr
         greetings: Greetings::new(),
         is_local: true,
     };
-    (Port::with_places(listener, Arc::new(api), places), address)
+    (Port::serving(listener, Arc::new(api), hapax_raft::arrivals::PortLimits::of(places)), address)
 }
 
 /// Sends bytes and reads until the other side closes.

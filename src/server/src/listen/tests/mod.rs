@@ -35,6 +35,7 @@ fn settings() -> Settings {
         node: 1 << 16,
         node_name: "node-1".to_owned(),
         connections: 16,
+        arrivals: 256,
         calls_per_connection: 8,
         reply_bytes_per_connection: 1 << 20,
         reply_bytes: 1 << 30,
