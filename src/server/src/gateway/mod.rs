@@ -86,15 +86,15 @@ impl Gateway {
         let port = port.with_context(|| taken("listen", &config.listen))?;
         let figures = TcpListener::bind(&config.metrics).await;
         let figures = figures.with_context(|| taken("metrics", &config.metrics))?;
-        let client = Client::connect_later(client_config(config)).context("cluster")?;
+        // Each connection needs a file descriptor for its backend, and so does each request whose client has gone.
+        let connections = affordable(config.limits.connections, 3);
+        let client = Client::connect_later(client_config(config, connections)).context("cluster")?;
         let metrics = Arc::new(GatewayMetrics::new().context("metrics")?);
         let health = Arc::new(GatewayHealth {
             client: client.clone(),
             is_stopping: AtomicBool::new(false),
             is_cluster_away: AtomicBool::new(false),
         });
-        // Each connection needs a second file descriptor for its backend.
-        let connections = affordable(config.limits.connections, 2);
         let places = Arc::new(Semaphore::new(usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS)));
         let (stop, stopped) = watch::channel(false);
         let front = Arc::new(Front::new(config, &client, &metrics)?);
@@ -148,14 +148,14 @@ impl Gateway {
     }
 }
 
-fn client_config(config: &GatewayConfig) -> ClientConfig {
+fn client_config(config: &GatewayConfig, connections: u32) -> ClientConfig {
     ClientConfig {
         name: "hapax gateway".to_owned(),
         security: config.security.clone(),
         open: config.open,
         attempt_timeout: NODE_WITHIN,
         connect_timeout: NODE_WITHIN,
-        max_executions: usize::try_from(config.limits.connections).unwrap_or(usize::MAX),
+        max_executions: usize::try_from(connections).unwrap_or(usize::MAX),
         ..ClientConfig::from_list(&config.cluster)
     }
 }
