@@ -1,8 +1,9 @@
 //! Holds the claim while the command runs.
 
-use hapax_client::{Client, Error, RenewReply, Replied};
-use hapax_core::request::RenewAsk;
-use hapax_core::{Address, Blob, LogTime, Token};
+use crate::times::{span, utc};
+use hapax_client::{Client, Error, GetReply, RenewReply, Replied};
+use hapax_core::request::{GetAsk, RenewAsk};
+use hapax_core::{Address, Blob, LogTime, StateKind, Token};
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -33,6 +34,20 @@ pub(super) struct Terms {
     pub(super) place: String,
 }
 
+/// The end of a lease that renewals no longer move.
+#[derive(Clone, Copy, Debug)]
+struct Limit {
+    /// The policy's `max_hold_ms`, if the record could be read.
+    max_hold_ms: Option<u64>,
+}
+
+impl std::fmt::Display for Limit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the policy's max_hold_ms")?;
+        self.max_hold_ms.map_or(Ok(()), |ms| write!(f, " = {ms} ({})", span(ms)))
+    }
+}
+
 /// A held claim.
 pub(super) struct Lease {
     client: Client,
@@ -43,6 +58,12 @@ pub(super) struct Lease {
     deadline: Cell<LogTime>,
     /// A third of the granted lease.
     step: Cell<Duration>,
+    /// What was left of the lease at the last renewal, ms.
+    left_ms: Cell<u64>,
+    /// Whether that renewal left the deadline where it was, although a whole lease would have moved it.
+    is_at_limit: Cell<bool>,
+    /// The limit that the user was warned of.
+    limit: Cell<Option<Limit>>,
 }
 
 impl Lease {
@@ -60,6 +81,9 @@ impl Lease {
             act_until: Cell::new(act_until),
             deadline: Cell::new(LogTime(0)),
             step: Cell::new(super::FOR_EVER),
+            left_ms: Cell::new(0),
+            is_at_limit: Cell::new(false),
+            limit: Cell::new(None),
         };
         if !is_shadow {
             lease.start().await?;
@@ -84,10 +108,49 @@ impl Lease {
         self.deadline.get()
     }
 
+    /// Why the claim is no longer held.
+    pub(super) fn why_lost(&self) -> String {
+        match self.limit.get() {
+            Some(limit) => format!("the run reached {limit}"),
+            None => "the lease was lost".to_owned(),
+        }
+    }
+
+    /// Removes the checkpoint of a command that was not started: with it, the key would refuse a corrected command.
+    pub(super) async fn clear_checkpoint(&self) {
+        if !self.terms.token.is_none() {
+            // If this fails, the key stays bound to this command, which is safe.
+            let _kept = self.renew(&self.client, self.terms.lease_ms, Some(String::new()), false).await;
+        }
+    }
+
+    /// Warns once when the lease has reached the longest hold of its policy.
+    async fn watch_limit(&self, warn: &impl Fn(&str)) {
+        if !self.is_at_limit.get() {
+            return self.limit.set(None);
+        }
+        if self.limit.get().is_none() {
+            let limit = Limit { max_hold_ms: self.max_hold_ms().await };
+            self.limit.set(Some(limit));
+            let (left, end) = (span(self.left_ms.get()), utc(self.deadline().0));
+            warn(&format!(
+                "this run reaches {limit} in {left}, at {end}; if the command still runs then, it is stopped"
+            ));
+        }
+    }
+
+    /// The time from the grant to the deadline. No reply carries the policy, but the record has both times.
+    async fn max_hold_ms(&self) -> Option<u64> {
+        let get = GetAsk { address: self.terms.address.clone(), fingerprint: None, wait_ms: 0, stale: false };
+        let GetReply::State(view) = self.client.within(self.step.get()).get(get).await.ok()?.reply;
+        let is_held = view.state == StateKind::Claimed && view.token == self.terms.token;
+        self.deadline().0.checked_sub(view.since.filter(|_| is_held)?.0)
+    }
+
     /// Renews at every third of the lease until the claim is lost; never returns while it is held. Returns how long the
     /// command may still take to exit: a key in doubt does not run again, but an unmarked one is taken over when the
-    /// lease lapses.
-    pub(super) async fn hold(&self) -> Duration {
+    /// lease lapses. `warn` is called if the policy is about to end the claim.
+    pub(super) async fn hold(&self, warn: impl Fn(&str)) -> Duration {
         let mut pause = self.step.get();
         loop {
             tokio::time::sleep_until(self.act_until.get().min(Instant::now() + pause)).await;
@@ -101,7 +164,10 @@ impl Lease {
                 continue;
             }
             match self.renew(&self.client.within(left), self.terms.lease_ms, None, false).await {
-                Ok(()) => pause = self.step.get(),
+                Ok(()) => {
+                    self.watch_limit(&warn).await;
+                    pause = self.step.get();
+                }
                 Err(Lost::Fenced) => break,
                 // The next one may succeed, as long as the lease lasts.
                 Err(Lost::Error(error)) => {
@@ -149,7 +215,10 @@ impl Lease {
             if mark && !renewed.marked {
                 return Err(Lost::Fenced);
             }
-            self.deadline.set(renewed.deadline);
+            let stands = self.deadline.replace(renewed.deadline) == renewed.deadline;
+            let was_left_ms = self.left_ms.replace(renewed.lease_left_ms);
+            let is_short = renewed.lease_left_ms < was_left_ms.min(self.terms.lease_ms);
+            self.is_at_limit.set(stands && (is_short || self.is_at_limit.get()));
         }
         self.act_until.set(until.max(self.act_until.get()));
         self.step.set(until.saturating_duration_since(replied.sent).min(self.lease()) / 3);

@@ -67,8 +67,9 @@ const RECORD_NOTICE: &str = "the command has ended, but the cluster does not ans
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
-  hapax run jobs.nightly \"$(date +%F)\" -- /usr/local/bin/nightly-backup
-      from cron on every machine: one of them runs it (a crontab needs \\%F in place of %F)
+  hapax run jobs.nightly \"$(date -u +%F)\" -- /usr/local/bin/nightly-backup
+      from cron on every machine: one of them runs it (a crontab needs \\%F in place of %F);
+      -u gives the same key in every time zone
   hapax run migrations 0042 --lease 5m -- psql -f 0042.sql
   hapax run reports.send 2026-11 --retry-on-failure -- send-reports 2026-11
       retried by later runs until one succeeds
@@ -90,7 +91,7 @@ ends: it does not run again until it is resolved. The commands for that are prin
 `hapax run` itself was killed with SIGKILL, the command may still be running.
 
 Exit status: that of the command, 128+N if signal N ended it; or one of hapax itself
-  124 the lease was lost, and the command was stopped
+  124 the lease was lost, or the run reached the policy's max_hold_ms: the command was stopped
   125 hapax failed, and the key is not in doubt: no cluster, or output that cannot be written
   126 the command cannot be executed       127 the command was not found
   11 another run is in progress (--wait)   13 mismatch
@@ -285,12 +286,14 @@ impl Run<'_> {
             () = std::future::ready(()) => None,
         };
         if let Some(signal) = asked {
+            lease.clear_checkpoint().await;
             self.release(token, "interrupted before the command started").await;
             return Ok(Ended::With(Exit::Command(status_of(signal.as_raw()))));
         }
         let job = match input.stdin().and_then(|stdin| Job::start(&self.args.command, stdin)) {
             Ok(job) => job,
             Err(error) => {
+                lease.clear_checkpoint().await;
                 self.release(token, "the command could not be started").await;
                 return self.not_started(&error).map(Ended::With);
             }
@@ -309,7 +312,7 @@ impl Run<'_> {
         let watch = Watch {
             streams: if self.screen.json { Streams::Kept } else { Streams::Shown },
             signals: &mut *signals,
-            lost: lease.hold(),
+            lost: lease.hold(|text| self.say(text)),
             pausing: async || {
                 let left = lease.outlast_a_stop().await;
                 self.say(&format!(
@@ -344,8 +347,8 @@ impl Run<'_> {
         let (ran, interrupted) = Ran::of(attended);
         // If the command reports success, it is believed, whatever signals it got.
         if is_lost && ran.status != 0 {
-            let what = "the lease was lost, and the command was stopped";
-            self.leave_in_doubt(what, granted, lease, signals).await;
+            let what = format!("{}, and the command was stopped", lease.why_lost());
+            self.leave_in_doubt(&what, granted, lease, signals).await;
             ran.ended(self.screen, "lease_lost", granted.attempt)?;
             return Ok(Exit::LeaseLost);
         }
@@ -363,7 +366,7 @@ impl Run<'_> {
         tokio::select! {
             exit = self.complete(granted, &ran, lease, signals) => exit,
             // The claim is held for as long as necessary; even a late result may be accepted.
-            never = async { lease.hold().await; std::future::pending().await } => never,
+            never = async { lease.hold(|_| {}).await; std::future::pending().await } => never,
         }
     }
 
@@ -384,7 +387,7 @@ impl Run<'_> {
                     return ran.ended(self.screen, "granted", granted.attempt);
                 }
                 Ok(CompleteReply::Fenced) => {
-                    self.say(&what("the lease was lost"));
+                    self.say(&what(&lease.why_lost()));
                     Exit::LeaseLost
                 }
                 Ok(CompleteReply::Conflict) => {
