@@ -1,0 +1,27 @@
+//! A node as its operator meets it: limits of the machine, warnings, certificates and the shipped units.
+
+mod certificates;
+mod checks;
+mod open_files;
+mod runs;
+mod units;
+
+use anyhow::{Context as _, Result};
+use hapax_tests::{TestCluster, until};
+use std::path::Path;
+use std::time::Duration;
+
+const WITHIN: Duration = Duration::from_secs(30);
+
+fn text(path: &Path) -> Result<&str> {
+    path.to_str().context("a path is no text")
+}
+
+/// Waits until a node's log has this text.
+async fn logs(cluster: &TestCluster, node: usize, text: &str) -> Result<()> {
+    until(text, WITHIN, async || match std::fs::read_to_string(cluster.log_file(node)) {
+        Ok(log) if log.contains(text) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await
+}
