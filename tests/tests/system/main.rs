@@ -25,6 +25,7 @@ mod killed_at_start;
 mod lost_majority;
 mod old_directory;
 mod one_node_killed;
+mod operating;
 mod power_cut;
 mod restarting;
 mod running;

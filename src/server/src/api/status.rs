@@ -52,6 +52,9 @@ struct Shard {
 
 /// Serves `GET /v1/status`.
 pub(super) async fn serve(State(api): State<Arc<Api>>, Extension(caller): Extension<Identified>) -> Response {
+    if let Err(refusal) = caller.count_request(&api.security) {
+        return api.refuse(&refusal);
+    }
     if let Err(refusal) = api.security.access().check_monitor(&caller.principal) {
         return api.deny_caller(&caller, &refusal);
     }
