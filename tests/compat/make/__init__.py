@@ -1,0 +1,1 @@
+"""What made the fixtures. It runs once for each release, with that release's program."""
