@@ -14,6 +14,11 @@ mod leaving;
 mod losing;
 mod model;
 mod once;
+#[cfg(all(feature = "testing", feature = "tower"))]
+#[rustfmt::skip]
+#[allow(warnings, clippy::all, clippy::restriction, clippy::pedantic, reason = "a fixture that is never edited")]
+#[path = "../../../../tests/compat/946a75a/rust/mod.rs"]
+mod release_946a75a;
 mod routing;
 #[cfg(feature = "testing")]
 mod testing;
