@@ -1,0 +1,145 @@
+"""What a release stored opens whole: data directories, backups, certificates and audit logs."""
+
+import json
+import ssl
+import time
+import unittest
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from harness import COMPAT, stored
+from harness.callers import send_awkward_requests
+from harness.cluster import Cluster, serving
+from harness.processes import run
+from harness.stored import FINGERPRINT, OPERATION, TENANT
+
+from . import TODAY
+
+#: The fixtures were made at the end of 2026, and last ten years.
+VALID_FROM, VALID_UNTIL = (datetime(*day, tzinfo=UTC).timestamp() for day in ((2026, 12, 27), (2036, 12, 1)))
+NODES_CLOCK = datetime(2031, 1, 1, tzinfo=UTC).timestamp()
+
+
+@contextmanager
+def fixed_date() -> Iterator[dict[str, str]]:
+    """An environment in which `hapax-under-test` has the same date in every run. Other programs ignore it."""
+    with TemporaryDirectory() as desk:
+        clock = {"offset_ms": int((NODES_CLOCK - time.time()) * 1000), "drift": 0, "frozen": False}
+        disk = {"sync_error": 0, "write_error": 0, "full": False, "slow_ms": 0, "stalled": False}
+        Path(desk, "orders").write_text(json.dumps({"number": 1, "clock": clock, "disk": disk}))
+        yield {"UNDER_TEST_FAULTS": desk}
+
+
+class Stored(unittest.TestCase):
+    maxDiff = None
+
+    def assert_answers(self, cluster: Cluster, expected: Path) -> None:
+        then, now = json.loads(expected.read_text()), stored.observe(cluster)
+        states = {steps["list"]["state"] for steps in then.values()}
+        self.assertEqual(states, {"claimed", "open", "in_doubt", "completed", "spent"})
+        if expected.parents[1].name == "88fed89":
+            # It printed a JSON result as a string.
+            for answer in (answer for key in ("stopped-json", "killed-json") for answer in then[key].values()):
+                if "result" in answer:
+                    answer.update(result=json.loads(answer["result"]), result_encoding="json")
+        self.assertEqual(list(stored.differences(then, now)), [])
+        self.assertEqual(now.keys(), then.keys())
+        # A store that is refused and rebuilt from the log gives the same answers, but only while the log is whole.
+        for i in range(len(cluster.nodes)):
+            self.assertNotRegex(cluster.metrics(i), r'what="(records_damaged|quarantined|digest_differs)"\} [1-9]')
+
+    def assert_replays_awkward_requests(self, cluster: Cluster) -> None:
+        then = json.loads((COMPAT / "946a75a/data/awkward.json").read_text())
+        now = send_awkward_requests(TODAY, cluster, ["stored"])["stored"]
+        self.assertGreater(len(then), 60)
+        self.assertEqual([(case, now[case]) for case in then if now[case] != {"reply": "replayed", "value": then[case]}], [])
+
+    def assert_opens(self, release: str, engine: str) -> None:
+        data = COMPAT / release / "data"
+        with stored.unpacked(data / f"cluster-{engine}.tar.xz") as directory, fixed_date() as env:
+            run(TODAY.program, "verify-data", directory / "node-1")
+            with serving(TODAY.program, directory, env) as cluster:
+                self.assert_answers(cluster, data / f"cluster-{engine}.json")
+                if (release, engine) == ("946a75a", "fjall"):
+                    self.assert_replays_awkward_requests(cluster)
+                    self.assert_has_its_settings(cluster)
+                before = cluster.expect("page", "list", OPERATION, "--tenant", TENANT)["rows"]
+            # What the first start made of the directory must open, too.
+            with serving(TODAY.program, directory, env) as cluster:
+                self.assertEqual(cluster.expect("page", "list", OPERATION, "--tenant", TENANT)["rows"], before)
+
+    def assert_has_its_settings(self, cluster: Cluster) -> None:
+        self.assertEqual(cluster.ask("cluster", "show")["moves"], 3)
+        self.assertIn('tenant = "trial"', run(TODAY.program, "policy", "show", env=cluster.env).stdout)
+
+    def assert_restores(self, engine: str) -> None:
+        data = COMPAT / "946a75a/data"
+        with (
+            fixed_date() as env,
+            stored.restored(TODAY.program, data / f"backup-{engine}.tar.xz", engine, env) as directory,
+            serving(TODAY.program, directory, env) as cluster,
+        ):
+            self.assert_answers(cluster, data / f"backup-{engine}.json")
+            if engine == "fjall":
+                self.assert_replays_awkward_requests(cluster)
+                self.assert_has_its_settings(cluster)
+
+    def test_three_nodes_of_88fed89_with_fjall(self) -> None:
+        self.assert_opens("88fed89", "fjall")
+
+    def test_a_node_of_88fed89_with_sled(self) -> None:
+        self.assert_opens("88fed89", "sled")
+
+    def test_three_nodes_of_946a75a_with_fjall(self) -> None:
+        self.assert_opens("946a75a", "fjall")
+
+    def test_a_node_of_946a75a_with_sled(self) -> None:
+        self.assert_opens("946a75a", "sled")
+
+    def test_a_backup_of_946a75a_with_fjall(self) -> None:
+        self.assert_restores("fjall")
+
+    def test_a_backup_of_946a75a_with_sled(self) -> None:
+        self.assert_restores("sled")
+
+    @unittest.skipUnless(VALID_FROM < time.time() < VALID_UNTIL, "the certificates are not valid at this date")
+    def test_certificates_grants_and_audit_log_of_946a75a(self) -> None:
+        with stored.unpacked(COMPAT / "946a75a/data/secure.tar.xz") as directory:
+            with serving(TODAY.program, directory) as cluster:
+
+                def reply(client: str, tenant: str, *command: str) -> object:
+                    answer = cluster.ask(*command, "--tenant", tenant, "--security-dir", f"pki/{client}")
+                    return answer["error"]["code"] if answer["reply"] == "error" else answer["reply"]
+
+                claim, forget = ("erased", "--fingerprint", FINGERPRINT), ("forget", OPERATION, "erased", "--reason", "again")
+                self.assertEqual(reply("payments", TENANT, "claim", OPERATION, *claim), "spent")
+                self.assertEqual(reply("payments", "default", "claim", "jobs.nightly", *claim), "granted")
+                self.assertEqual(reply("payments", TENANT, "claim", "mail.send", *claim), "forbidden")
+                self.assertEqual(reply("payments", "globex", "claim", OPERATION, *claim), "forbidden")
+                self.assertEqual(reply("payments", TENANT, *forget), "forbidden")
+                self.assertEqual(reply("support", "acme/eu", "get", OPERATION, "erased"), "state")
+                self.assertEqual(reply("support", TENANT, "get", OPERATION, "erased"), "forbidden")
+                self.assertEqual(reply("admin", TENANT, "claim", OPERATION, *claim), "forbidden")
+                self.assertEqual(reply("admin", TENANT, *forget), "forgotten")
+                self.assertEqual(reply("stranger", TENANT, "get", OPERATION, "erased"), "unauthenticated")
+                self.assertEqual(self.state_by_token(cluster), "spent")
+                for name in ("audit_failed", "certificate_expires_seconds", "security_reload_failed"):
+                    self.assertIn(f"# TYPE hapax_{name} gauge", cluster.metrics())
+                cluster.stop()
+            audit = directory / "node-1/audit"
+            self.assertIn("intact", run(TODAY.program, "audit", "verify", audit).stdout)
+            self.assertIn("erasure", run(TODAY.program, "audit", "show", audit, "--key", "erased").stdout)
+
+    @staticmethod
+    def state_by_token(cluster: Cluster) -> object:
+        context = ssl.create_default_context(cafile=cluster.directory / "pki/admin/ca.crt")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        body = json.dumps({"tenant": TENANT, "operation": OPERATION, "key": "erased"}).encode()
+        headers = {"Content-Type": "application/json", "Authorization": "Bearer hapax_fixture"}
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        with opener.open(urllib.request.Request(cluster.env["HAPAX_NODES"] + "/v1/get", body, headers)) as answer:
+            return json.load(answer)["state"]

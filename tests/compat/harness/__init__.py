@@ -1,0 +1,12 @@
+"""Runs any release of `hapax` from outside. Only the standard library of Python 3.11 is needed."""
+
+from pathlib import Path
+from typing import Any
+
+Json = Any
+
+COMPAT = Path(__file__).resolve().parents[1]
+REPOSITORY = COMPAT.parents[1]
+#: The releases, oldest first. Each has a directory of fixtures.
+RELEASES = ("88fed89", "946a75a")
+PROGRAMS = COMPAT / "946a75a/programs"

@@ -1,0 +1,82 @@
+"""Stored records, and what a program answers about them.
+
+An archive holds the directory of a cluster, or a backup. `observe` asks the same of the release that wrote it and of today's
+program, and the answers must agree."""
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from . import Json
+from .cluster import Cluster, write_configs
+from .processes import run
+
+TENANT, OPERATION = "acme", "payments.charge"
+FINGERPRINT, OTHER_FINGERPRINT, NONCE = "11" * 32, "22" * 32, "000102030405060708090a0b0c0d0e0f"
+#: Members that depend on when and where the question is asked.
+TRANSIENT_MEMBERS = {"witness", "lease_left_ms", "retry_after_ms", "deadline_ms"}
+
+
+@contextmanager
+def unpacked(archive: Path) -> Iterator[Path]:
+    with TemporaryDirectory() as directory:
+        run("tar", "--extract", "--no-same-owner", "--file", archive, "--directory", directory)
+        yield Path(directory)
+
+
+@contextmanager
+def restored(program: Path, archive: Path, engine: str, env: Mapping[str, str] | None = None) -> Iterator[Path]:
+    """The directory of a new cluster of one node, restored from a backup."""
+    with unpacked(archive) as backup, TemporaryDirectory() as name:
+        directory = Path(name)
+        write_configs(directory, 1, f'[storage]\nengine = "{engine}"\n')
+        config = directory / "node-1.toml"
+        config.write_text(config.read_text().replace('id = "6f', 'id = "7f'))
+        run(program, "verify-data", backup)
+        run(program, "restore", backup, "--config", config.name, "--trust-clock", cwd=directory, env=env)
+        yield directory
+
+
+def lasting(answer: Json) -> Json:
+    return {name: value for name, value in answer.items() if name not in TRANSIENT_MEMBERS}
+
+
+def observe(cluster: Cluster) -> dict[str, Json]:
+    """Lists all records, reads and claims each, and ends the running ones as their holders. This changes the records."""
+    found: dict[str, Json] = {}
+    listing = cluster.expect("page", "list", OPERATION, "--tenant", TENANT, "--limit", "1000")
+    assert not listing["more"] and not listing["failed_shards"], listing
+    for row in listing["rows"]:
+        address = (OPERATION, row["key"], "--tenant", TENANT)
+        steps = {
+            "list": row,
+            "get": cluster.ask("get", *address, "--fingerprint", FINGERPRINT),
+            "claim": cluster.ask("claim", *address, "--fingerprint", FINGERPRINT),
+        }
+        if steps["claim"]["reply"] == "granted":
+            assert int(steps["claim"].pop("token")) > int(row["token"]), f"the token of {row} did not rise"
+            del steps["claim"]["lease_ms"]
+        elif row["state"] == "completed":
+            steps["other claim"] = cluster.ask("claim", *address, "--fingerprint", OTHER_FINGERPRINT)
+        elif row["state"] == "claimed":
+            steps["holder's claim"] = cluster.ask("claim", *address, "--fingerprint", FINGERPRINT, "--nonce", NONCE)
+            steps["complete"] = {"reply": cluster.ask("complete", *address, "--token", row["token"])["reply"]}
+        found[row["key"]] = {step: lasting(answer) for step, answer in steps.items()}
+    return found
+
+
+def differences(old: Json, new: Json, path: str = "") -> Iterator[str]:
+    """Where `new` lacks or changes something of `old`. It may have more members, and a value in place of null."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for name, member in old.items():
+            if name in new:
+                yield from differences(member, new[name], f"{path}.{name}" if path else name)
+            else:
+                yield f"{path}.{name} is gone"
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for position, pair in enumerate(zip(old, new, strict=True)):
+            yield from differences(*pair, f"{path}[{position}]")
+    elif old is not None and (old != new or type(old) is not type(new)):
+        yield f"{path}: {json.dumps(old):.200} became {json.dumps(new):.200}"
