@@ -2,7 +2,7 @@
 //!
 //! Contract: both ends of such a way agree on wire version 1, as they would with a program of that version. What goes to
 //! a node is looked through: a log entry or a call that only the newer version knows would stop a real one, and is kept as
-//! a breach. What this does not show is what the older program itself does: see `--bin rolling-upgrade`.
+//! a breach. What this does not show is what the older program itself does: see `.ci/run full upgrade`.
 
 use crate::TestCluster;
 use anyhow::{Context as _, Result, ensure};
