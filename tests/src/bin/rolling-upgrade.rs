@@ -1,44 +1,76 @@
-//! A rolling upgrade from one real program to another, a way back, and the point after which there is none.
+//! A rolling upgrade from one real program to another, under load, and the one way back that is promised.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
-use hapax_tests::load::{Caller, Load};
+use hapax_core::command::FORMAT;
+use hapax_tests::http::metric;
+use hapax_tests::load::{Caller, Load, Running};
 use hapax_tests::rng::Rng;
+use hapax_tests::spec::name;
 use hapax_tests::{Hapax, Spec, TestCluster, note, until};
+use hapax_wire::version::format_of;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 16, within: Duration::from_secs(300) };
+const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 16, within: Duration::from_secs(1200) };
 /// Calls between two restarts.
 const CALLS: u32 = 1500;
-/// A change of the map, which only the newer program knows.
-const CHANGE: [&str; 4] = ["cluster", "set", "--moves", "3"];
+/// How long the nodes may take to agree on the command format.
+const FORMAT_TIMEOUT: Duration = Duration::from_secs(60);
+/// A request that the two programs fingerprint differently.
+const REQUEST: &[u8] = br#"{"amount": 1.000000000000000001}"#;
+const OPERATION: &str = "upgrade.command";
 
 /// Upgrades three nodes one after another, under load, from an older program to this one
 ///
-/// No result may be lost and no key granted twice, and the older command line is served all the time. Nodes may go back until
-/// the map changes, which is refused while one of them is old. After that the older program is locked out.
+/// The nodes are held at the older protocol, upgraded, and rolled back. Then they are upgraded for good. No result may be lost and
+/// no key granted twice, and the command lines of both programs must replay each other's results all the time.
 #[derive(Debug, Parser)]
 #[command(after_help = "\
 Example:
-  git worktree add /tmp/older v1.0.0
-  (cd /tmp/older && cargo build -p hapax-server)
+  git worktree add /tmp/older 946a75a
+  (cd /tmp/older && cargo build --profile quick)
   cargo build -p hapax-tests --bins
-  target/debug/rolling-upgrade --from /tmp/older/target/debug/hapax")]
+  target/debug/rolling-upgrade --from /tmp/older/target/quick/hapax --protocol 3")]
 struct Arguments {
-    /// The older program: `hapax` of a version without `hapax node`
+    /// The older program: 946a75a or later
     #[arg(long, value_name = "PROGRAM")]
     from: PathBuf,
-    /// The newer one; by default `hapax-under-test`, beside this program
+    /// Its protocol version
+    #[arg(long, value_name = "VERSION")]
+    protocol: u16,
+    /// The newer program; by default `hapax-under-test`, beside this program
     #[arg(long, value_name = "PROGRAM")]
     to: Option<PathBuf>,
-    /// How often a random node is killed beforehand, and started with either program
+    /// How often a random held node is killed, and started with either program
     #[arg(long, default_value_t = 60)]
     kills: u32,
     /// Decides the nodes, programs and moments of those kills
     #[arg(long, default_value_t = 1)]
     seed: u64,
+}
+
+/// How a node is started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Start {
+    Old,
+    /// The newer program, with `cluster.protocol_version`.
+    Held,
+    New,
+}
+
+/// The nodes, their load, and the keys that the command lines have completed.
+struct Upgrade<'a> {
+    arguments: &'a Arguments,
+    to: &'a Path,
+    cluster: TestCluster,
+    load: Running,
+    /// Each node's file as the older program had it.
+    configs: Vec<String>,
+    /// The older command line, and the newer one.
+    commands: [Hapax; 2],
+    completed: Vec<String>,
 }
 
 fn main() -> Result<ExitCode> {
@@ -52,88 +84,160 @@ fn main() -> Result<ExitCode> {
     Ok(match runtime.block_on(run(&arguments, &to)) {
         Ok(keys) => {
             note!(
-                "All nodes were upgraded. {keys} keys were completed under load, each once, and read back from every node."
+                "All nodes were upgraded, rolled back and upgraded again. {keys} keys were completed under load, each \
+                 once, and read back from every node."
             );
             ExitCode::SUCCESS
         }
         Err(error) => {
-            note!("FAILED: {error:#}");
+            note!("FAILED with --seed {}: {error:#}", arguments.seed);
             ExitCode::FAILURE
         }
     })
 }
 
 async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
-    let from = arguments.from.as_path();
-    let mut cluster = TestCluster::start(from, Spec { is_older: true, ..Spec::nodes(3).shards(4) }).await?;
-    let (old, new) = (cluster.command(), Hapax::new(to, &cluster.client_addr(0)));
-    let load = LOAD.begin(Caller::of(&cluster).await?);
-    switch_at_random(&mut cluster, arguments, to).await?;
-    for (step, (i, program)) in [(0, to), (1, to), (1, from), (1, to)].into_iter().enumerate() {
-        cluster.stop(i).await?;
-        launch(&mut cluster, i, program)?;
-        cluster.all_ready().await?;
-        load.goes_on(CALLS).await?;
-        serves(&old, &format!("old-{step}")).await?;
-        new.fails(&CHANGE, "version").await?;
+    let mut upgrade = Upgrade::begin(arguments, to).await?;
+    let old_format = format_of(arguments.protocol);
+
+    // The map changes beside older nodes, and among held ones only: the older program must read both versions.
+    for (i, moves) in [(0, "3"), (1, "4"), (2, "5")] {
+        upgrade.restart(i, Start::Held).await?;
+        upgrade.commands[1].succeeds(&["cluster", "set", "--moves", moves]).await?;
     }
+    upgrade.has_format(old_format).await?;
+    for i in 0..3 {
+        upgrade.restart(i, Start::Old).await?;
+    }
+    upgrade.replays_all().await.context("after the rollback")?;
+    upgrade.switch_at_random().await?;
 
-    // The last old node is away when the map changes: its peers refuse it.
-    cluster.stop(2).await?;
-    load.goes_on(CALLS).await?;
-    new.succeeds(&CHANGE).await?;
-    launch(&mut cluster, 2, from)?;
-    let is_refused = async || cluster.log(2).find("no common version").ok_or_else(|| "not yet".to_owned());
-    until("the old node to be refused", LOAD.within, is_refused).await?;
-    cluster.kill(2)?;
-    launch(&mut cluster, 2, to)?;
-    cluster.all_ready().await?;
+    // Two nodes are upgraded without the hold. The third has it, until it is removed.
+    for (i, start) in [(0, Start::New), (1, Start::New), (2, Start::Held)] {
+        upgrade.restart(i, start).await?;
+    }
+    upgrade.has_format(old_format).await?;
+    upgrade.restart(2, Start::New).await?;
+    upgrade.has_format(FORMAT).await?;
+    upgrade.serves().await?;
+    upgrade.replays_all().await.context("after the upgrade")?;
 
-    // Now its own data directory does.
-    cluster.stop(2).await?;
-    launch(&mut cluster, 2, from)?;
-    ensure!(!cluster.stopped(2).await?.success() && cluster.log(2).contains("layout file has version 2"));
-    launch(&mut cluster, 2, to)?;
-    cluster.all_ready().await?;
-    serves(&old, "old-after").await?;
-    let ledger = load.end().await?;
-    ledger.is_everywhere(&cluster).await?;
-    cluster.finish()?;
+    let ledger = upgrade.load.end().await?;
+    ledger.is_everywhere(&upgrade.cluster).await?;
+    upgrade.cluster.finish()?;
     Ok(ledger.keys())
 }
 
-/// Kills nodes at any moment, also while they or others start, and starts them with either program. Ends with the older one.
-async fn switch_at_random(cluster: &mut TestCluster, arguments: &Arguments, to: &Path) -> Result<()> {
-    let mut rng = Rng::new(arguments.seed);
-    for _ in 0..arguments.kills {
-        tokio::time::sleep(rng.span(0, 2_000)).await;
-        let i = rng.index(cluster.len());
-        cluster.kill(i)?;
-        launch(cluster, i, [&arguments.from, to][rng.index(2)])?;
+impl<'a> Upgrade<'a> {
+    /// Three nodes of the older program, under load.
+    async fn begin(arguments: &'a Arguments, to: &'a Path) -> Result<Self> {
+        let spec = Spec { is_older: true, ..Spec::nodes(3).shards(4) };
+        let cluster = TestCluster::start(&arguments.from, spec).await?;
+        let configs = (0..cluster.len()).map(|i| std::fs::read_to_string(cluster.config_file(i)));
+        let configs = configs.collect::<Result<_, _>>()?;
+        let commands = [cluster.command(), Hapax::new(to, &cluster.seeds())];
+        let load = LOAD.begin(Caller::of(&cluster).await?);
+        let mut upgrade = Self { arguments, to, cluster, load, configs, commands, completed: Vec::new() };
+        upgrade.serves().await?;
+        Ok(upgrade)
     }
-    for i in 0..cluster.len() {
-        cluster.kill(i)?;
-        launch(cluster, i, &arguments.from)?;
+
+    fn launch(&mut self, i: usize, start: Start) -> Result<()> {
+        let hold = format!("[cluster]\nprotocol_version = {}\n", self.arguments.protocol);
+        let config = match start {
+            Start::Held => self.configs[i].replace("[cluster]\n", &hold),
+            Start::Old | Start::New => self.configs[i].clone(),
+        };
+        std::fs::write(self.cluster.config_file(i), config)?;
+        self.cluster.set_program(if start == Start::Old { &self.arguments.from } else { self.to });
+        self.cluster.launch(i)
     }
-    cluster.all_ready().await
+
+    /// One step of the upgrade page: stop a node, start it, wait until all are ready.
+    async fn restart(&mut self, i: usize, start: Start) -> Result<()> {
+        let status = self.cluster.stop(i).await?;
+        ensure!(status.success(), "{} ended with {status}", name(i));
+        self.launch(i, start)?;
+        self.cluster.all_ready().await?;
+        self.serves().await.with_context(|| format!("after {} was started as {start:?}", name(i)))
+    }
+
+    /// Kills nodes at any moment, also while they or others start, and starts them with either program. Ends with the older one.
+    async fn switch_at_random(&mut self) -> Result<()> {
+        let mut rng = Rng::new(self.arguments.seed);
+        for _ in 0..self.arguments.kills {
+            tokio::time::sleep(rng.span(0, 2_000)).await;
+            let i = rng.index(self.cluster.len());
+            self.cluster.kill(i)?;
+            self.launch(i, [Start::Old, Start::Held][rng.index(2)])?;
+        }
+        for i in 0..self.cluster.len() {
+            self.cluster.kill(i)?;
+            self.launch(i, Start::Old)?;
+        }
+        self.cluster.all_ready().await?;
+        self.serves().await.context("after the kills")
+    }
+
+    async fn has_format(&self, format: u8) -> Result<()> {
+        for i in 0..self.cluster.len() {
+            until(&format!("command format {format} on {}", name(i)), FORMAT_TIMEOUT, async || {
+                let metrics = self.cluster.metrics(i).await.map_err(|error| error.to_string())?;
+                let found = metric(&metrics, "hapax_command_format", &[]);
+                if found == f64::from(format) { Ok(()) } else { Err(format!("format {found}")) }
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// The load continues, and each command line completes a key that the other replays.
+    async fn serves(&mut self) -> Result<()> {
+        self.load.goes_on(CALLS).await?;
+        for command in &self.commands {
+            let key = format!("key-{}", self.completed.len());
+            complete(command, &key).await?;
+            self.replays(&key).await?;
+            self.completed.push(key);
+        }
+        Ok(())
+    }
+
+    async fn replays(&self, key: &str) -> Result<()> {
+        for command in &self.commands {
+            let replayed = command.run_with(REQUEST, &claim(key)).await?;
+            ensure!(replayed.status == 10 && replayed.field("result")? == key, "{key}: {replayed:?}");
+        }
+        Ok(())
+    }
+
+    async fn replays_all(&self) -> Result<()> {
+        for key in &self.completed {
+            self.replays(key).await?;
+        }
+        Ok(())
+    }
 }
 
-fn launch(cluster: &mut TestCluster, i: usize, program: &Path) -> Result<()> {
-    cluster.set_program(program);
-    cluster.launch(i)
+fn claim(key: &str) -> [&str; 8] {
+    ["claim", OPERATION, key, "--json-body", "-", "--json", "--lease=10m", "--timeout=60s"]
 }
 
-/// The older command line claims, completes, and is told of it.
-async fn serves(old: &Hapax, name: &str) -> Result<()> {
-    let claim = ["claim", "upgrade.command", name, "--json"];
-    let granted = old.run(&claim).await?;
-    ensure!(granted.status == 0, "{name}: {granted:?}");
-    let token = granted.field("token")?;
-    let complete =
-        ["complete", "upgrade.command", name, "--token", &token, "--outcome", "success", "--result", "-"];
-    let completed = old.run_with(b"done", &complete).await?;
-    ensure!(completed.status == 0, "{name}: {completed:?}");
-    let replayed = old.run(&claim).await?;
-    ensure!(replayed.status == 10 && replayed.field("result")? == "done", "{name}: {replayed:?}");
+async fn grant(command: &Hapax, key: &str) -> Result<String> {
+    let granted = command.run_with(REQUEST, &claim(key)).await?;
+    ensure!(granted.status == 0, "{key}: {granted:?}");
+    granted.field("token")
+}
+
+/// Completes a key in its second attempt. The first one ends with a release after the mark, which the newer program records
+/// differently.
+async fn complete(command: &Hapax, key: &str) -> Result<()> {
+    let token = grant(command, key).await?;
+    command.succeeds(&["renew", OPERATION, key, "--token", &token, "--mark"]).await?;
+    command.succeeds(&["release", OPERATION, key, "--token", &token, "--reason", "busy"]).await?;
+    let token = grant(command, key).await?;
+    let complete = ["complete", OPERATION, key, "--token", &token, "--result", "-"];
+    let completed = command.run_with(key.as_bytes(), &complete).await?;
+    ensure!(completed.status == 0, "{key}: {completed:?}");
     Ok(())
 }
