@@ -24,13 +24,13 @@ const ERRORS = {
   Reject: (result) => new hapax.Reject(result),
 };
 const VALUES = {
-  "something without a JSON form": 1n,
+  "something without a JSON form": new WeakMap(),
   "300000 characters": "x".repeat(300_000),
   "500 lists, one in another": JSON.parse("[".repeat(500) + "]".repeat(500)),
 };
 
 /** A value of the table: `{"$bytes": …}` is bytes. */
-const plain = (value) => (value?.$bytes === undefined ? value : new Uint8Array(Buffer.from(value.$bytes, "base64")));
+const plain = (value) => (value?.$bytes === undefined ? value : Buffer.from(value.$bytes, "base64"));
 
 /** One case, with a key of its own. */
 class Case {

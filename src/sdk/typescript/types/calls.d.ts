@@ -1,8 +1,3 @@
-/**
- * The member `name` as it was sent: a JSON value, or bytes.
- * @param {Answer} answer @param {string} name @param {boolean} isJson
- */
-export function unpack(answer: Answer, name: string, isJson: boolean): any;
 export function now(): number;
 export function sha256(data: Uint8Array | string): string;
 /** The verbs of the protocol. */
@@ -30,7 +25,7 @@ export class Calls {
     _timeout: number;
     /**
      * Calls a verb with the members of the HTTP API; `key`, `request`, `result` and `checkpoint` may be bytes. Throws a
-     * HapaxError for every answer that means: stop.
+     * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
      * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
      */
     call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, ...members }?: Answer): Promise<Answer>;
@@ -39,8 +34,11 @@ export class Calls {
      * @param {Record<string, string>} [query] @returns {AsyncGenerator<Answer>}
      */
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
-    /** @internal @param {string} path @param {string | undefined} body @param {number} timeout @param {number} [hold] */
-    _ask(path: string, body: string | undefined, timeout: number, hold?: number): Promise<import("./errors.js").Answer>;
+    /**
+     * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
+     * @param {number} timeout @param {number} [hold]
+     */
+    _ask(path: string, body: string | undefined | ((holdLeft: number) => string), timeout: number, hold?: number): Promise<import("./errors.js").Answer>;
     #private;
 }
 export type Answer = import("./errors.js").Answer;

@@ -1,0 +1,59 @@
+/** The order in which calls ask nodes. The nodes here are functions. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { Unavailable } from "hapax";
+import { Failover } from "../failover.js";
+
+const ANSWERED = { status: 200, answer: { reply: "state" } };
+const answers = async () => ANSWERED;
+const refuses = async () => ({ status: 503, answer: { reply: "unavailable", detail: "no leader" } });
+const isGone = () => Promise.reject(new Error("connection refused"));
+const isFrozen = (signal) => once(signal, "abort").then(isGone);
+
+/** The nodes that one call asked. */
+async function route(failover, nodes, timeout = 60_000) {
+  const asked = [];
+  await failover.ask((node, holdLeft, signal) => (asked.push(node), nodes[node](signal)), timeout, 0);
+  return asked;
+}
+
+test("concurrent failures move the shared choice once", async () => {
+  const [failover, nodes] = [new Failover(3), [isGone, answers, answers]];
+  for (const asked of await Promise.all(Array.from({ length: 30 }, () => route(failover, nodes)))) assert.deepEqual(asked, [0, 1]);
+  assert.deepEqual(await route(failover, nodes), [1]);
+});
+
+test("a call tries every other node before it returns to one", async () => {
+  const failover = new Failover(3);
+  const routes = Array.from({ length: 30 }, () => {
+    let refusals = 3;
+    return route(failover, Array(3).fill(() => (refusals-- > 0 ? refuses() : answers())));
+  });
+  for (const asked of await Promise.all(routes)) assert.deepEqual(asked.slice(0, 3).sort(), [0, 1, 2]);
+});
+
+test("a frozen node takes only its share of a short timeout, also with more calls than turns", async () => {
+  const [failover, signals] = [new Failover(3), []];
+  const nodes = [(signal) => (signals.push(signal), isFrozen(signal)), answers, answers];
+  for (const asked of await Promise.all(Array.from({ length: 500 }, () => route(failover, nodes, 3000)))) assert.ok(asked.some((node) => node > 0));
+  assert.ok(signals.length >= 200 && signals.every((signal) => signal.aborted), "no request stays open");
+});
+
+test("a slow node's answer still counts after the next one was asked", async () => {
+  let answer;
+  const slow = () => new Promise((resolve) => (answer = resolve));
+  const next = (signal) => (answer(ANSWERED), isFrozen(signal));
+  assert.deepEqual(await route(new Failover(3), [slow, next, isFrozen], 3000), [0, 1]);
+});
+
+test("the next node waits only for what is left", async () => {
+  const holds = [];
+  await new Failover(3).ask((node, holdLeft, signal) => (holds.push(holdLeft), node === 0 ? isFrozen(signal) : answers()), 3000, 100);
+  assert.equal(holds[1], 0);
+});
+
+test("without an answer the call ends, and says why", async () => {
+  await assert.rejects(route(new Failover(1), [refuses], 200), (error) => error instanceof Unavailable && /no leader/.test(error.message));
+  await assert.rejects(route(new Failover(2), [isFrozen, isFrozen], 200), Unavailable);
+});

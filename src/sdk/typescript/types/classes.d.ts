@@ -1,0 +1,16 @@
+/**
+ * Whether it is an object of no class.
+ * @param {object} object @returns {boolean}
+ */
+export function isPlain(object: object): boolean;
+/** @param {object} object @returns {HiddenState} */
+export function hiddenStateOf(object: object): HiddenState;
+export function brandOf(object: object): string;
+export function hasMethod(object: any, name: string): boolean;
+export function isNodeStream(object: any): boolean;
+/**
+ * - `none`: the properties are all that there is.
+ * - `possible`: it has getters or inherited data. They may be derived from the properties, if there are any.
+ * - `certain`: it has private fields, or is a built-in with internal state.
+ */
+export type HiddenState = "none" | "possible" | "certain";
