@@ -3,7 +3,8 @@
  *
  * Contract: a call tries every other node before it returns to one. Calls share only the node to begin with, and that moves
  * only if it still names the node that failed. A silent node gets its share of the call's time; then the next one is asked as
- * well, and the first answer counts. So one frozen node fails no call, and a slow answer is not thrown away.
+ * well, and the first answer counts. Silence is a failure only once another node has answered, since all may be slow. So one
+ * frozen node fails no call, and a slow answer is not thrown away.
  */
 import { Unavailable } from "./errors.js";
 
@@ -12,7 +13,10 @@ import { Unavailable } from "./errors.js";
 /** @typedef {(node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>} Exchange */
 /** @typedef {{ node: number, reply?: Reply, failure?: string }} Outcome */
 
-/** After this, beside the time that the node may hold it, a request is given up. */
+/**
+ * The longest share of a node, beside the time that it may hold the request. A request is given up, and can be sent to its node
+ * again, once every node could have had that long.
+ */
 const ANSWER_TIMEOUT_MS = 5_000;
 const BACKOFF_MAX_MS = 1_000;
 /** Requests to one node that may be held, and as many others: a node takes 1024 connections. */
@@ -71,13 +75,13 @@ export class Failover {
         }
         const outcomes = Array.from(open.values(), ({ outcome }) => outcome);
         const ended = await firstBefore(open.size < count ? Math.min(nextAt, until) : until, outcomes);
-        if (!ended) {
-          if (open.has(latest) && performance.now() >= nextAt) this.#leave(latest);
-          continue;
-        }
+        if (!ended) continue;
         open.delete(ended.node);
-        if (ended.reply) return ended.reply;
-        this.#leave(ended.node);
+        if (ended.reply) {
+          if (open.has(this.#first)) this.#first = ended.node;
+          return ended.reply;
+        }
+        this.#leave(ended.node, open);
         failure = ended.failure ?? failure;
         if (ended.node !== latest) continue;
         // What failed first may have been a connection that the node had closed: no pause then.
@@ -92,16 +96,24 @@ export class Failover {
 
   /** @param {Set<number>} tried @param {Map<number, unknown>} open @returns {number} */
   #choose(tried, open) {
-    const idle = this.#turns.map((_, offset) => (this.#first + offset) % this.#turns.length).filter((node) => !open.has(node));
+    const idle = this.#idle(this.#first, open);
     if (idle.every((node) => tried.has(node))) tried.clear();
     const [node] = idle.filter((candidate) => !tried.has(candidate));
     tried.add(node);
     return node;
   }
 
-  /** @param {number} node @returns {void} */
-  #leave(node) {
-    if (this.#first === node) this.#first = (node + 1) % this.#turns.length;
+  /**
+   * Passes over the nodes that have not answered this call: after a refusal, the next one may be the frozen one.
+   * @param {number} node @param {Map<number, unknown>} open @returns {void}
+   */
+  #leave(node, open) {
+    if (this.#first === node) this.#first = this.#idle(node + 1, open)[0];
+  }
+
+  /** The nodes without an open request, in order. @param {number} from @param {Map<number, unknown>} open @returns {number[]} */
+  #idle(from, open) {
+    return this.#turns.map((_, offset) => (from + offset) % this.#turns.length).filter((node) => !open.has(node));
   }
 
   /**
@@ -112,7 +124,7 @@ export class Failover {
   #attempt(exchange, node, holdLeft, stop) {
     return this.#turns[node][holdLeft() > 0 ? "held" : "others"].take(async () => {
       const hold = holdLeft();
-      const timer = setTimeout(() => stop.abort(new Error("no answer")), hold + ANSWER_TIMEOUT_MS);
+      const timer = setTimeout(() => stop.abort(new Error("no answer")), hold + ANSWER_TIMEOUT_MS * this.#turns.length);
       try {
         stop.signal.throwIfAborted();
         const reply = await exchange(node, hold, stop.signal);

@@ -38,13 +38,24 @@ test("a frozen node takes only its share of a short timeout, also with more call
   const nodes = [(signal) => (signals.push(signal), isFrozen(signal)), answers, answers];
   for (const asked of await Promise.all(Array.from({ length: 500 }, () => route(failover, nodes, 3000)))) assert.ok(asked.some((node) => node > 0));
   assert.ok(signals.length >= 200 && signals.every((signal) => signal.aborted), "no request stays open");
+  assert.notEqual((await route(failover, nodes))[0], 0, "later calls begin elsewhere");
 });
 
 test("a slow node's answer still counts after the next one was asked", async () => {
   let answer;
   const slow = () => new Promise((resolve) => (answer = resolve));
   const next = (signal) => (answer(ANSWERED), isFrozen(signal));
-  assert.deepEqual(await route(new Failover(3), [slow, next, isFrozen], 3000), [0, 1]);
+  const failover = new Failover(3);
+  assert.deepEqual(await route(failover, [slow, next, isFrozen], 3000), [0, 1]);
+  assert.deepEqual(await route(failover, [answers, isFrozen, isFrozen]), [0], "the node that answered stays the first");
+});
+
+test("refusals during an election do not lead back to the frozen node", async () => {
+  const failover = new Failover(3);
+  let refusals = 3;
+  const electing = () => (refusals-- > 0 ? refuses() : answers());
+  assert.deepEqual(await route(failover, [isFrozen, electing, electing], 6000), [0, 1, 2, 1, 2]);
+  assert.deepEqual(await route(failover, [isFrozen, answers, answers]), [2]);
 });
 
 test("the next node waits only for what is left", async () => {

@@ -114,6 +114,13 @@ test("a BigInt is the same request as that integer from another language", async
   await assert.rejects(key.execute({ id: "9007199254740993" }, never), Mismatch);
 });
 
+test("a BigInt of any size is exact", async () => {
+  const key = new Key();
+  await key.execute({ wei: 10n ** 30n }, () => 7);
+  assert.equal((await key.execute({ wei: 10n ** 30n }, never)).value, 7);
+  await assert.rejects(key.execute({ wei: 10n ** 30n + 1n }, never), Mismatch);
+});
+
 test("a pointer reaches into a container, and does not overlook hidden state", async () => {
   const fields = { id: "/id", amount: "/order/amount" };
   for (const make of [CONTAINERS.Map, CONTAINERS.URLSearchParams]) {
