@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { Client } from "hapax";
 
+assert.ok(process.env.HAPAX_NODES, "run these tests with src/sdk/check: they must not write to whatever has the default port");
+
 export const OPERATION = "sdk.typescript";
 export const client = new Client();
 export const never = () => assert.fail("the work ran");
