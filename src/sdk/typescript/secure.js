@@ -26,8 +26,10 @@ export function check(node, security, open) {
 export function secure(directory) {
   const agent = new Agent({ keepAlive: true });
   /** @param {any} options */
-  const connection = (options) =>
-    connect({ ...options, ca: read(directory, "ca.crt"), cert: read(directory, "own.crt"), key: read(directory, "own.key") });
+  const connection = (options) => {
+    const name = existsSync(join(directory, "own.crt")) ? "own" : "tls";
+    return connect({ ...options, ca: read(directory, "ca.crt"), cert: read(directory, `${name}.crt`), key: read(directory, `${name}.key`) });
+  };
   Object.assign(agent, { createConnection: connection });
   /**
    * @param {string} url @param {string | undefined} body @param {AbortSignal} signal

@@ -1,4 +1,4 @@
-"""A security directory: `ca.crt`, and `own.crt` with `own.key`, or a `token`. It is read again for each connection."""
+"""A security directory: `ca.crt`, and `own.crt` with `own.key` (or `tls.crt` with `tls.key`), or a `token`. It is read again for each connection."""
 
 import ipaddress
 import ssl
@@ -24,8 +24,10 @@ def check(node: SplitResult, directory: str | None, is_open: bool) -> None:
 
 def context(directory: str | None) -> ssl.SSLContext:
     made = ssl.create_default_context(cafile=Path(directory, "ca.crt") if directory else None)
-    if directory and (own := Path(directory, "own.crt")).exists():
-        made.load_cert_chain(own, own.with_name("own.key"))
+    for name in ("own.crt", "tls.crt"):
+        if directory and (own := Path(directory, name)).exists():
+            made.load_cert_chain(own, own.with_suffix(".key"))
+            break
     return made
 
 

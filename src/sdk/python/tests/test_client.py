@@ -59,6 +59,13 @@ class Secure(unittest.TestCase):
             with self.assertRaisesRegex(hapax.HapaxError, "unauthenticated"):
                 hapax.Client(self.node, security=directory).execute(OPERATION, "k", 1, lambda run: self.fail())
 
+    def test_the_files_may_be_named_as_in_a_kubernetes_secret(self) -> None:
+        with tempfile.TemporaryDirectory() as directory:
+            for name in ("ca.crt", "own.crt", "own.key"):
+                shutil.copy(Path(str(self.user), name), Path(directory, name.replace("own", "tls")))
+            done = hapax.Client(self.node, security=directory).execute(OPERATION, str(uuid.uuid4()), 1, lambda run: "once")
+            self.assertEqual(done.value, "once")
+
 
 class Forks(unittest.TestCase):
     def test_children_share_a_client_with_their_parent(self) -> None:

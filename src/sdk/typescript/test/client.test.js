@@ -58,6 +58,8 @@ test("a certificate opens a secure node", async () => {
   await copyFile(join(user, "ca.crt"), join(directory, "ca.crt"));
   const stranger = new Client({ nodes: node, security: directory });
   await assert.rejects(stranger.execute("sdk.typescript", "k", 1, () => assert.fail()), { reply: "unauthenticated" });
+  for (const ending of ["crt", "key"]) await copyFile(join(user, `own.${ending}`), join(directory, `tls.${ending}`));
+  assert.ok((await new Client({ nodes: node, security: directory }).execute("sdk.typescript", key, 1, () => assert.fail())).replayed);
   await rm(directory, { recursive: true });
 });
 
