@@ -97,7 +97,7 @@ fn consensus_stays_behind_one_crate() {
             breaches.push(format!("{name} depends on openraft"));
         }
     }
-    for engine in ["fjall", "sled"] {
+    for engine in ["fjall", "lsm-tree", "sled"] {
         for (folder, name, _) in ARROWS {
             if name != "hapax-store"
                 && dependencies(&manifest(folder), &["dependencies"]).contains(&engine.into())
@@ -165,7 +165,7 @@ fn unsafe_code_is_forbidden_everywhere() {
 #[test]
 fn what_moves_between_versions_is_pinned() {
     let workspace = manifest(".");
-    let pinned = ["openraft", "fjall", "sled", "hashring", "bincode"];
+    let pinned = ["openraft", "fjall", "lsm-tree", "sled", "hashring", "bincode"];
     let version = |name: &str| {
         let dependency = &workspace["workspace"]["dependencies"][name];
         dependency.as_str().or_else(|| dependency["version"].as_str()).unwrap_or_default().to_owned()

@@ -62,6 +62,7 @@ const EFFECTS: [Effect; 5] = [
             ("src/store/src/records/engine/sled/mod.rs", "sled's folders, which no `Disk` made"),
             ("src/store/src/records/engine/sled/rows.rs", "the file of rows beside them"),
             ("src/store/src/records/engine/inspect.rs", "looks at the engine's files before it does"),
+            ("src/store/src/records/engine/meta.rs", "keeps the engine from reusing its directories"),
             ("src/store/src/records/removal.rs", "removes an engine's folder, which no `Disk` made"),
             ("src/store/src/records/salvage.rs", "copies an engine's folder, and cuts its journals"),
             ("src/server/src/config/", "reads the configuration before a node is made"),

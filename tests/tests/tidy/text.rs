@@ -70,8 +70,8 @@ fn no_test_is_switched_off_and_none_sleeps_a_thread() {
         places.extend(source.places(&[&off_unsaid]));
         let off = source.code().into_iter().filter(|(_, line)| line.contains(&off) && line.trim() != child);
         places.extend(off.map(|(number, line)| format!("{}:{number}: {}", source.path, line.trim())));
-        // An example measures, and is no test.
-        if !source.path.contains("/examples/") {
+        // An example measures, and is no test. A lock on a file cannot be waited for with a timeout.
+        if !source.path.contains("/examples/") && !source.path.ends_with("records/engine/meta.rs") {
             places.extend(source.places(&[&sleep]));
         }
     }

@@ -4,6 +4,7 @@
 //! further. If an engine reopens before its durable position, it has lost synced data. If the log still has that data,
 //! it is replayed; if it was purged, the shard is damaged. The file is replaced atomically.
 
+use super::catalog::space_name;
 use super::error::StoreError;
 use crate::codec;
 use crate::disk::{Disk, is_unreadable, read_file, replace_file};
@@ -15,6 +16,9 @@ use std::sync::Arc;
 
 /// The maximum number of replicas with records on one node.
 pub(crate) const REPLICAS_MAX: usize = 4096;
+
+/// The file's name in the store's directory.
+pub(crate) const FILE_NAME: &str = "marks";
 
 /// The numbers for each replica in the file: shard, replica, generation, term, index.
 const NUMBERS: usize = 5;
@@ -46,27 +50,18 @@ impl DurablePositions {
     /// Reads the file in `dir`. If it is missing or damaged, there are no positions: the log's purge position then
     /// shows how far the records must reach, and the next sync writes the file again.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, StoreError> {
-        let path = dir.join("marks");
-        let decoded = match read_file(disk.as_ref(), &path, FILE_BYTES_MAX) {
-            Ok(bytes) => decode(&bytes),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeMap::new()),
-            Err(error) if error.kind() == ErrorKind::FileTooLarge || is_unreadable(&error) => {
-                Err(StoreError::damaged("the durable positions", error))
-            }
-            Err(error) => return Err(StoreError::io("read the durable positions", error)),
-        };
-        let positions = match decoded {
-            Err(error) if error.is_damage() => {
-                tracing::warn!(%error, file = %path.display(), "the durable positions are damaged; rebuilding them");
-                BTreeMap::new()
-            }
-            decoded => decoded?,
-        };
+        let path = dir.join(FILE_NAME);
+        let positions = load(disk.as_ref(), &path)?;
         Ok(Self { disk, path, positions })
     }
 
     pub(crate) fn get(&self, id: GroupId) -> Option<DurablePosition> {
         self.positions.get(&id).copied()
+    }
+
+    /// The spaces that have a durable position: the log may no longer have their records.
+    pub(crate) fn spaces(&self) -> Vec<String> {
+        spaces(&self.positions)
     }
 
     /// Changes positions (`None` removes one) and writes the file, unless nothing changed.
@@ -88,6 +83,33 @@ impl DurablePositions {
             .map_err(|error| StoreError::io("write the durable positions", error))?;
         self.positions = positions;
         Ok(())
+    }
+}
+
+/// The same as [`DurablePositions::spaces`], for a store in `dir` that is not open.
+pub(crate) fn durable_spaces(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, StoreError> {
+    Ok(spaces(&load(disk, &dir.join(FILE_NAME))?))
+}
+
+fn spaces(positions: &BTreeMap<GroupId, DurablePosition>) -> Vec<String> {
+    positions.iter().map(|(id, durable)| space_name((*id, durable.generation))).collect()
+}
+
+fn load(disk: &dyn Disk, path: &Path) -> Result<BTreeMap<GroupId, DurablePosition>, StoreError> {
+    let decoded = match read_file(disk, path, FILE_BYTES_MAX) {
+        Ok(bytes) => decode(&bytes),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeMap::new()),
+        Err(error) if error.kind() == ErrorKind::FileTooLarge || is_unreadable(&error) => {
+            Err(StoreError::damaged("the durable positions", error))
+        }
+        Err(error) => return Err(StoreError::io("read the durable positions", error)),
+    };
+    match decoded {
+        Err(error) if error.is_damage() => {
+            tracing::warn!(%error, file = %path.display(), "the durable positions are damaged; rebuilding them");
+            Ok(BTreeMap::new())
+        }
+        decoded => decoded,
     }
 }
 

@@ -10,12 +10,13 @@
 //! | inactive generations found at startup | the catalog | they are one of the above |
 //! | a copy of an engine | the engine | it was created for inspection, see `salvage` |
 //! | a space that cannot be merged | the names of such spaces | its files are linked into a directory of its own, like an engine that is set aside |
-//! | an engine that was set aside | the log and the open shards | every replica is durable in the new store |
+//! | an engine that was set aside, or a space that has lost its name | the log and the open shards | every replica is durable in the new store |
 //!
 //! An engine that cannot be opened is not removed but renamed ([`RecordStore::set_aside`]), and can be renamed back.
 
 use super::catalog::{CATALOG, Generation, space_name};
-use super::durable_positions::DurablePosition;
+use super::durable_positions::{DurablePosition, durable_spaces};
+use super::engine::names::is_unnamed;
 use super::engine::unreadable::IdleDatabase;
 use super::engine::{EngineKind, EngineSpace, RecordEngine};
 use super::error::StoreError;
@@ -235,15 +236,17 @@ impl RecordStore {
         Ok(aside)
     }
 
-    /// Removes the engines that were set aside, once every replica known to the log is durable in this store up to the
-    /// start of its log. A replica whose own log is damaged never is. May take long.
+    /// Removes the engines that were set aside and the spaces without a name, once every replica known to the log is
+    /// durable in this store up to the start of its log. A replica whose own log is damaged never is. May take long.
     ///
     /// # Errors
     /// [`StoreError::Io`] on a disk error.
     pub fn remove_set_aside(&self, log: &Log) -> Result<SetAside, StoreError> {
         let (disk, dir, kind) = (self.shared.disk.as_ref(), &self.shared.dir, &self.shared.config.kind);
         let names = list_set_aside(disk, dir, kind)?;
-        if names.is_empty() {
+        let mut unnamed = self.shared.engine.space_names()?;
+        unnamed.retain(|name| is_unnamed(name));
+        if names.is_empty() && unnamed.is_empty() {
             return Ok(SetAside::Nothing);
         }
         let waiting: Vec<GroupId> =
@@ -251,6 +254,7 @@ impl RecordStore {
         if !waiting.is_empty() {
             return Ok(SetAside::Kept(waiting));
         }
+        unnamed.iter().try_for_each(|name| self.shared.engine.drop_space(name))?;
         let failed = |error| StoreError::io("remove an engine that was replaced", error);
         for name in names {
             match kind {
@@ -299,7 +303,7 @@ pub(super) fn set_aside_spaces(
 ) -> Result<PathBuf, StoreError> {
     let failed = |error| StoreError::io(SETTING_ASIDE, error);
     let aside = next_aside(disk, dir, kind)?;
-    let database = IdleDatabase::open(&engine_dir(dir, kind))?;
+    let database = IdleDatabase::open(&engine_dir(dir, kind), &durable_spaces(disk, dir)?)?;
     for space in spaces {
         database.take_out(space, |files| {
             let kept = salvage::copy_whole(files, &aside.join(space), &[]);

@@ -10,6 +10,7 @@
 //! `copy_reserved`). Cutting needs no space.
 
 use super::config::RecordConfig;
+use super::durable_positions;
 use super::engine::EngineKind;
 use super::engine::inspect::{Journal, MARKER, copy_reserved, journals};
 use super::engine::sled::rows;
@@ -55,6 +56,8 @@ impl RecordStore {
         remove_copy(dir, &config.kind)?;
         let copy = dir.join(COPY);
         copy_whole(&engine, &engine_dir(&copy, &config.kind), &journals).map_err(failed)?;
+        write_marker(&engine_dir(&copy, &config.kind)).map_err(failed)?;
+        link_durable_positions(dir, &copy).map_err(failed)?;
         let is_enough = goes_on(disk, &copy, config, log);
         remove_copy(dir, &config.kind)?;
         if is_enough? {
@@ -93,12 +96,20 @@ fn salvage_rows(
     Ok(false)
 }
 
+/// Lets the copy look for the same spaces as the engine. The file is only ever replaced, so the copy cannot change it.
+fn link_durable_positions(dir: &Path, copy: &Path) -> io::Result<()> {
+    match fs::hard_link(dir.join(durable_positions::FILE_NAME), copy.join(durable_positions::FILE_NAME)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        linked => linked,
+    }
+}
+
 /// Removes a copy left by a crash.
 pub(super) fn remove_copy(dir: &Path, kind: &EngineKind) -> Result<(), StoreError> {
     removal::remove_copy(&dir.join(COPY), &engine_dir(dir, kind))
 }
 
-/// Writes the marker file of the database, as in the copy. If this is interrupted, the file is invalid, and the next
+/// Writes the marker file of a database. If this is interrupted, the file is invalid, and the next
 /// start writes it again.
 fn write_marker(engine: &Path) -> io::Result<()> {
     let path = engine.join("version");
@@ -131,8 +142,7 @@ pub(super) fn copy_whole(from: &Path, to: &Path, journals: &[Journal]) -> io::Re
         } else if from.file_name().is_some_and(|name| name == "tables") {
             fs::hard_link(&path, &target)?;
         } else if path.file_name().is_some_and(|name| name == "version") {
-            // It is the same for every database, and has no checksum.
-            fs::write(&target, MARKER)?;
+            // It is the same for every database, and may be damaged: see `write_marker`.
         } else if let Some(journal) = journals.iter().find(|journal| journal.path == path) {
             copy_reserved(journal, &target)?;
         } else {

@@ -86,7 +86,8 @@ impl RecordStore {
         let attempts = CrashLoop::new(disk.as_ref(), dir);
         attempts.begin()?;
         let merges = Arc::new(merges_of(&disk, dir, &config));
-        let opened = open_engine(&config.kind, &engine_dir(dir, &config.kind), &config.engine, &merges)
+        let (path, needed) = (engine_dir(dir, &config.kind), durable_positions.spaces());
+        let opened = open_engine(&config.kind, &path, &config.engine, &merges, &needed)
             .and_then(|engine| Ok((Catalog::open(engine.as_ref())?, engine)));
         attempts.end()?;
         let ((catalog, leftovers), engine) = opened?;

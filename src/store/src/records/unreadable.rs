@@ -14,6 +14,7 @@
 use super::catalog::generation_of;
 use super::config::RecordConfig;
 use super::crash_loop::CrashLoop;
+use super::durable_positions::durable_spaces;
 use super::engine::EngineKind;
 use super::engine::unreadable::IdleDatabase;
 use super::error::StoreError;
@@ -111,9 +112,10 @@ impl RecordStore {
     ) -> Result<Vec<Unreadable>, StoreError> {
         check_note(disk, dir, &config.kind)?;
         let Some(suspects) = noted(disk, dir)? else { return Ok(Vec::new()) };
+        let needed = durable_spaces(disk, dir)?;
         let attempts = CrashLoop::new(disk, dir);
         attempts.begin()?;
-        let found = IdleDatabase::open(&engine_dir(dir, &config.kind))
+        let found = IdleDatabase::open(&engine_dir(dir, &config.kind), &needed)
             .and_then(|database| database.find_unreadable(&suspects));
         attempts.end()?;
         let found = found?;

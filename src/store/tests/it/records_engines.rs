@@ -24,7 +24,7 @@ fn each(test: impl Fn(&str, &dyn Fn() -> Arc<dyn RecordEngine>)) {
             std::fs::create_dir_all(&dir).expect("a directory");
         }
         test(name, &|| {
-            let open = || open_engine(&home.config.kind, &dir, &home.config.engine, &Arc::default());
+            let open = || open_engine(&home.config.kind, &dir, &home.config.engine, &Arc::default(), &[]);
             unlocked(open).expect("it opens")
         });
     }

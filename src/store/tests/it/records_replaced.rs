@@ -90,6 +90,7 @@ fn a_lost_catalog_is_restored_from_the_records() {
                 &home.dir.join("fjall"),
                 &home.config.engine,
                 &std::sync::Arc::default(),
+                &[],
             );
             let engine = engine.expect("opens");
             let catalog = engine.space("catalog").expect("opens");
@@ -237,14 +238,17 @@ fn a_damaged_marker_is_written_again() {
     let truth = replica.contents();
     drop(replica);
     let marker = home.dir.join("fjall/version");
-    std::fs::write(&marker, b"FjL\x03").expect("written");
-    assert!(home.open().expect_err("it is not a marker").is_damage());
-    let node = log(&SimDisk::new(), 5);
-    assert!(RecordStore::salvage(&home.disk, &home.dir, &home.config, &node.log).expect("tried"));
-    node.stop().expect("stopped");
-    let (store, writer) = home.open().expect("opens");
-    let replica = Replica::of(store, writer, ID, at(5)).expect("opens");
-    assert_eq!((replica.shard.applied().position, replica.contents()), (at(5), truth));
+    for is_lost in [false, true] {
+        if is_lost { std::fs::remove_file(&marker) } else { std::fs::write(&marker, b"FjL\x03") }
+            .expect("changed");
+        assert!(home.open().expect_err("it is not a marker").is_damage());
+        let node = log(&SimDisk::new(), 5);
+        assert!(RecordStore::salvage(&home.disk, &home.dir, &home.config, &node.log).expect("tried"));
+        node.stop().expect("stopped");
+        let (store, writer) = home.open().expect("opens");
+        let replica = Replica::of(store, writer, ID, at(5)).expect("opens");
+        assert_eq!((replica.shard.applied().position, replica.contents()), (at(5), truth.clone()));
+    }
 }
 
 /// A kill on a full disk tears the journal, too, and the node must come up again there.

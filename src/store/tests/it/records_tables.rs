@@ -39,7 +39,7 @@ fn open(home: &Home) -> (Arc<dyn RecordEngine>, Arc<dyn EngineSpace>) {
     let dir = home.dir.join("engine");
     std::fs::create_dir_all(&dir).expect("a directory");
     let engine =
-        open_engine(&home.config.kind, &dir, &home.config.engine, &Arc::default()).expect("it opens");
+        open_engine(&home.config.kind, &dir, &home.config.engine, &Arc::default(), &[]).expect("it opens");
     let space = engine.space("s").expect("made");
     (engine, space)
 }

@@ -11,6 +11,8 @@
 //!   `Remove` (a tombstone), never `Destroy`, which would make an older version of the row reappear.
 //! - After damage to a journal block, fjall would open silently and cut everything after it; it would also delete
 //!   whatever a damaged manifest does not name. Its files are therefore inspected first (see `inspect`).
+//! - When it opens, fjall would use the ids of dropped keyspaces and old sequence numbers again, and later delete a
+//!   keyspace because of that. Both are continued explicitly (see `meta`).
 //! - `clear()` is not used; to empty a space, it is dropped and created under a new name.
 //! - A commit may stall for a long time behind compactions, so only the background writer commits.
 //! - Rows are passed and returned as views of shared buffers, not copied; keeping one for long keeps its whole buffer
@@ -27,6 +29,7 @@ use super::floor::Floor;
 use super::guard::guarded;
 use super::inspect::inspect;
 use super::merges::{Merge, Merges};
+use super::meta;
 use super::{BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows};
 use crate::disk::is_unreadable;
 use crate::records::compaction::{self, Decision};
@@ -36,7 +39,9 @@ use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::compaction::filter::{self, CompactionFilter, Context, Factory, ItemAccessor};
 use fjall::config::PartitioningPolicy;
-use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot};
+use fjall::{
+    AbstractTree, Database, DatabaseBuilder, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot,
+};
 use hapax_core::LogTime;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -88,37 +93,59 @@ impl std::fmt::Debug for FjallEngine {
 }
 
 impl FjallEngine {
-    /// Opens or creates the database in `dir`.
+    /// Opens or creates the database in `dir`; for `needed`, see [`super::open_engine`].
     ///
     /// # Errors
     /// [`StoreError::Damaged`] if it cannot be recovered; [`StoreError::Version`] if it has another format;
     /// [`StoreError::Io`] on a disk error.
-    pub fn open(dir: &Path, config: &EngineConfig, merges: Arc<Merges>) -> Result<Self, StoreError> {
-        inspect(dir)?;
+    pub fn open(
+        dir: &Path,
+        config: &EngineConfig,
+        merges: Arc<Merges>,
+        needed: &[String],
+    ) -> Result<Self, StoreError> {
         let floors = Floors::default();
         let for_filters = (Arc::clone(&floors), Arc::clone(&merges));
-        let database = guarded("open the database", || {
-            Database::builder(dir)
-                .cache_size(config.block_cache_bytes)
-                .max_cached_files(Some(config.open_files))
-                .max_journaling_size(config.journal_bytes.max(64 << 20))
-                .worker_threads_unchecked(config.worker_threads)
-                .with_compaction_filter_factories(Arc::new(move |name| {
-                    let (floors, merges) = &for_filters;
-                    let merges = AssertUnwindSafe(Arc::clone(merges));
-                    let (name, floor) = (name.to_owned(), AssertUnwindSafe(floor(floors, name)));
-                    Some(Arc::new(ReclaimFactory { name, floor, merges }))
-                }))
-                .open()
-                .map_err(|error| failed_to_read("open the database", error))
-        })?;
-        // A snapshot taken before the first change makes fjall forget other open snapshots, and then drop their tables
-        // (`snapshot_tracker.rs`, `gc`: 0 means none). Changes are therefore numbered from 1.
-        database.supervisor.seqno.fetch_max(1);
-        database.supervisor.snapshot_tracker.set(1);
+        let builder = Database::builder(dir)
+            .cache_size(config.block_cache_bytes)
+            .max_cached_files(Some(config.open_files))
+            .max_journaling_size(config.journal_bytes.max(64 << 20))
+            .worker_threads_unchecked(config.worker_threads)
+            .with_compaction_filter_factories(Arc::new(move |name| {
+                let (floors, merges) = &for_filters;
+                let merges = AssertUnwindSafe(Arc::clone(merges));
+                let (name, floor) = (name.to_owned(), AssertUnwindSafe(floor(floors, name)));
+                Some(Arc::new(ReclaimFactory { name, floor, merges }))
+            }));
+        let database = open_database(dir, builder, needed)?;
         let EngineConfig { memtable_bytes, table_bytes_min, .. } = *config;
         Ok(Self { database, memtable_bytes, table_bytes_min, floors, merges })
     }
+}
+
+/// Opens the database in `dir`; the only way to do so without losing data.
+pub(super) fn open_database(
+    dir: &Path,
+    builder: DatabaseBuilder<Database>,
+    needed: &[String],
+) -> Result<Database, StoreError> {
+    inspect(dir)?;
+    let after_meta = meta::prepare(dir, needed)?;
+    guarded("open the database", || {
+        let failed = |error| failed_to_read("open the database", error);
+        let database = builder.open().map_err(failed)?;
+        // A snapshot taken before the first change makes fjall forget other open snapshots, and then drop their tables
+        // (`snapshot_tracker.rs`, `gc`: 0 means none). Changes are therefore numbered from 1.
+        let mut next = after_meta.max(1);
+        // Without a journal, fjall does not look at the sequence numbers of the tables.
+        for name in database.list_keyspace_names() {
+            let keyspace = database.keyspace(&name, KeyspaceCreateOptions::default).map_err(failed)?;
+            next = next.max(keyspace.tree.get_highest_seqno().map_or(0, |highest| highest + 1));
+        }
+        database.supervisor.seqno.fetch_max(next);
+        database.supervisor.snapshot_tracker.set(next);
+        Ok(database)
+    })
 }
 
 impl Drop for FjallEngine {
@@ -186,9 +213,13 @@ impl RecordEngine for FjallEngine {
                     Leveled::default().with_l0_threshold(MERGED_TABLES).with_table_target_size(TABLE_BYTES),
                 ))
         };
+        let is_new = !self.database.keyspace_exists(name);
         let keyspace = guarded("open a keyspace", || {
             self.database.keyspace(name, options).map_err(|error| failed_to_read("open a keyspace", error))
         })?;
+        if is_new {
+            meta::sync_entry(keyspace.path()).map_err(|error| StoreError::io("create a keyspace", error))?;
+        }
         Ok(Arc::new(FjallSpace {
             database: self.database.clone(),
             keyspace,
@@ -528,7 +559,7 @@ mod tests {
     fn a_view_from_before_the_first_change_does_no_harm_to_others() {
         for skipped in 1..16 {
             let dir = tempfile::tempdir().expect("a directory");
-            let open = || FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default());
+            let open = || FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]);
             // Creating a space is also a change, which is not counted after a start.
             drop(open().and_then(|engine| engine.space("records")).expect("opens"));
             let engine = open().expect("opens");
@@ -556,7 +587,7 @@ mod tests {
     fn a_merge_without_room_does_not_hold_up_the_writer() {
         let dir = tempfile::tempdir().expect("a directory");
         let merges = Arc::new(Merges::new(Box::new(|| 0), 1, SpaceNeeded::default()));
-        let engine = FjallEngine::open(dir.path(), &EngineConfig::default(), merges).expect("opens");
+        let engine = FjallEngine::open(dir.path(), &EngineConfig::default(), merges, &[]).expect("opens");
         let space = engine.space("records").expect("opens");
         let keyspace = engine.database.keyspace("records", KeyspaceCreateOptions::default).expect("open");
         let (done, ended) = std::sync::mpsc::channel();
@@ -576,7 +607,8 @@ mod tests {
     #[test]
     fn what_has_ended_since_the_newest_table_is_not_reclaimed() {
         let dir = tempfile::tempdir().expect("a directory");
-        let engine = FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default()).expect("opens");
+        let engine =
+            FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]).expect("opens");
         let space = engine.space("records").expect("opens");
         let address = address();
         let position = |to| (Bytes::from_static(keys::META), Some(Bytes::from_static(to)));

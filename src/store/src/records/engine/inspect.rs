@@ -6,6 +6,7 @@
 //! The following is therefore checked first, without changing anything:
 //!
 //! - the format of the database, because a later version is not damage;
+//! - that the files exist without which fjall would take the database for a new one;
 //! - each `current` file, which has the checksum of the manifest that it names;
 //! - the journals: complete batches, followed only by zeros.
 //!
@@ -16,6 +17,7 @@
 use super::RESERVED_FROM;
 use crate::disk::is_unreadable;
 use crate::records::error::StoreError;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -33,6 +35,15 @@ const LATER: std::ops::RangeInclusive<u8> = FORMAT + 1..=6;
 
 /// The marker file of databases created by this program.
 pub(in crate::records) const MARKER: &[u8] = b"FJL\x03";
+
+/// The directory that has one directory for each keyspace, named by its id.
+pub(super) const KEYSPACES: &str = "keyspaces";
+
+/// The id of the keyspace that names all others.
+pub(super) const META_ID: u64 = 0;
+
+/// The file that names a keyspace's manifest.
+pub(super) const MANIFEST_POINTER: &str = "current";
 
 /// The read buffer size.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -75,8 +86,11 @@ fn check_format(dir: &Path) -> Result<(), StoreError> {
             }
             _ => Err(StoreError::damaged(DOING, "it is not a marker")),
         },
-        // A new database, or one whose creation was interrupted.
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        // The marker is written after the first journal and before the first keyspace. `salvage` restores it.
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            let is_new = keyspace_dirs(dir)?.is_empty() && journals(dir)?.is_empty();
+            if is_new { Ok(()) } else { Err(StoreError::damaged(DOING, "its marker is missing")) }
+        }
         Err(error) => Err(failed(DOING, &path)(error)),
     }
 }
@@ -94,13 +108,24 @@ fn list(dir: &Path) -> Result<Vec<PathBuf>, StoreError> {
     }
 }
 
+/// The directories of a database's keyspaces, by id.
+pub(super) fn keyspace_dirs(dir: &Path) -> Result<BTreeMap<u64, PathBuf>, StoreError> {
+    let with_id = |path: PathBuf| Some((path.file_name()?.to_str()?.parse().ok()?, path));
+    Ok(list(&dir.join(KEYSPACES))?.into_iter().filter_map(with_id).collect())
+}
+
 /// `current` contains the number of a manifest, its 128-bit xxh3, and the kind of that checksum.
 fn check_manifests(dir: &Path) -> Result<(), StoreError> {
     const DOING: &str = "read a keyspace's manifest";
-    for keyspace in list(&dir.join("keyspaces"))? {
-        let path = keyspace.join("current");
+    let keyspaces = keyspace_dirs(dir)?;
+    let mut has_meta = false;
+    for (id, keyspace) in keyspaces {
+        if id != META_ID && !has_meta {
+            return Err(StoreError::damaged(DOING, "the meta keyspace, which names all others, is missing"));
+        }
+        let path = keyspace.join(MANIFEST_POINTER);
         let current = match std::fs::read(&path) {
-            // Its creation was interrupted.
+            // Its creation or removal was interrupted; `meta` checks that.
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             current => current.map_err(failed(DOING, &path))?,
         };
@@ -118,6 +143,7 @@ fn check_manifests(dir: &Path) -> Result<(), StoreError> {
         if xxh3_128(&manifest).to_le_bytes() != sum {
             return damaged("it does not match its checksum");
         }
+        has_meta |= id == META_ID;
     }
     Ok(())
 }

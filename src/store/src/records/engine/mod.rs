@@ -6,6 +6,7 @@
 //! - [`EngineSpace::write_rows`] is atomic: after a crash, either all rows of a batch exist or none, and the surviving
 //!   batches of a space are a prefix of those written.
 //! - [`RecordEngine::sync`] makes every write that returned before it was called survive a power failure.
+//! - A space exists until it is dropped, whatever was dropped or reopened before.
 //! - [`EngineSpace::view`] includes every batch that returned before it and none that starts after it.
 //! - Only records that had ended by the time given to [`EngineSpace::reclaim_before`] may be dropped or shrunk, so that
 //!   a read by address, settled at that time or later, returns the same as without reclaiming.
@@ -20,6 +21,8 @@ mod guard;
 pub(super) mod inspect;
 mod memory;
 mod merges;
+mod meta;
+pub(super) mod names;
 pub(super) mod sled;
 pub(super) mod unreadable;
 
@@ -223,7 +226,8 @@ impl Default for EngineConfig {
     }
 }
 
-/// Opens an engine in a directory that no other code uses. Its merges wait for space according to `merges`.
+/// Opens an engine in a directory that no other code uses. Its merges wait for space according to `merges`. The
+/// `needed` spaces hold records that no log may have any more; an engine that has confused its spaces looks for these.
 ///
 /// # Errors
 /// [`StoreError::Damaged`] if the files cannot be opened; [`StoreError::Version`] if a later version wrote them.
@@ -232,9 +236,10 @@ pub fn open_engine(
     dir: &Path,
     config: &EngineConfig,
     merges: &Arc<Merges>,
+    needed: &[String],
 ) -> Result<Arc<dyn RecordEngine>, StoreError> {
     Ok(match kind {
-        EngineKind::Fjall => Arc::new(FjallEngine::open(dir, config, Arc::clone(merges))?),
+        EngineKind::Fjall => Arc::new(FjallEngine::open(dir, config, Arc::clone(merges), needed)?),
         EngineKind::Sled => Arc::new(SledEngine::open(dir, config)?),
         EngineKind::Memory(engine) => Arc::new(engine.clone()),
     })

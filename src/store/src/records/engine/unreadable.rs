@@ -4,9 +4,8 @@
 //! merge when it is opened again. Here it is therefore opened without threads: nothing is merged while its tables are
 //! checked, or while a keyspace is removed.
 
-use super::fjall::failed_to_read;
+use super::fjall::{failed_to_read, open_database};
 use super::guard::guarded;
-use super::inspect::inspect;
 use crate::records::error::StoreError;
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions};
 use std::path::Path;
@@ -19,12 +18,8 @@ impl IdleDatabase {
     ///
     /// # Errors
     /// As for [`super::open_engine`].
-    pub(in crate::records) fn open(dir: &Path) -> Result<Self, StoreError> {
-        inspect(dir)?;
-        guarded("open the database", || {
-            let opened = Database::builder(dir).worker_threads_unchecked(0).open();
-            opened.map(Self).map_err(|error| failed_to_read("open the database", error))
-        })
+    pub(in crate::records) fn open(dir: &Path, needed: &[String]) -> Result<Self, StoreError> {
+        open_database(dir, Database::builder(dir).worker_threads_unchecked(0), needed).map(Self)
     }
 
     fn keyspace(&self, name: &str) -> Result<Keyspace, StoreError> {
