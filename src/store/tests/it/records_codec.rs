@@ -203,9 +203,11 @@ fn batches_have_their_golden_bytes_for_every_verb() {
     for ((_, command), (_, bytes)) in verbs().into_iter().zip(&values) {
         assert_eq!(decode_batch(bytes), Ok(batch(1_700_000_000_000, vec![command])));
     }
-    let newer: Vec<_> = newer_verbs().into_iter().map(|(name, command)| (name, one(command))).collect();
+    let of_format_2 =
+        || newer_verbs().into_iter().map(|(name, command)| (name, Command { format: 2, ..command }));
+    let newer: Vec<_> = of_format_2().map(|(name, command)| (name, one(command))).collect();
     golden("batches_2.txt", &newer);
-    for ((_, command), (_, bytes)) in newer_verbs().into_iter().zip(&newer) {
+    for ((_, command), (_, bytes)) in of_format_2().zip(&newer) {
         assert_eq!(decode_batch(bytes), Ok(batch(1_700_000_000_000, vec![command])));
     }
 }
