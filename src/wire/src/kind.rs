@@ -86,6 +86,14 @@ pub const SNAPSHOT_ASK: u8 = 87;
 pub const DIGESTS_ASK: u8 = 88;
 /// Peers: the digests.
 pub const DIGESTS: u8 = 89;
+/// Peers: requests the digest of a range of stored records.
+pub const CONTENT_ASK: u8 = 180;
+/// Peers: that digest.
+pub const CONTENT_REPLY: u8 = 181;
+/// Peers: where the node is, and a request for where the others are.
+pub const SITES_ASK: u8 = 182;
+/// Peers: where the peer and its connected peers are.
+pub const SITES_REPLY: u8 = 183;
 /// Peers: withdraws forwarded operations.
 pub const FORWARD_CANCEL: u8 = 90;
 /// Peers: asks whether replicas still follow the requesting leaders.

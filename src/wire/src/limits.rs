@@ -54,6 +54,8 @@ pub const MEMBERSHIP_BYTES: usize = 16 * 1024;
 pub const SNAPSHOT_ID_BYTES: usize = 128;
 /// Log positions of one shard whose digests are compared at a time.
 pub const DIGESTS: usize = 16;
+/// The address of a record in its canonical form.
+pub const CANONICAL_ADDRESS_BYTES: usize = 1024;
 /// The reason why a peer refused a request.
 pub const REFUSAL_BYTES: usize = 512;
 /// Parts of the configuration that nodes compare.

@@ -21,6 +21,10 @@ use hapax_core::{ErrorCode, Refusal};
 pub const VERSION: u16 = 4;
 /// The first version whose nodes follow a map of the cluster.
 pub const VERSION_OF_MAPS: u16 = 3;
+/// The first version whose replicas compare their stored records.
+pub const VERSION_OF_CONTENT: u16 = 4;
+/// The first version whose nodes exchange their addresses without a quorum.
+pub const VERSION_OF_SITES: u16 = 4;
 /// The oldest version that this code speaks.
 pub const VERSION_OLDEST: u16 = 1;
 

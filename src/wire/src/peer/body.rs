@@ -1,5 +1,7 @@
 //! Frames between nodes: a request id and one of the bodies.
 
+use super::content::{ContentAsk, ContentReply};
+use super::sites::{SitesAsk, SitesReply};
 use super::{
     Append, AppendReply, BeatReplies, Beats, Clock, ClockReply, Digests, DigestsAsk, FollowsAsk,
     FollowsReply, Forward, ForwardCancel, ForwardReplies, Health, HealthAsk, JoinAsk, LivesAsk, LivesReply,
@@ -176,6 +178,14 @@ bodies! {
     DigestsAsk,
     /// The digests.
     Digests,
+    /// Requests the digest of a range of stored records.
+    ContentAsk,
+    /// That digest.
+    ContentReply,
+    /// Where the node is, and a request for where the others are.
+    SitesAsk,
+    /// Where the others are.
+    SitesReply,
     /// Requests a snapshot.
     SnapshotAsk,
     /// A snapshot begins.

@@ -33,6 +33,7 @@ use hapax_wire::peer::{
     SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer, TransferReply, Vote,
     VoteAnswer, VoteReply,
 };
+use hapax_wire::peer::{ContentAsk, ContentReply, NodeSite, SitesAsk, SitesReply};
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Message, Versions};
 
@@ -193,7 +194,21 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("status_ask", PeerStatusAsk.into()),
         ("status", PeerStatus { status: status() }.into()),
         ("refused", Refused { refusal: refusal() }.into()),
+        ("content_ask", content_ask().into()),
+        ("content_reply", ContentReply { through: Some("m".into()), index: 902, digest: [7; 16] }.into()),
+        ("sites_ask", SitesAsk { own: node_site() }.into()),
+        ("sites_reply", SitesReply { sites: vec![node_site()] }.into()),
     ]
+}
+
+fn content_ask() -> ContentAsk {
+    let (after, at) = (Some("k".into()), LogTime(1_000));
+    ContentAsk { shard: 3, to: 5, after, through: None, at, least_index: 900, has_differed: true }
+}
+
+fn node_site() -> NodeSite {
+    let [zone, peer_addr, client_addr] = ["a", "node-1:7411", "node-1:7401"].map(str::to_owned);
+    NodeSite { node: 1 << 20, zone, peer_addr, client_addr }
 }
 
 fn health() -> Health {
