@@ -148,7 +148,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         appends: Appends::default(),
         differs: StopFlag::new(),
         counted: parking_lot::Mutex::new(CountedPairs::new(counted)),
-        disk_reads: Arc::clone(&context.disk_reads),
+        disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),
         observer: Arc::clone(&context.observer),
     }

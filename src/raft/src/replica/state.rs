@@ -11,6 +11,7 @@ use crate::replica::appends::Appends;
 use crate::replica::digests::DigestRing;
 use crate::replica::dispute::Dispute;
 use crate::replica::held::HeldLog;
+use crate::serve::read_permits::ShardReadPermits;
 use crate::stop::StopFlag;
 use crate::types::StoredMembership;
 use hapax_core::prevented::{CountedPairs, Event, event};
@@ -21,7 +22,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 /// The state after the last applied entry.
@@ -86,8 +87,8 @@ pub struct ReplicaState {
     pub appends: Appends,
     /// The calls whose prevented value was counted recently.
     pub counted: Mutex<CountedPairs>,
-    /// Limits this node's reads from its engine, for all shards together.
-    pub disk_reads: Arc<Semaphore>,
+    /// Limits this shard's reads from the engine.
+    pub disk_reads: ShardReadPermits,
     /// Notified when the records of a replica of this node must be counted for quotas.
     pub uncounted: Arc<Notify>,
     /// Metrics.

@@ -1,7 +1,7 @@
 //! Reads records and pages that are only on disk, on blocking threads.
 //!
-//! Contract: a node makes a bounded number of these reads at a time. A read always runs to its end and keeps its permit
-//! until then, whether its call still waits or not; the scheduler enforces the deadline. Every read reports its end.
+//! Contract: each read needs a permit ([`super::read_permits`]). A read always runs to its end and keeps its permit until
+//! then, whether its call still waits or not; the scheduler enforces the deadline. Every read reports its end.
 
 use crate::env;
 use crate::replica::state::ReplicaState;
@@ -12,12 +12,8 @@ use crate::serve::scheduler::{Event, Loaded, refusals};
 use hapax_core::Address;
 use hapax_core::request::ListAsk;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, timeout_at};
-
-/// Concurrent reads of a node from its engine, one thread each: enough to keep a disk busy.
-pub const READS_AT_ONCE: usize = 16;
 
 /// Records that one thread reads in a row: a read from the kernel's cache takes less time than switching to a thread.
 const RECORDS_PER_READ: usize = 4;
@@ -74,18 +70,12 @@ async fn on_thread<T: Send + 'static>(
     deadline: Option<Instant>,
     call: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {
-    let permit = Arc::clone(&shard.disk_reads).acquire_owned();
-    let permit = timeout_at(deadline.unwrap_or_else(Instant::now), permit).await.ok()?.ok()?;
+    let permit =
+        timeout_at(deadline.unwrap_or_else(Instant::now), shard.disk_reads.acquire()).await.ok()??;
     env::aside(move || {
         let result = call();
         drop(permit);
         result
     })
     .await
-}
-
-/// The permits for a node's reads.
-#[must_use]
-pub fn permits() -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(READS_AT_ONCE))
 }

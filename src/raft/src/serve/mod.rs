@@ -16,6 +16,7 @@ pub mod list;
 pub mod outbox;
 pub mod payloads;
 pub mod queue;
+pub mod read_permits;
 pub mod run;
 pub mod scheduler;
 pub mod stale;

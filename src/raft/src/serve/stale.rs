@@ -5,12 +5,12 @@
 
 use crate::env;
 use crate::replica::state::ReplicaState;
+use crate::serve::read_permits::ReadPermit;
 use hapax_core::request::GetAsk;
 use hapax_core::{Answer, Basis, ReadAt, ReadRights, Record, Reply, StateKind, Witness};
 use hapax_store::codec::meta::AppliedMeta;
 use hapax_store::records::Look;
 use std::sync::Arc;
-use tokio::sync::OwnedSemaphorePermit;
 
 /// The outcome of a stale read.
 pub enum Stale {
@@ -19,7 +19,7 @@ pub enum Stale {
     /// The leader must answer it.
     ForLeader,
     /// The record is only on disk; this permit allows reading it.
-    OnDisk(OwnedSemaphorePermit),
+    OnDisk(ReadPermit),
 }
 
 /// Looks the record up in memory.
@@ -29,9 +29,7 @@ pub fn look(shard: &ReplicaState, ask: &GetAsk, reads: ReadRights) -> Stale {
         (Look::Known(found), at) => {
             answer(shard, (ask, reads), found.as_deref(), &at).map_or(Stale::ForLeader, Stale::Answer)
         }
-        (Look::OnDisk, _) => {
-            Arc::clone(&shard.disk_reads).try_acquire_owned().map_or(Stale::ForLeader, Stale::OnDisk)
-        }
+        (Look::OnDisk, _) => shard.disk_reads.try_acquire().map_or(Stale::ForLeader, Stale::OnDisk),
     }
 }
 
@@ -40,7 +38,7 @@ pub async fn read(
     shard: Arc<ReplicaState>,
     ask: GetAsk,
     reads: ReadRights,
-    permit: OwnedSemaphorePermit,
+    permit: ReadPermit,
 ) -> Option<Answer> {
     let answer = env::aside(move || {
         let found = shard.records.get_at(&ask.address).inspect_err(|error| shard.note(error)).ok();

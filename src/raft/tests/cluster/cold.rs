@@ -1,8 +1,8 @@
 //! Calls whose records only the disk has.
 
 use crate::asks::{
-    Connection, address, answer, ask_all, ask_node, claim, complete, get, is_definite, list, release, stale,
-    token_of,
+    Connection, address, answer, ask_all, ask_node, claim, complete, get, is_definite, key_in, list, release,
+    stale, token_of,
 };
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
@@ -13,6 +13,7 @@ use hapax_core::request::ForgetAsk;
 use hapax_core::{Ask, Basis, ErrorCode, Payload, Reason, Reply, StateKind};
 use hapax_store::records::RecordConfig;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 async fn completed(cluster: &Cluster, key: &str) {
@@ -74,6 +75,37 @@ async fn a_look_that_waits_for_the_disk_holds_up_no_other_call() {
             reply => assert!(is_replay(&reply), "{reply:?}"),
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reads_that_hang_in_one_shard_leave_the_disk_to_the_others() {
+    let mut cluster = Cluster::form_with(Setup { shards: 2, ..Setup::of(1) }).await;
+    let stuck: Vec<String> = (0..80).map(|n| key_in(0, 2, &format!("stuck-{n}"))).collect();
+    let other = key_in(1, 2, "other");
+    for key in stuck.iter().chain([&other]) {
+        completed(&cluster, key).await;
+    }
+    cluster.stop(0).await;
+    cluster.start(0).await;
+    cluster.wait_ready().await;
+    let Storage::Simulated(_, engine) = &cluster.homes[0].storage else { panic!("it is in memory") };
+    let (gate, hangs) = (Arc::new(Gate::default()), Arc::new(AtomicBool::new(true)));
+    let (held, is_held) = (Arc::clone(&gate), Arc::clone(&hangs));
+    engine.set_on_get(move || {
+        if is_held.load(Ordering::Relaxed) {
+            held.pass();
+        }
+    });
+    gate.set(true);
+    let connection = Connection::new();
+    let _waiting = connection.send(cluster.node(0), stuck.iter().map(|key| get(key, 0)).collect(), 30_000);
+    let state = Arc::clone(cluster.node(0).node.replicas().of(0).unwrap().state());
+    let has_all_permits = |_: &Cluster| gate.waiting() >= 8 && state.disk_reads.try_acquire().is_none();
+    cluster.wait("the shard has all the reads that it may have", has_all_permits).await;
+    hangs.store(false, Ordering::Relaxed);
+    let reply = ask_node(cluster.node(0), claim(&other, 2, 0), 10_000).await.reply;
+    gate.set(false);
+    assert!(is_replay(&reply), "{reply:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -143,7 +143,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         appends: hapax_raft::replica::appends::Appends::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
-        disk_reads: hapax_raft::serve::disk_loads::permits(),
+        disk_reads: hapax_raft::serve::read_permits::ReadPermits::new(1).of_shard(0),
         uncounted: Arc::default(),
         observer: Arc::new(Silent),
     }
