@@ -8,15 +8,19 @@ use crate::ids::ReplicaId;
 use crate::replica::Replica;
 use crate::replica::choose_leader::{choose, gathering_node};
 use crate::replica::election::Election;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// How long a leader leads before it hands over to a better one, so that elections come to an end first.
 const LEADS_AT_LEAST: Duration = Duration::from_secs(3);
 /// Interval between two attempts to hand over.
 const HAND_OVER_EVERY: Duration = Duration::from_secs(5);
+/// How long a replica may take to show that it answers, before it is passed over.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// When leadership was taken, and when it was last handed over.
 #[derive(Debug, Default)]
@@ -39,16 +43,17 @@ impl HandOver {
             return;
         }
         let (placement, health) = (replica.placement(), &context.health);
-        let to = if health.can_lead() {
+        let to: Vec<ReplicaId> = if health.can_lead() {
             let is_due = now - since >= LEADS_AT_LEAST;
             let is_ready =
                 |to: &ReplicaId| is_caught_up(replica, *to) && has_just_answered(context, replica, *to);
-            better_leader(context, replica).filter(|to| is_due && is_ready(to))
+            better_leader(context, replica).filter(|to| is_due && is_ready(to)).into_iter().collect()
         } else {
-            successor(context, replica)
-                .filter(|to| health.peer_can_lead(to.node()) && has_just_answered(context, replica, *to))
+            let is_fit =
+                |to: &ReplicaId| health.peer_can_lead(to.node()) && has_just_answered(context, replica, *to);
+            candidates(context, replica).into_iter().filter(is_fit).collect()
         };
-        let Some(to) = to else { return };
+        let Some(to) = first_to_answer(replica, &to).await else { return };
         self.handed_over_at = Some(now);
         tracing::info!(shard = placement.shard, %to, can_lead = health.can_lead(), "handing over leadership");
         if let Err(error) = replica.raft().trigger().transfer_leader(to.as_u64()).await {
@@ -73,19 +78,40 @@ fn better_leader(context: &Context, replica: &Replica) -> Option<ReplicaId> {
     Some(choose(&staying, me, gathering, &loads)).filter(|chosen| *chosen != me)
 }
 
-/// The replica that should lead instead of this one: of those that have the whole log, one whose node can lead;
-/// otherwise any. Those that have just answered come first, then the preferred one.
+/// Hands over leadership of a replica whose node is stopping: to a voter that answers now, preferably on a node that can lead.
 ///
-/// A silent replica remains a last resort, because a stopping node must be able to repeat a hand-over that failed: openraft
-/// sends no heartbeats during one, so all replicas then look silent.
-#[must_use]
-pub fn successor(context: &Context, replica: &Replica) -> Option<ReplicaId> {
+/// A silent replica remains a last resort, because a stopping node must be able to repeat a hand-over that failed, and its
+/// links may be slow.
+pub async fn before_stop(context: &Context, replica: &Replica) {
+    let candidates = candidates(context, replica);
+    if let Some(to) = first_to_answer(replica, &candidates).await.or(candidates.first().copied()) {
+        let _tried_again = replica.raft().trigger().transfer_leader(to.as_u64()).await;
+    }
+}
+
+/// The replicas that could lead instead of this one, because they have nearly the whole log: those whose node can lead
+/// first, then those that answered the last heartbeats, then as they are preferred.
+fn candidates(context: &Context, replica: &Replica) -> Vec<ReplicaId> {
     let placement = replica.placement();
-    let health = &context.health;
-    let mut ready = replica.voters().by_preference(&context.map.row(placement.shard)?);
+    let Some(row) = context.map.row(placement.shard) else { return Vec::new() };
+    let mut ready = replica.voters().by_preference(&row);
     ready.retain(|voter| *voter != placement.replica && is_caught_up(replica, *voter));
-    ready.sort_by_key(|voter| !has_just_answered(context, replica, *voter));
-    ready.iter().find(|voter| health.peer_can_lead(voter.node())).or(ready.first()).copied()
+    ready.sort_by_cached_key(|voter| {
+        (!context.health.peer_can_lead(voter.node()), !has_just_answered(context, replica, *voter))
+    });
+    ready
+}
+
+/// The first of these replicas that answers now. Heartbeats do not show one that froze a moment ago.
+async fn first_to_answer(replica: &Replica, candidates: &[ReplicaId]) -> Option<ReplicaId> {
+    let ask = |voter: &ReplicaId| timeout(PROBE_TIMEOUT, replica.leadership().is_followed_by(*voter));
+    let mut answers: FuturesOrdered<_> = candidates.iter().map(ask).collect();
+    for voter in candidates {
+        if answers.next().await == Some(Ok(true)) {
+            return Some(*voter);
+        }
+    }
+    None
 }
 
 /// Whether a replica answered one of the last rounds of heartbeats, which are less than half a lease apart. A hand-over to one

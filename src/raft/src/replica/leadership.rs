@@ -110,6 +110,12 @@ impl Leadership {
         Ok(())
     }
 
+    /// Whether a voter answers a new question, and still follows this leader. It waits for as long as the link does.
+    pub async fn is_followed_by(&self, voter: ReplicaId) -> bool {
+        let Some(lead) = self.shard.lead() else { return false };
+        self.ask(voter.as_u64(), self.shard.replica.as_u64(), lead.term).await.is_some()
+    }
+
     /// Asks one voter; returns it if it follows this leader.
     async fn ask(&self, voter: u64, me: u64, term: u64) -> Option<u64> {
         let link = self.links.get(ReplicaId::from_u64(voter).node())?;
