@@ -1,4 +1,5 @@
-//! Compares the digests of this node's replicas with those of their peers, continuously.
+//! Compares the rolling digests of this node's replicas with those of their peers, continuously. Their stored records are
+//! compared by [`crate::replica::scrub`].
 //!
 //! Each replica judges itself. One that differs from a majority raises its `differs` flag and is stopped; it stays
 //! stopped across restarts (see [`crate::replica::halts`]). If there is no majority, every replica stops, but still
@@ -12,8 +13,9 @@ use crate::env::aside;
 use crate::ids::ReplicaId;
 use crate::observe::Anomaly;
 use crate::replica::Replica;
-use crate::replica::digests::{Digest, Judgement, judge};
+use crate::replica::digests::{self, Digest, Judgement, judge};
 use crate::replica::halts::Halted;
+use crate::replica::state::ReplicaState;
 use crate::replicas::Replicas;
 use crate::stop::Stopping;
 use futures_util::future::join_all;
@@ -135,7 +137,6 @@ impl Differences {
                 counted.filter_map(|answer| Some((answer.replica, digest_at(answer, *index)?))).collect();
             let digests: Vec<Digest> = others.iter().map(|(_, digest)| *digest).collect();
             let judgement = judge(*own, &digests, replicas);
-            let with = |digest: Digest| others.iter().filter(move |(_, other)| *other == digest);
             let mut majority = Vec::new();
             match judgement {
                 Judgement::Same => continue,
@@ -143,10 +144,7 @@ impl Differences {
                     let wrong = others.iter().filter(|(_, digest)| digest != own);
                     self.outvoted.extend(wrong.map(|(replica, _)| (*replica, *index)));
                 }
-                Judgement::InTheMinority => {
-                    let right = digests.iter().copied().max_by_key(|digest| with(*digest).count());
-                    majority.extend(right.into_iter().flat_map(with).map(|(replica, _)| *replica));
-                }
+                Judgement::InTheMinority => majority = digests::majority(&others),
                 Judgement::Open | Judgement::NoMajority => {}
             }
             return Some(Judged { index: *index, judgement, majority });
@@ -210,17 +208,18 @@ async fn judge_group(
         shard.observer.anomaly(placement.shard, Anomaly::DigestDiffers);
     }
     if stops {
-        // Save first, so that a replica killed now does not serve again. But do not keep serving while the disk hangs.
-        let halted = Halted { shard: placement.shard, index, majority };
-        let saving = Arc::clone(context);
-        if timeout(SAVE_TIMEOUT, aside(move || saving.halts.halt(halted))).await.is_err() {
-            tracing::error!(
-                shard = placement.shard,
-                "could not save that a replica is stopped; stopping it anyway"
-            );
-        }
-        shard.differs.raise();
+        halt(context, shard, Halted { shard: placement.shard, index, majority }).await;
     }
+}
+
+/// Stops a replica that differs, also across restarts.
+pub(super) async fn halt(context: &Arc<Context>, shard: &ReplicaState, halted: Halted) {
+    // Save first, so that a replica killed now does not serve again. But do not keep serving while the disk hangs.
+    let saving = Arc::clone(context);
+    if timeout(SAVE_TIMEOUT, aside(move || saving.halts.halt(halted))).await.is_err() {
+        tracing::error!(shard = shard.shard, "could not save that a replica is stopped; stopping it anyway");
+    }
+    shard.differs.raise();
 }
 
 /// The digests that this node's replicas remember at the requested indexes.

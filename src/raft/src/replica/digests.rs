@@ -90,6 +90,14 @@ pub fn judge(own: Digest, others: &[Digest], replicas: usize) -> Judgement {
     if best.max(votes(own)) + silent >= quorum { Judgement::Open } else { Judgement::NoMajority }
 }
 
+/// The replicas that have the most common of these digests.
+#[must_use]
+pub fn majority(digests: &[(u64, Digest)]) -> Vec<u64> {
+    let with = |digest: Digest| digests.iter().filter(move |(_, other)| *other == digest);
+    let most_common = digests.iter().map(|(_, digest)| *digest).max_by_key(|digest| with(*digest).count());
+    most_common.into_iter().flat_map(with).map(|(replica, _)| *replica).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,6 +3,7 @@
 //! Such a replica gives no snapshot. A copy of it would vote for its digest, and two wrong replicas would outvote the right one.
 //! A dispute outlasts its last sighting, so that one lost answer of the other side does not end it.
 
+use hapax_store::records::AddressRange;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -13,25 +14,40 @@ const LASTS: Duration = Duration::from_secs(10);
 /// The reason given for a refused snapshot.
 pub const DISPUTED: &str = "its digest differs from another replica's, and no majority has decided";
 
-/// When an undecided difference was last seen.
+/// The differences of a replica that are not decided.
 #[derive(Debug, Default)]
-pub struct Dispute(Mutex<Option<Instant>>);
+pub struct Dispute {
+    /// When this replica last saw one.
+    seen: Mutex<Option<Instant>>,
+    /// The records in which another replica has found one, until this replica checks them.
+    suspected: Mutex<Option<AddressRange>>,
+}
 
 impl Dispute {
     /// Notes a difference that no majority has decided for this replica.
     pub fn note(&self, now: Instant) {
-        *self.0.lock() = Some(now);
+        *self.seen.lock() = Some(now);
     }
 
     /// Ends the dispute: a majority has this replica's digest.
     pub fn settle(&self) {
-        *self.0.lock() = None;
+        *self.seen.lock() = None;
+    }
+
+    /// Notes that another replica has other records in a range. That alone opens no dispute.
+    pub fn suspect(&self, range: AddressRange) {
+        *self.suspected.lock() = Some(range);
+    }
+
+    /// The range that this replica should check next.
+    pub fn take_suspected(&self) -> Option<AddressRange> {
+        self.suspected.lock().take()
     }
 
     /// Whether the replica must not be copied.
     #[must_use]
     pub fn is_open(&self, now: Instant) -> bool {
-        self.0.lock().is_some_and(|seen| now - seen < LASTS)
+        self.seen.lock().is_some_and(|seen| now - seen < LASTS)
     }
 }
 

@@ -23,6 +23,7 @@ pub mod open_error;
 pub mod purge;
 pub mod quotas;
 pub mod rebuild;
+pub mod scrub;
 pub mod snapshot;
 pub mod sources;
 pub mod state;

@@ -474,7 +474,9 @@ async fn a_group_whose_consensus_dies_is_started_again_from_disk() {
 /// Nobody asks for the damaged record; only the snapshot that a follower needs has to read it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_comes_upon_damage_in_a_snapshot_is_made_again() {
-    let mut cluster = Cluster::form_with(keeps_little(3, 1)).await;
+    let mut setup = keeps_little(3, 1);
+    setup.timing.scrub_rest_ms = 3_600_000;
+    let mut cluster = Cluster::form_with(setup).await;
     fill(&cluster, 0, 0, "k", 200).await;
     purged(&cluster, 0, 0, 1).await;
     cluster.stop(0).await;

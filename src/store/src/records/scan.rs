@@ -2,6 +2,7 @@
 
 use super::engine::{ADDRESSES_END, EngineView, Rows};
 use super::error::StoreError;
+use super::overlay::footprint;
 use crate::codec::record::decode_record;
 use hapax_core::{Address, Record};
 use std::iter::Peekable;
@@ -16,6 +17,15 @@ pub struct ScanPage {
     /// Where the next page starts (exclusive, canonical); `None` at the end. A page may be short without being the
     /// last.
     pub next: Option<Vec<u8>>,
+}
+
+/// The bounds of a page: it ends with the record that reaches one of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageSize {
+    /// The number of records, at least 1.
+    pub rows: usize,
+    /// Their size in memory, bytes.
+    pub bytes: usize,
 }
 
 /// Merges two ascending sequences; if both have a key, the value of `newer` wins.
@@ -57,6 +67,14 @@ impl Ranges {
         Self(prefixes.iter().map(range).filter(|(from, to)| from < to).collect())
     }
 
+    /// The addresses after `after`, up to and including `through`.
+    pub(crate) fn between(after: Option<&[u8]>, through: Option<&[u8]>) -> Self {
+        let next = |key: &[u8]| [key, &[0]].concat();
+        let end = through.map(next).filter(|end| end.as_slice() < ADDRESSES_END);
+        let range = (after.map_or_else(Vec::new, next), end.unwrap_or_else(|| ADDRESSES_END.to_vec()));
+        Self([range].into_iter().filter(|(from, to)| from < to).collect())
+    }
+
     /// Whether a key is in one of them.
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         let ended = self.0.partition_point(|(_, to)| to.as_slice() <= key);
@@ -82,21 +100,22 @@ pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
 /// The pending rows of a page, and whether there are more after the last of them.
 pub(crate) type PendingRows = (Vec<(Address, Option<Arc<Record>>)>, bool);
 
-/// Builds a page of at most `limit` records from the pending changes and the engine's rows of the same range.
-pub(crate) fn page(pending: PendingRows, stored: Rows, limit: usize) -> Result<ScanPage, StoreError> {
+/// Builds a page from the pending changes and the engine's rows of the same range.
+pub(crate) fn page(pending: PendingRows, stored: Rows, size: PageSize) -> Result<ScanPage, StoreError> {
     let (pending, more_pending) = pending;
     // Pending changes after the last collected row are unknown.
     let horizon = pending.last().filter(|_| more_pending).map(|(address, _)| address.clone());
     let mut pending = pending.into_iter().peekable();
     let mut stored = stored.peekable();
     let mut rows = Vec::new();
-    let mut last = None;
-    while rows.len() < limit {
+    let (mut last, mut bytes) = (None, 0);
+    while rows.is_empty() || (rows.len() < size.rows && bytes < size.bytes) {
         let row = next_row(&mut pending, &mut stored)?;
         let known = |key: &[u8]| horizon.as_ref().is_none_or(|horizon| key <= horizon.canonical());
         let Some((key, record)) = row.filter(|(key, _)| known(key)) else {
             return Ok(ScanPage { rows, next: horizon.map(|horizon| horizon.canonical().to_vec()) });
         };
+        bytes += record.as_ref().map_or(0, |(address, record)| footprint(address, Some(record)));
         rows.extend(record);
         last = Some(key);
     }

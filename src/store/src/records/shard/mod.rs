@@ -9,11 +9,13 @@
 //! - Damaged data is never served: see [`StoreError::Damaged`].
 
 mod changes;
+mod content;
 mod expired;
 mod flow;
 mod learn;
 
 pub use changes::{Change, Changes};
+pub use content::{AddressRange, Content};
 pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
 
@@ -27,7 +29,7 @@ use super::ledger::Ledger;
 use super::overlay::{Found, Overlay};
 use super::removal::{Fresh, Replacement};
 use super::room::batch_needs;
-use super::scan::{self, Ranges, ScanPage};
+use super::scan::{self, PageSize, Ranges, ScanPage};
 use super::snapshot::{SnapshotSink, SnapshotSource};
 use super::store::Shared;
 use super::tally::{Counts, Tally};
@@ -35,6 +37,7 @@ use crate::codec::meta::{AppliedMeta, decode_meta};
 use crate::codec::record::decode_record;
 use crate::log::{GroupId, LogPosition, Purpose};
 use bytes::Bytes;
+use content::Watch;
 use flow::WriterSide;
 use hapax_core::{Address, LogTime, Record};
 use parking_lot::Mutex;
@@ -76,6 +79,7 @@ struct State {
     tally: Tally,
     doubt: DoubtIndex,
     batch: u64,
+    watch: Option<Watch>,
 }
 
 /// How far the shard is known to be on disk.
@@ -241,6 +245,9 @@ impl ShardRecords {
         let was_pending = state.sequence > state.written.sequence;
         state.tally.advance(meta.time);
         for (address, Change { before, after: record }) in changes {
+            if let Some(watch) = &mut state.watch {
+                watch.note_change(&address);
+            }
             state.doubt.set(&address, record.as_deref().and_then(doubtful_since));
             if let Some(record) = &record {
                 state.tally.add(record);
@@ -349,8 +356,10 @@ impl ShardRecords {
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        let limit = limit.max(1);
-        let ranges = Ranges::new(prefixes, after);
+        self.page(Ranges::new(prefixes, after), PageSize { rows: limit, bytes: usize::MAX })
+    }
+
+    fn page(&self, ranges: Ranges, size: PageSize) -> Result<(ScanPage, AppliedMeta), StoreError> {
         let (pending, view, applied) = loop {
             let (space, ticket) = {
                 let state = self.state.lock();
@@ -360,12 +369,12 @@ impl ShardRecords {
             let state = self.state.lock();
             // No job ended meanwhile: whatever the view lacks is still pending.
             if state.overlay.ticket() == ticket {
-                let rows_max = limit.saturating_mul(SCAN_PENDING_FACTOR);
+                let rows_max = size.rows.max(1).saturating_mul(SCAN_PENDING_FACTOR);
                 let pending = state.overlay.range(|key| ranges.contains(key), rows_max);
                 break (pending, view, state.applied.clone());
             }
         };
-        Ok((scan::page(pending, ranges.rows(view), limit)?, applied))
+        Ok((scan::page(pending, ranges.rows(view), size)?, applied))
     }
 
     /// A consistent view of the engine's contents, with its position. Returns immediately; the records are read when
@@ -520,6 +529,7 @@ impl State {
             tally,
             doubt,
             batch: ledger.batch,
+            watch: None,
         })
     }
 }
