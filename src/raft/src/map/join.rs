@@ -2,10 +2,10 @@
 //!
 //! A node without a map asks one that has one. That one adds it, and answers with the map: from then on the planner may give
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
-//! the old one had.
+//! the old one had, unless that one may still run (`namesakes`).
 
 use super::edit::{edit_by, edit_version, read_newest};
-use super::{Change, Map, Site, policies};
+use super::{Change, Map, Site, namesakes, policies};
 use crate::config::{NodeConfig, PeerConfig};
 use crate::health::differing;
 use crate::ids::NodeId;
@@ -66,18 +66,32 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
 /// Adds a node to the map, or notes where it is now.
 pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let site = Site { zone: ask.zone, peer_addr: ask.peer_addr, client_addr: ask.client_addr };
-    let join = Change::Join { id: NodeId::from_u64(ask.node), name: ask.name.clone(), site };
-    // The site of a founder that only an older map has would add it again.
-    let changes = |map: &Map| known_sites(router, map).into_iter().chain([join.clone()]).collect();
+    let (id, checked) = (NodeId::from_u64(ask.node), router.context().map.now());
+    let join = Change::Join { id, name: ask.name.clone(), site };
+    for old in namesakes::of(&checked, id, &ask.name).filter(|_| checked.node(id).is_none()) {
+        if let Err(why) = namesakes::check(router.context(), old, id).await {
+            return refused(why);
+        }
+    }
+    let changes = |map: &Map| {
+        // A newer map may have a node of this name that was not checked.
+        if namesakes::of(map, id, &ask.name).any(|old| checked.node(old.id).is_none()) {
+            return Vec::new();
+        }
+        // The site of a founder that only an older map has would add it again.
+        known_sites(router, map).into_iter().chain([join.clone()]).collect()
+    };
     // The first reply may have been lost. The second one needs no quorum: a recovery waits for every node of the map.
     let has_joined = |map: &Arc<Map>| matches!(map.with(std::slice::from_ref(&join)), Ok(None));
     let known = if has_joined(&router.context().map.now()) { Some(read_newest(router).await) } else { None };
     let joined = match known.filter(has_joined) {
         Some(map) => Ok(map),
-        None => {
-            let joined = edit_by(router, &changes, EDIT).await;
-            joined.inspect(|_| router.context().config.security.joined(&ask.name, &join))
-        }
+        None => match edit_by(router, &changes, EDIT).await {
+            Ok(map) if !has_joined(&map) => {
+                return refused(format!("another node has just joined under the name {:?}", ask.name));
+            }
+            joined => joined.inspect(|_| router.context().config.security.joined(&ask.name, &join)),
+        },
     };
     match joined.map(|map| map.to_bytes()) {
         Ok(Ok(bytes)) => MapReply { map: Some(bytes.into()) }.into(),
