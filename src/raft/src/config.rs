@@ -96,6 +96,8 @@ pub struct Timing {
     pub rest_ms: u64,
     /// Minimum interval between log entries that only advance log time.
     pub tick_ms: u64,
+    /// The pause between two comparisons of all stored records of a shard: see [`crate::replica::scrub`].
+    pub scrub_rest_ms: u64,
     /// A replica that is out of service for this long does not recover by itself, and is replaced.
     pub damaged_ms: u64,
     /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
@@ -119,6 +121,7 @@ impl Default for Timing {
             maintain_ms: 1_000,
             rest_ms: 10_000,
             tick_ms: 60_000,
+            scrub_rest_ms: 60_000,
             damaged_ms: 60_000,
             replaced_ms: 10_000,
             refused_ms: 30_000,

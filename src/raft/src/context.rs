@@ -12,13 +12,14 @@ use crate::peer::links::Links;
 use crate::replica::halts::Halts;
 use crate::serve::group_commit::GroupCommit;
 use crate::serve::payloads::Payloads;
+use crate::serve::read_permits::ReadPermits;
 use hapax_core::LeaderHint;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, watch};
 
 /// Returns the node that leads a shard, as far as this one knows.
 pub type LeaderHints = Arc<dyn Fn(u32) -> Option<LeaderHint> + Send + Sync>;
@@ -56,7 +57,7 @@ pub struct Context {
     /// Limits the memory for what callers send.
     pub payloads: Arc<Payloads>,
     /// Limits this node's reads from its engine.
-    pub disk_reads: Arc<Semaphore>,
+    pub disk_reads: ReadPermits,
     /// Notified when the records of a replica must be counted for quotas.
     pub uncounted: Arc<Notify>,
     /// The leaders of the shards, as far as this node knows.

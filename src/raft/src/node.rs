@@ -10,21 +10,21 @@ use crate::lives::exchange;
 use crate::log_time::{clock_file, clock_file::ClockFile, poll};
 use crate::map::current::CurrentMap;
 use crate::map::edit::{EditError, edit, read_newest};
-use crate::map::{Change, Map, follow, join, moves, planner, repair};
+use crate::map::{Change, Map, follow, join, moves, planner, repair, sites};
 use crate::observe::Observer;
 use crate::peer::acceptor::PeerAcceptor;
 use crate::peer::links::Links;
 use crate::placement::Placement;
 use crate::replica::halts::Halts;
-use crate::replica::hand_over::successor;
-use crate::replica::{compare, followers, heartbeats, quotas};
+use crate::replica::{compare, followers, hand_over, heartbeats, quotas, scrub};
 use crate::replicas::Replicas;
 use crate::router::Router;
-use crate::serve::disk_loads;
 use crate::serve::group_commit::GroupCommit;
 use crate::serve::payloads::Payloads;
+use crate::serve::read_permits::ReadPermits;
 use crate::status;
 use crate::stop::StopFlag;
+use futures_util::future::join_all;
 use hapax_core::Access;
 use hapax_store::disk::Disk;
 use hapax_store::log::Log;
@@ -95,7 +95,7 @@ impl Node {
             engine: config.engine,
             health: Health::new(config.settings.clone(), config.spread_leaders),
             payloads: Payloads::new(config.limits.payload_bytes_per_node),
-            disk_reads: disk_loads::permits(),
+            disk_reads: ReadPermits::new(map.now().shards()),
             readings: Arc::default(),
             waiters: Arc::new(AtomicUsize::new(0)),
             group_commit: Arc::new(Mutex::new(GroupCommit::new(map.now().shards()))),
@@ -147,6 +147,8 @@ impl Node {
         crate::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
         crate::task::spawn(exchange::run(Arc::clone(context), stop()));
         crate::task::spawn(quotas::run(Arc::clone(replicas), stop()));
+        crate::task::spawn(scrub::run(Arc::clone(replicas), stop()));
+        crate::task::spawn(sites::run(Arc::clone(context), stop()));
         let every = Duration::from_millis(context.config.timing.maintain_ms);
         crate::task::spawn(compare::run(Arc::clone(replicas), every, stop()));
     }
@@ -247,11 +249,7 @@ impl Node {
             if led.is_empty() || Instant::now() >= deadline {
                 return led.len();
             }
-            for replica in &led {
-                if let Some(to) = successor(self.context(), replica) {
-                    let _tried_again = replica.raft().trigger().transfer_leader(to.as_u64()).await;
-                }
-            }
+            join_all(led.iter().map(|replica| hand_over::before_stop(self.context(), replica))).await;
             // A transfer takes an election; asking again sooner would only restart it.
             let mut changes = self.table_changes();
             let _either = timeout(Duration::from_millis(300), changes.changed()).await;

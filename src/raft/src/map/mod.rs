@@ -10,16 +10,19 @@
 //! | [`policies`] | the policies in force |
 //! | [`repair`] | replaces this node's damaged replicas |
 //! | [`join`] | takes a node into the cluster |
+//! | [`sites`] | finds nodes that have moved, without a quorum |
 
 pub mod current;
 pub mod edit;
 pub mod follow;
 pub mod join;
 pub mod moves;
+mod namesakes;
 pub mod plan;
 pub mod planner;
 pub mod policies;
 pub mod repair;
+pub mod sites;
 
 pub use hapax_wire::map::{
     Change, Map, MapError, MapNode, Member, Row, Seed, Settings, SettingsUpdate, Site, Standing,

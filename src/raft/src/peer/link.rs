@@ -12,6 +12,7 @@ use crate::map::Map;
 use crate::peer::bundle::{Bundle, Waiter};
 use crate::peer::connection::{HandshakeError, Introduction, dial, next_frame, write_out};
 use crate::peer::link_error::LinkError;
+use crate::peer::whereabouts::Whereabouts;
 use bytes::BytesMut;
 use hapax_core::ErrorCode;
 use hapax_wire::Decoder;
@@ -123,6 +124,7 @@ pub struct PeerLink {
     addr: Arc<Mutex<String>>,
     version: Arc<AtomicU16>,
     breaks: watch::Receiver<()>,
+    whereabouts: Arc<Whereabouts>,
 }
 
 impl PeerLink {
@@ -144,6 +146,7 @@ impl PeerLink {
         let reached_at = Arc::new(Mutex::new(addr.clone()));
         let version = Arc::new(AtomicU16::new(0));
         let (broke, breaks) = watch::channel(());
+        let whereabouts = Arc::<Whereabouts>::default();
         let task = LinkTask {
             peer,
             addr,
@@ -160,6 +163,7 @@ impl PeerLink {
             version: Arc::clone(&version),
             queued_bytes: Arc::clone(&queued_bytes),
             broke,
+            whereabouts: Arc::clone(&whereabouts),
         };
         let addr = reached_at;
         let link = Self {
@@ -174,6 +178,7 @@ impl PeerLink {
             version,
             addr,
             breaks,
+            whereabouts,
         };
         (Arc::new(link), task.run(outgoing))
     }
@@ -188,6 +193,12 @@ impl PeerLink {
     #[must_use]
     pub fn addr(&self) -> String {
         self.addr.lock().clone()
+    }
+
+    /// When it was last seen, and where else it may be.
+    #[must_use]
+    pub fn whereabouts(&self) -> &Whereabouts {
+        &self.whereabouts
     }
 
     /// Whether there is a connection.
@@ -358,6 +369,7 @@ struct LinkTask {
     version: Arc<AtomicU16>,
     queued_bytes: Arc<AtomicUsize>,
     broke: watch::Sender<()>,
+    whereabouts: Arc<Whereabouts>,
 }
 
 impl LinkTask {
@@ -415,12 +427,13 @@ impl LinkTask {
         }
     }
 
-    /// The address to dial: in turn the one that the peer has moved to, the map's, and the configured one. When all nodes
-    /// move at once, only their configurations know.
+    /// The address to dial: in turn the one that the peer has moved to, the map's, the configured one, and the one that
+    /// was suggested. When all nodes move at once, only their configurations know.
     fn addr(&self, attempt: usize) -> String {
         let moved = self.lives.moved(self.peer).map(|moved| moved.peer);
         let mut known: Vec<String> =
             moved.into_iter().chain([self.addr.clone()]).chain(self.configured.clone()).collect();
+        known.extend(self.whereabouts.suggested().filter(|addr| !known.contains(addr)));
         known.swap_remove(attempt % known.len())
     }
 
@@ -512,6 +525,7 @@ impl LinkTask {
             // This node must not send anything more: see `lives`.
             () = refused.wait() => None,
         };
+        self.whereabouts.note_seen();
         self.up.store(false, Ordering::Release);
         self.broke.send_replace(());
         for (_, reply) in waiting.lock().drain() {

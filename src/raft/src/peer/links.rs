@@ -71,6 +71,21 @@ impl Links {
         }
     }
 
+    /// Notes where a node of the map is said to be. Its link tries that address, too; if it has none, it gets one.
+    pub fn suggest(&self, node: NodeId, config: PeerConfig) {
+        let mut known = self.nodes.write();
+        let is_in_map = self.map.read().as_ref().is_some_and(|map| map.node(node).is_some());
+        match known.get(&node) {
+            Some(known) => {
+                known.link.iter().for_each(|link| link.whereabouts().suggest(config.peer_addr.clone()))
+            }
+            None if is_in_map => {
+                drop(known.insert(node, Known { link: Some(self.link(node, &config)), config }))
+            }
+            None => {}
+        }
+    }
+
     /// Whether this or a connected node speaks a version that does not follow changes of the map. One that is away must not
     /// block its own replacement; if it returns, the level of the map keeps it out.
     #[must_use]

@@ -22,3 +22,4 @@ pub mod service;
 pub mod snapshot_in;
 pub mod snapshot_out;
 pub mod transfers;
+pub mod whereabouts;

@@ -6,7 +6,7 @@
 use crate::call::{Call, Caller, Origin, ReplySink};
 use crate::ids::{NodeId, ReplicaId};
 use crate::lives::greet::Guest;
-use crate::map::{Map, join};
+use crate::map::{Map, join, sites};
 use crate::peer::append_worker::AppendWorkers;
 use crate::peer::beats;
 use crate::peer::connection::{next_frame, write_out};
@@ -17,7 +17,7 @@ use crate::peer::snapshot_in;
 use crate::peer::snapshot_out::{Ends, SnapshotError, write_snapshot};
 use crate::replica::choose_leader::gathering_node;
 use crate::replica::dispute::DISPUTED;
-use crate::replica::{compare, followers};
+use crate::replica::{compare, followers, scrub};
 use crate::replicas::Replicas;
 use crate::router::Router;
 use crate::status;
@@ -216,6 +216,11 @@ async fn take_request(
         }
         PeerBody::ForwardCancel(cancel) => forwarded.cancel(rpc, &cancel.ids),
         PeerBody::DigestsAsk(ask) => replies.send(rpc, compare::answer(&replicas, &ask)),
+        PeerBody::ContentAsk(ask) => {
+            let replies = replies.clone();
+            drop(crate::task::spawn(async move { replies.send(rpc, scrub::answer(&replicas, ask).await) }));
+        }
+        PeerBody::SitesAsk(ask) => replies.send(rpc, sites::answer(replicas.context(), guest.node, ask)),
         // A removed node that still runs gets no new grants or revocations, and nobody reads its audit log.
         PeerBody::Forward(forward) if replicas.context().map.now().node(guest.node).is_none() => {
             refuse_forward(rpc, &forward, replies);
