@@ -19,7 +19,11 @@ use std::time::{Duration, SystemTime};
 const JUMPED: &str = "log time continues after a cold start";
 /// What it logs of a replica that knows the time from now on, as it does after a jump, and of those that do no more.
 const KNOWS: [&str; 2] = ["the replica knows the log time", JUMPED];
-const ENDED: [&str; 2] = ["the replica failed and is restarted", "the replica stays stopped"];
+const ENDED: [&str; 3] = [
+    "the replica failed and is restarted",
+    "the replica stays stopped",
+    "removed a replica that left its group",
+];
 /// What it logs when its data directory turns out to be old: none of its replicas runs from then on. Its last line says
 /// the same, without a time.
 const REFUSED: &str = "hapax_raft::lives: this data directory is older than what node";

@@ -100,6 +100,7 @@ kinds! {
     Snapshot, "snapshot-install", 2, Process, "a node is down until the others have purged what it lacks", "purged past its last index; then it logs an installed snapshot";
     SnapshotKilled, "snapshot-killed", 1, Process, "the same, and the node is killed again while the snapshot comes", "the exit status, then an installed snapshot";
     PurgeCut, "purge-under-cut", 2, Process, "a node is cut off until the others have purged what it lacks", "purged past its last index while no byte passed";
+    MoveRestarts, "move-restarts", 0, Process, "at the end: the only replica of a shard moves, with SIGTERM to the sender and then to the receiver while the snapshot comes, and to the receiver again after the move", "a part of the snapshot had come; every exit status is 0; the receiver replays every result";
     Split, "partition", 8, Network, "a node is cut off from the others, both ways", "bytes came to the proxy, none passed";
     SplitLeader, "partition-leader", 5, Network, "the same, of a shard's leader", "and the others elect one in a higher term";
     Mute, "one-way-out", 5, Network, "nothing from a node reaches the others", "bytes came, none passed; the other way some did";

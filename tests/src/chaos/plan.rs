@@ -48,12 +48,12 @@ pub fn draw(seed: u64, mixes: &[Mix], count: usize, span: Duration) -> Vec<Plann
     plan.collect()
 }
 
-/// What follows the schedule: at the end each node loses a replica for good.
+/// The faults that follow the schedule, because no other fault may meet them: the kinds without a weight.
 #[must_use]
-pub fn last(plan: &[Planned], mixes: &[Mix]) -> Option<Planned> {
-    let id = plan.iter().map(|planned| planned.id + 1).max().unwrap_or(0);
-    let last = Planned { id, at: Duration::ZERO, kind: Kind::DamagedLog, seed: 0 };
-    mixes.contains(&Mix::Damage).then_some(last)
+pub fn closing(seed: u64, plan: &[Planned], mixes: &[Mix]) -> Vec<Planned> {
+    let first = plan.iter().map(|planned| planned.id + 1).max().unwrap_or(0);
+    let kinds = Kind::ALL.iter().filter(|kind| kind.weight() == 0 && mixes.contains(&kind.mix()));
+    (first..).zip(kinds).map(|(id, kind)| Planned { id, at: Duration::ZERO, kind: *kind, seed }).collect()
 }
 
 fn shuffle(kinds: &mut [Kind], rng: &mut Rng) {

@@ -1,9 +1,9 @@
-//! A run, phase by phase: warm up, faults, heal, demand, damaged logs, the final scan, the checker.
+//! A run, phase by phase: warm up, faults, heal, restarts during a move, demand, damaged logs, the final scan, the checker.
 
 use super::cold_starts;
 use super::faults::{self, Field};
 use super::fleet::Fleet;
-use super::kind::Mix;
+use super::kind::{Kind, Mix};
 use super::plan::{self, Planned};
 use super::progress::Progress;
 use super::report::{Done, LeftOut, Report};
@@ -117,11 +117,11 @@ pub async fn run(options: &Options) -> Result<Report> {
     let mut plan = plan::draw(options.seed, &options.mixes, options.faults, options.span);
     plan.retain(|planned| !(options.secure && planned.kind.reads_frames()));
     let wall = SystemTime::now();
-    let last = plan::last(&plan, &options.mixes);
-    let all: Vec<Planned> = plan.iter().chain(&last).cloned().collect();
+    let closing = plan::closing(options.seed, &plan, &options.mixes);
+    let all: Vec<Planned> = plan.iter().chain(&closing).cloned().collect();
     let recorder = Recorder::in_memory(header(options, &all)?, run_clock());
     let progress = Progress::start(all.len(), Arc::clone(&recorder));
-    if let Err(error) = phases(options, (plan, last), &fleet, &recorder, &progress, &mut report).await {
+    if let Err(error) = phases(options, (plan, closing), &fleet, &recorder, &progress, &mut report).await {
         report.wrong.push(format!("{error:#}"));
     }
     if let Err(error) = fleet.check_logs() {
@@ -221,7 +221,7 @@ fn write(history: &History, file: &Path) -> Result<()> {
 
 async fn phases(
     options: &Options,
-    (plan, last): (Vec<Planned>, Option<Planned>),
+    (plan, closing): (Vec<Planned>, Vec<Planned>),
     fleet: &Arc<Fleet>,
     recorder: &Arc<Recorder>,
     progress: &Arc<Progress>,
@@ -259,6 +259,13 @@ async fn phases(
     let served = probe.served(healed, SERVES_WITHIN).await;
     report.measure(&probe);
     served.context("after the faults")?;
+    let closing = |kind: Kind| closing.iter().find(|planned| planned.kind == kind).cloned();
+    if let Some(planned) = closing(Kind::MoveRestarts) {
+        progress.begins("both ends of a move are restarted");
+        let done = move_restarts(fleet, &probe, planned).await?;
+        progress.fault_ends(&done);
+        report.done.push(done);
+    }
     recorder.set_phase(Phase::Healed);
     sleep(HEALED_FOR).await;
     let load = Arc::try_unwrap(load).ok().context("somebody still holds the load")?;
@@ -269,7 +276,7 @@ async fn phases(
         probe.stop().await;
     }
     report.compared = replicas_agree(&client, NODES).await?;
-    if let Some(planned) = last {
+    if let Some(planned) = closing(Kind::DamagedLog) {
         progress.begins("a log is damaged on every node");
         let done = damaged_logs(fleet, planned).await?;
         progress.fault_ends(&done);
@@ -354,6 +361,16 @@ async fn heal(fleet: &Fleet) -> Result<()> {
         fleet.ready(node).await?;
     }
     Ok(())
+}
+
+/// Restarts both ends of a move under the load. Its failure is no lack of proof: it is the loss that it looks for.
+async fn move_restarts(fleet: &Fleet, probe: &Probe, planned: Planned) -> Result<Done> {
+    let (from, shard) = (Instant::now(), u32::try_from(planned.seed % u64::from(SHARDS))?);
+    let proof = faults::with_one_replica(fleet, faults::restart_during_move(fleet, shard)).await;
+    let (proof, to) = (proof.context("restarts during a move")?, Instant::now());
+    let served = probe.served(to, SERVES_WITHIN).await.context("after the move")?;
+    let after = Some(served - to);
+    Ok(Done { planned, span: (from, to), proof: Ok(proof), served_after: after, alone_after: after })
 }
 
 /// The last fault: each node loses a replica for good, each shard keeps two of three.

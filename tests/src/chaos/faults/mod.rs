@@ -6,6 +6,7 @@ mod damage;
 mod digest;
 mod directories;
 mod disk;
+mod moves;
 mod network;
 mod packets;
 mod process;
@@ -13,6 +14,7 @@ mod small_disk;
 mod snapshot;
 
 pub use damage::damage_logs;
+pub use moves::{restart_during_move, with_one_replica};
 
 use super::fleet::Fleet;
 use super::kind::Kind;
@@ -96,7 +98,7 @@ impl Field {
             Kind::DamagedEngine => self.damaged_engine(rng).await,
             Kind::DigestDiffers => self.digest_differs(rng).await,
             Kind::DamagedSnapshot => self.damaged_snapshot(rng).await,
-            Kind::DamagedLog => anyhow::bail!("only at the end of a run"),
+            Kind::MoveRestarts | Kind::DamagedLog => anyhow::bail!("only at the end of a run"),
             Kind::SetBack => self.set_back(rng).await,
             Kind::Cloned => self.cloned(rng).await,
             Kind::Overload => self.overload(rng).await,
