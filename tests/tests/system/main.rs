@@ -16,6 +16,7 @@ mod flipped_bits;
 mod gateway;
 mod gateway_backends;
 mod gateway_routes;
+mod growing;
 mod hanging_up;
 mod http_api;
 mod http_layer;

@@ -22,6 +22,7 @@ mod records_kill;
 mod records_merges;
 mod records_overlay;
 mod records_reclaim;
+mod records_reopen;
 mod records_replaced;
 mod records_restart;
 mod records_snapshots;
