@@ -33,6 +33,10 @@ pub const MAP_IS: u8 = 14;
 pub const ADMIN_ASK: u8 = 15;
 /// Node to client: its result.
 pub const ADMIN_ANSWER: u8 = 16;
+/// Client to node: asks about the founding of the cluster, or orders it.
+pub const INIT_ASK: u8 = 17;
+/// Node to client: the reply.
+pub const INIT_ANSWER: u8 = 18;
 
 /// Peers: introduces the node, with its supported versions.
 pub const PEER_HELLO: u8 = 64;
@@ -122,3 +126,7 @@ pub const JOIN_ASK: u8 = 104;
 pub const LOAD_ASK: u8 = 105;
 /// Peers: the node's load.
 pub const LOAD: u8 = 106;
+/// Peers: the cluster that the node belongs to, and a request for the peer's.
+pub const FOUNDING_ASK: u8 = 107;
+/// Peers: the cluster that the peer belongs to.
+pub const FOUNDING_REPLY: u8 = 108;

@@ -12,6 +12,7 @@
 //! | [`peer`] | the protocol between nodes |
 //! | [`status`] | a node's status, for both |
 //! | [`map`], [`ids`] | the nodes of a cluster, and where the replicas of its shards should be |
+//! | [`founding`] | which cluster of a cluster id a node belongs to |
 //! | [`kind`] | the frozen number of every message |
 //! | [`version`] | protocol versions and their negotiation |
 //! | [`limits`] | all limits |
@@ -46,6 +47,7 @@ mod codec;
 pub mod client;
 pub mod cluster;
 pub mod fault;
+pub mod founding;
 pub mod frame;
 pub mod ids;
 pub mod kind;

@@ -8,7 +8,7 @@
 //! | 1 | everything not named below |
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
-//! | 4 | command format 3 |
+//! | 4 | command format 3; [foundings](crate::founding) |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.

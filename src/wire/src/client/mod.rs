@@ -12,6 +12,7 @@ mod calls;
 mod cancel;
 mod error;
 mod hello;
+pub mod init;
 mod map;
 mod ping;
 mod status;
@@ -24,6 +25,7 @@ pub use calls::{Call, Calls, CallsFrame, Malformed, Push};
 pub use cancel::Cancel;
 pub use error::Error;
 pub use hello::Hello;
+pub use init::{InitAnswer, InitAsk};
 pub use map::{CHANGES, MapAsk, MapIs};
 pub use ping::{Ping, Pong};
 pub use status::{Status, StatusAsk};
@@ -51,12 +53,14 @@ pub enum ToServer {
     MapAsk(MapAsk),
     /// A step of a backup or a recovery.
     AdminAsk(AdminAsk),
+    /// Asks about the founding of the cluster, or orders it.
+    InitAsk(InitAsk),
     /// Checks whether the connection is alive.
     Ping(Ping),
     /// The client closes the connection.
     Error(Error),
 }
-message_set!(ToServer { Hello, Calls, Cancel, TableAsk, StatusAsk, MapAsk, AdminAsk, Ping, Error });
+message_set!(ToServer { Hello, Calls, Cancel, TableAsk, StatusAsk, MapAsk, AdminAsk, InitAsk, Ping, Error });
 
 /// The messages that a client may receive from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,9 +77,11 @@ pub enum ToClient {
     MapIs(MapIs),
     /// The result of a step of a backup or a recovery.
     AdminAnswer(AdminAnswer),
+    /// The reply to a request about the founding.
+    InitAnswer(InitAnswer),
     /// The reply to a ping.
     Pong(Pong),
     /// The node closes the connection.
     Error(Error),
 }
-message_set!(ToClient { Welcome, Answer, Table, Status, MapIs, AdminAnswer, Pong, Error });
+message_set!(ToClient { Welcome, Answer, Table, Status, MapIs, AdminAnswer, InitAnswer, Pong, Error });

@@ -4,10 +4,10 @@ use super::content::{ContentAsk, ContentReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::{
     Append, AppendReply, BeatReplies, Beats, Clock, ClockReply, Digests, DigestsAsk, FollowsAsk,
-    FollowsReply, Forward, ForwardCancel, ForwardReplies, Health, HealthAsk, JoinAsk, LivesAsk, LivesReply,
-    Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus, PeerStatusAsk, Refused, RosterAsk,
-    RosterReply, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer,
-    TransferReply, Vote, VoteReply,
+    FollowsReply, Forward, ForwardCancel, ForwardReplies, FoundingAsk, FoundingReply, Health, HealthAsk,
+    JoinAsk, LivesAsk, LivesReply, Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus,
+    PeerStatusAsk, Refused, RosterAsk, RosterReply, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen,
+    SnapshotReply, Transfer, TransferReply, Vote, VoteReply,
 };
 use crate::codec::{BodyReader, BodyWriter};
 use crate::fault::{EncodeFault, MessageFault, field_at_fault};
@@ -236,6 +236,10 @@ bodies! {
     LoadAsk,
     /// The node's load.
     Load,
+    /// The cluster that the node belongs to, and a request for the peer's.
+    FoundingAsk,
+    /// The cluster that the peer belongs to.
+    FoundingReply,
     /// The request cannot be served.
     Refused,
 }

@@ -1,6 +1,7 @@
 //! One fixed example of every message, of every verb asked and of every reply: the golden bytes are
 //! theirs, and the hostile tests start from them.
 
+use crate::founding;
 use bytes::BytesMut;
 use hapax_core::command::ForgetMode;
 use hapax_core::record::Resolution;
@@ -110,6 +111,7 @@ fn to_server() -> Vec<(&'static str, ToServer)> {
         ("status_ask", ToServer::StatusAsk(StatusAsk { id: 9 })),
         ("map_ask", ToServer::MapAsk(MapAsk { id: 11, changes: changes() })),
         ("admin_ask", ToServer::AdminAsk(AdminAsk { id: 12, request: AdminRequest::Export(3) })),
+        ("init_ask", ToServer::InitAsk(founding::ask())),
         ("ping", ToServer::Ping(Ping { nonce: 10 })),
     ]
 }
@@ -121,6 +123,7 @@ fn to_client() -> Vec<(&'static str, ToClient)> {
         ("status", ToClient::Status(Status { id: 9, status: status() })),
         ("map_is", ToClient::MapIs(MapIs { id: 11, map: map().to_bytes().unwrap().into() })),
         ("admin_answer", ToClient::AdminAnswer(AdminAnswer { id: 12, reply: inventory() })),
+        ("init_answer", ToClient::InitAnswer(founding::answer())),
         ("pong", ToClient::Pong(Pong { nonce: 10 })),
         ("error", ToClient::Error(Error { refusal: refusal() })),
     ]
@@ -130,6 +133,8 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
     let append_reply = |outcome| AppendReply { outcome }.into();
     vec![
         ("append", append().into()),
+        ("founding_ask", founding::peer_ask().into()),
+        ("founding_reply", founding::peer_reply().into()),
         ("append_reply_success", append_reply(AppendOutcome::Success(Some(position(9))))),
         ("append_reply_partial", append_reply(AppendOutcome::Partial(Some(position(8))))),
         ("append_reply_conflict", append_reply(AppendOutcome::Conflict)),
