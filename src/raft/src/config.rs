@@ -53,8 +53,10 @@ pub struct NodeConfig {
     pub name: String,
     /// The nodes that found the cluster, this one included; of a node that joins later only itself.
     pub peers: Vec<PeerConfig>,
-    /// The peer addresses of nodes whose cluster this node joins; if empty, it founds one with `peers`.
+    /// The peer addresses of nodes whose cluster this node joins.
     pub join: Vec<String>,
+    /// Whether it founds a cluster only when `hapax init` says so. Otherwise it founds one with `peers` if `join` is empty.
+    pub founds_by_init: bool,
     /// The highest protocol version that it speaks with peers.
     pub protocol_version: u16,
     /// Whether leaders are spread over the nodes even of a small, calm cluster: see [`crate::replica::choose_leader`].

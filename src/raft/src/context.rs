@@ -2,6 +2,7 @@
 
 use crate::config::NodeConfig;
 use crate::env::Env;
+use crate::founding::keeper::Keeper;
 use crate::health::Health;
 use crate::lives::Lives;
 use crate::log_time::clock_file::ClockFile;
@@ -42,6 +43,8 @@ pub struct Context {
     pub health: Health,
     /// Detects data directories that are not the newest.
     pub lives: Arc<Lives>,
+    /// The founding of the cluster, and whether it has stopped for another one.
+    pub founding: Arc<Keeper>,
     /// Replicas that stay stopped because their digests differ.
     pub halts: Halts,
     /// The peers' wall clocks.

@@ -5,6 +5,7 @@
 //! | [`node`] | starts and stops a node |
 //! | [`router`], [`replicas`] | which node answers a call; the replicas of this one |
 //! | [`formation`], [`layout`] | how a cluster is founded, and where its shards are then |
+//! | [`founding`] | which of two clusters with one id goes on |
 //! | [`map`] | the nodes, and where the replicas of each shard should be |
 //! | [`export`], [`seed`], [`recovery`] | a shard for a backup; a new group from saved records; shards without a quorum |
 //! | [`verify`] | checks the data of a stopped node |
@@ -31,6 +32,7 @@ pub mod context;
 pub mod env;
 pub mod export;
 pub mod formation;
+pub mod founding;
 pub mod greetings;
 pub mod health;
 pub mod layout;

@@ -4,6 +4,7 @@ use crate::call::{Call, Caller};
 use crate::config::NodeConfig;
 use crate::context::Context;
 use crate::env::Env;
+use crate::founding::watch as founding_watch;
 pub use crate::health::readiness::Readiness;
 use crate::health::{Health, readiness, watch as health_watch};
 use crate::lives::exchange;
@@ -30,6 +31,7 @@ use hapax_store::disk::Disk;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use hapax_wire::client::ShardTable;
+use hapax_wire::founding::Stage;
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::path::Path;
@@ -91,7 +93,8 @@ impl Node {
         links.follow(&map.now());
         let mut context = Context {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
-            clocks: Arc::new(ClockFile::open(disk, dir, &env)),
+            clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
+            founding: Arc::clone(acceptor.host().founding()),
             engine: config.engine,
             health: Health::new(config.settings.clone(), config.spread_leaders),
             payloads: Payloads::new(config.limits.payload_bytes_per_node),
@@ -124,7 +127,10 @@ impl Node {
         node.acceptor.host().attach(&node.router);
         let map = node.map();
         follow::start(node.replicas(), &map);
+        node.context().founding.follow(&map, Stage::Running);
         node.start_tasks(map);
+        let (context, host) = (Arc::clone(node.context()), Arc::clone(node.acceptor.host()));
+        crate::task::spawn(founding_watch::run(context, host, disk, dir.to_owned(), node.stop.subscribe()));
         Ok(node)
     }
 
@@ -235,6 +241,9 @@ impl Node {
     pub fn readiness(&self) -> Readiness {
         if self.stop.is_up() {
             return Readiness::NotReady { reasons: vec!["the node is stopping".to_owned()] };
+        }
+        if let Some(why) = self.context().founding.stop_reason() {
+            return Readiness::NotReady { reasons: vec![why] };
         }
         readiness::of(self.replicas())
     }

@@ -1,59 +1,103 @@
-//! Forms a fixed cluster, once.
+//! Brings a node into its cluster at each start.
 //!
-//! Every node draws its own id. Before the first group starts, each node asks every other one of the configuration for
-//! its id and the nodes that it has met. Once all have met the same nodes (see [`meeting`]), each computes the same
-//! layout from the same names and ids, and saves it. A node that finds a layout at a peer adopts it, if it is in it. A
-//! node that is not in it has lost its disk: it must be replaced under its new id, and never takes its old place.
+//! Every node draws its own id. One without a map asks all nodes that it knows of, and joins the cluster that it finds. If there
+//! is none, and it may found one, it asks every other node of the configuration for its id and the nodes that it has met. Once
+//! all have met the same nodes (see [`meeting`]), each computes the same layout from the same names and ids, and saves it. A
+//! node that finds a layout at a peer adopts it, if it is in it. A node that is not in it has lost its disk: it must be replaced
+//! under its new id, and never takes its old place.
 //!
-//! If all founders have lost their disks, only nodes that joined later know that there is a cluster. They look for the
-//! founders, and show them the map; therefore a node listens for a while before it founds a cluster.
+//! Silence does not show that there is no cluster, so founding is a command: `hapax init`. A configuration that does not ask for
+//! that founds one after listening for a while, and [`crate::founding`] stops it if it turns out to be the second.
 //!
 //! Before the layout is saved, the node's first life is made durable in its log. From then on, an empty log means that
 //! the log was wiped, and the node refuses to start: it would vote again without its memory.
 
 pub mod meeting;
+mod search;
 
-use crate::config::{NodeConfig, PeerConfig};
+use crate::atomic_file::AtomicFileError;
+use crate::config::NodeConfig;
 use crate::env::net::Stream;
+use crate::founding::exchange::{self, ANSWER_TIMEOUT};
+use crate::founding::record::Record;
 use crate::ids::NodeId;
 use crate::layout::{self, Layout, LayoutError};
 use crate::map::current::MapFileError;
-use crate::map::{Map, MapError, current, join};
-use crate::peer::connection::{HandshakeError, dial, next_frame, write_out};
+use crate::map::{Map, MapError, current};
+use crate::peer::connection::{dial, request};
 use crate::peer::host::Host;
-use bytes::BytesMut;
 use futures_util::future::join_all;
-use hapax_core::{Blob, ErrorCode, META_SHARD};
+use hapax_core::{Blob, META_SHARD};
 use hapax_store::disk::Disk;
 use hapax_store::log::{Log, LogError};
 use hapax_wire::Decoder;
-use hapax_wire::peer::{
-    Channel, LivesAsk, MapAsk, MeetAsk, MeetReply, PeerBody, PeerFrame, Roster, RosterAsk, RosterNode,
-};
+use hapax_wire::founding::{NodeState, Stage};
+use hapax_wire::peer::{Channel, LivesAsk, MapAsk, PeerBody, PeerFrame};
 use hapax_wire::version::VERSION_OF_MAPS;
-use meeting::Meeting;
-use std::collections::BTreeSet;
+use search::{Entry, name_of, search};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
-/// Interval between rounds.
-const PAUSE: Duration = Duration::from_millis(100);
-/// Timeout for one peer's answer.
-const ANSWER: Duration = Duration::from_secs(2);
-/// How long a node that starts waits for the maps of its peers.
+/// How long a node that starts waits for the foundings of its peers, and then for their maps.
 const NEWER_MAP: Duration = Duration::from_secs(1);
+/// The pause between two rounds of a restored node that waits.
+const RESTORED_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The progress of formation, for logs and status.
+/// What a node without a cluster waits for. `missing` has the nodes that it does not get on with, each with the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Progress {
-    /// Nodes met, this one included.
-    pub met: usize,
-    /// Nodes of the configuration.
-    pub of: usize,
-    /// The names of those not met yet, and the reasons, as far as they are known.
-    pub missing: Vec<(String, String)>,
+pub enum Progress {
+    /// For a cluster to join, or for `hapax init`.
+    Waiting {
+        /// See above.
+        missing: Vec<(String, String)>,
+    },
+    /// It was restored from a backup, and waits for `hapax init`.
+    Restored {
+        /// See above.
+        missing: Vec<(String, String)>,
+    },
+    /// For the other nodes of its configuration.
+    Meeting {
+        /// Nodes met, this one included.
+        met: usize,
+        /// Nodes of the configuration.
+        of: usize,
+        /// See above.
+        missing: Vec<(String, String)>,
+    },
+}
+
+impl std::fmt::Display for Progress {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        const WAITING: &str = "waiting for a cluster, or for `hapax init`";
+        let (before, missing) = match self {
+            Self::Waiting { missing } => f.write_str(WAITING).map(|()| ("; asked", missing))?,
+            Self::Restored { missing } => {
+                write!(f, "restored from a backup; {WAITING}").map(|()| ("; asked", missing))?
+            }
+            Self::Meeting { met, of, missing } => {
+                write!(f, "{met} of {of} nodes met").map(|()| ("; waiting for", missing))?
+            }
+        };
+        let separators = std::iter::once(before).chain(std::iter::repeat(","));
+        separators.zip(missing).try_for_each(|(before, (name, why))| write!(f, "{before} {name} ({why})"))
+    }
+}
+
+/// Passes on each progress that differs from the last.
+struct Reporter<'a> {
+    to: &'a (dyn Fn(Progress) + Send + Sync),
+    last: Option<Progress>,
+}
+
+impl Reporter<'_> {
+    fn report(&mut self, progress: Progress) {
+        if self.last.as_ref() != Some(&progress) {
+            (self.to)(self.last.insert(progress).clone());
+        }
+    }
 }
 
 /// The reason why a cluster cannot be formed or joined.
@@ -65,6 +109,9 @@ pub enum FormationError {
     /// The map file.
     #[error(transparent)]
     Map(#[from] MapFileError),
+    /// The file with the founding.
+    #[error("the file `founding` cannot be read: {0}. Copy it from another node of the cluster")]
+    Founding(#[from] AtomicFileError),
     /// A file could not be written.
     #[error("the map of the cluster could not be saved: {0}")]
     Io(#[from] io::Error),
@@ -154,7 +201,7 @@ pub fn recall(
     Ok(Some(map))
 }
 
-/// Takes the map that was `recalled`, joins the cluster of a node of the configuration, or founds one with all of them.
+/// Takes the map that was `recalled`, joins the cluster of another node, or founds one.
 ///
 /// # Errors
 /// [`FormationError`]. Peers that do not answer are waited for.
@@ -167,46 +214,122 @@ pub async fn form(
     place: Place<'_>,
     progress: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Map, FormationError> {
-    // Peers that start at the same time, or have lost their disks, must find the cluster here.
-    if let Some(map) = &recalled {
-        host.set_roster(map.to_roster());
-        host.hear(map.clone());
-    }
+    let mut reporter = Reporter { to: progress, last: None };
     let map = match recalled {
-        Some(map) => match newer_map(host, config, &map).await? {
-            Some(newer) => {
-                current::save(disk, dir, &newer)?;
-                check_membership(&newer, config)?;
-                newer
-            }
-            None => map,
-        },
+        Some(map) => resume(host, config, (disk, dir), map, &mut reporter).await?,
         None => {
             host.lives().save().await?;
-            match agree(host, config, place, progress).await? {
-                Agreed::Founded(layout) => {
+            host.founding().open_empty();
+            if config.founds_by_init {
+                reporter.report(Progress::Waiting { missing: Vec::new() });
+            }
+            let (entry, record) = search(host, config, place, &mut reporter).await?;
+            record.save(disk, dir)?;
+            let map = match entry {
+                Entry::Founded(layout) => {
                     layout.save(disk, dir, config.cluster)?;
                     layout.to_map(config.cluster)
                 }
-                Agreed::Joined(map) => {
+                Entry::Joined(map) => {
                     current::save(disk, dir, &map)?;
                     map
                 }
-            }
+            };
+            host.founding().open(&map, record, Stage::Starting);
+            map
         }
     };
     host.set_roster(map.to_roster());
+    host.founding().follow(&map, Stage::Starting);
+    save_record(host, disk, dir)?;
     Ok(map)
 }
 
+/// Goes on with the map of the data directory, or a newer one.
+async fn resume(
+    host: &Host,
+    config: &NodeConfig,
+    (disk, dir): (&dyn Disk, &Path),
+    map: Map,
+    reporter: &mut Reporter<'_>,
+) -> Result<Map, FormationError> {
+    let record = Record::load(disk, dir)?;
+    let awaits_init = record.is_fresh_restore && config.founds_by_init;
+    host.founding().open(&map, record, if awaits_init { Stage::Restored } else { Stage::Starting });
+    if awaits_init {
+        await_init(host, config, (disk, dir), reporter).await?;
+    }
+    // Peers that start at the same time, or have lost their disks, must find the cluster here.
+    host.set_roster(map.to_roster());
+    host.hear(map.clone());
+    let Some(newer) = newer_map(host, config, &map).await? else { return Ok(map) };
+    current::save(disk, dir, &newer)?;
+    check_membership(&newer, config)?;
+    Ok(newer)
+}
+
+/// Waits until `hapax init` has seen every node, and this one as the only restored one.
+async fn await_init(
+    host: &Host,
+    config: &NodeConfig,
+    (disk, dir): (&dyn Disk, &Path),
+    reporter: &mut Reporter<'_>,
+) -> Result<(), FormationError> {
+    let mut changes = host.founding().changes();
+    reporter.report(Progress::Restored { missing: Vec::new() });
+    loop {
+        save_record(host, disk, dir)?;
+        if matches!(host.founding().permit().as_slice(), [only] if only.node == config.node) {
+            return Ok(());
+        }
+        let ask = async {
+            let answers =
+                exchange::ask_all(host, exchange::addresses(host, config, None), ANSWER_TIMEOUT).await;
+            let trouble = |(addr, answer): (String, Result<NodeState, String>)| {
+                let has_map = |peer: NodeState| peer.node != config.node && peer.side.is_some();
+                let why = answer.map(|peer| has_map(peer).then(|| "it has another cluster".to_owned()));
+                Some((name_of(config, &addr), why.unwrap_or_else(Some)?))
+            };
+            reporter
+                .report(Progress::Restored { missing: answers.into_iter().filter_map(trouble).collect() });
+            tokio::time::sleep(RESTORED_INTERVAL).await;
+        };
+        tokio::select! {
+            () = ask => {}
+            _sender_lives = changes.changed() => {}
+        }
+    }
+}
+
+fn save_record(host: &Host, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    if let Some(record) = host.founding().unsaved() {
+        record.save(disk, dir)?;
+        host.founding().set_saved(record);
+    }
+    Ok(())
+}
+
 /// Asks all peers for a newer map before any replica starts. Nodes that were given up for lost may come back together, as a
-/// quorum of a group that was recovered without them.
+/// quorum of a group that was recovered without them. The map of another founding is never taken: it would end this node's.
 async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option<Map>, FormationError> {
-    let others = own.nodes.iter().filter(|node| node.id != config.node);
-    let peers = others.filter_map(|node| PeerConfig::of(node, &config.peers));
-    let configured = config.peers.iter().filter(|peer| peer.name != config.name).cloned();
-    let addrs: BTreeSet<String> =
-        peers.chain(configured).map(|peer| peer.peer_addr).chain(config.join.clone()).collect();
+    let Some(before) = host.founding().state().and_then(|state| state.side) else { return Ok(None) };
+    let mut addrs = Vec::new();
+    for (addr, answer) in
+        exchange::ask_all(host, exchange::addresses(host, config, Some(own)), NEWER_MAP).await
+    {
+        let Ok(peer) = answer else { continue };
+        let Some(theirs) = &peer.side else { continue };
+        if !theirs.has_diverged_from(&before) {
+            addrs.extend(theirs.shares_founding(&before).then_some(addr));
+            continue;
+        }
+        // The other one is there first. A cluster that has stopped already starts, so that its keys can be listed.
+        let is_first = peer.stage == Stage::Running || theirs.outranks(&before);
+        let is_chosen = before.rank.kept_ms > theirs.rank.kept_ms;
+        if is_first && !is_chosen && peer.serving().is_some() && before.stopped_for().is_none() {
+            return Err(FormationError::Diverged(addr));
+        }
+    }
     let answers = join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(host, own, addr)))).await;
     let mut newest: Option<Map> = None;
     for (addr, answer) in addrs.into_iter().zip(answers) {
@@ -235,12 +358,12 @@ async fn changed_map(host: &Host, own: &Map, addr: &str) -> Option<Blob> {
     }
     // If the peer is a copy, it learns so from this, and keeps its map to itself.
     let lives = host.lives().report_of_others();
-    exchange(&mut stream, &mut decoder, LivesAsk { lives }.into()).await.ok()?;
+    request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: LivesAsk { lives }.into() }).await.ok()?;
     ask_map(&mut stream, &mut decoder).await
 }
 
 async fn ask_map(stream: &mut Stream, decoder: &mut Decoder) -> Option<Blob> {
-    match exchange(stream, decoder, MapAsk { version: 1 }.into()).await {
+    match request(stream, decoder, PeerFrame { rpc: 1, body: MapAsk { version: 1 }.into() }).await {
         Ok(PeerBody::MapReply(reply)) => reply.map,
         _ => None,
     }
@@ -257,167 +380,4 @@ fn check_membership(map: &Map, config: &NodeConfig) -> Result<(), FormationError
         }
         None => Err(FormationError::Removed(config.name.clone())),
     }
-}
-
-/// How a node came into a cluster.
-enum Agreed {
-    /// It founded the cluster with all others.
-    Founded(Layout),
-    /// The cluster was there, and took it in.
-    Joined(Map),
-}
-
-/// Meets every node of the configuration, until all have met the same nodes or one has a layout.
-async fn agree(
-    host: &Host,
-    config: &NodeConfig,
-    place: Place<'_>,
-    progress: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Agreed, FormationError> {
-    if !config.join.is_empty() {
-        return join(host, config, progress).await.map(Agreed::Joined);
-    }
-    let mut peers: Vec<&PeerConfig> = config.peers.iter().collect();
-    peers.sort_by(|a, b| a.name.cmp(&b.name));
-    let me = peers.iter().position(|peer| peer.name == config.name).unwrap_or(peers.len());
-    let mut meeting = Meeting::new(config.node, me, peers.len());
-    let names: Vec<String> = peers.iter().map(|peer| peer.name.clone()).collect();
-    let mut reported = None;
-    let mut ready_since = None;
-    loop {
-        let mut missing = Vec::new();
-        // Nodes of a cluster look for this one: it has lost its disk, whatever the configuration says of its founders.
-        let heard = host.heard();
-        for node in heard.iter().flat_map(|map| &map.nodes).filter(|node| node.name != config.name) {
-            let Some(peer) = PeerConfig::of(node, &config.peers) else { continue };
-            match join::ask(host.me(), config, &peer.peer_addr).await {
-                Ok(map) => return Ok(Agreed::Joined(map)),
-                Err(why) => missing.push((peer.name, format!("it has a cluster: {why}"))),
-            }
-        }
-        for (i, peer) in peers.iter().enumerate().filter(|(i, _)| *i != me) {
-            match timeout(ANSWER, ask(host, &peer.peer_addr)).await {
-                Ok(Ok(met)) if met.name != peer.name && met.node == config.node => {
-                    let (addr, expected) = (peer.peer_addr.clone(), peer.name.clone());
-                    return Err(FormationError::WrongName { addr, expected, found: met.name });
-                }
-                // That node will fail by itself, and may come back with the correct configuration.
-                Ok(Ok(met)) if met.name != peer.name => {
-                    missing.push((peer.name.clone(), format!("{} answers at its address", met.name)));
-                }
-                Ok(Ok(Met { roster: Some(roster), .. })) => {
-                    let layout = Layout::from_roster(&roster);
-                    // The first one has each founder, and changes nothing.
-                    if layout.version == 1 && layout.nodes.iter().any(|(node, _)| *node == config.node) {
-                        return Ok(Agreed::Founded(layout));
-                    }
-                    match join::ask(host.me(), config, &peer.peer_addr).await {
-                        Ok(map) => return Ok(Agreed::Joined(map)),
-                        Err(why) => missing.push((peer.name.clone(), format!("it has a cluster: {why}"))),
-                    }
-                }
-                Ok(Ok(met)) => meeting.note_answer(i, met.node, met.met),
-                Ok(Err(error)) => missing.push((peer.name.clone(), error.to_string())),
-                Err(_) => missing.push((peer.name.clone(), "it does not answer".to_owned())),
-            }
-        }
-        let founded = meeting.end_round();
-        let met = meeting.announced().iter().zip(&names);
-        host.set_met(met.map(|(id, name)| RosterNode { id: id.as_u64(), name: name.clone() }).collect());
-        let waited = founded.is_some().then(|| ready_since.get_or_insert_with(Instant::now).elapsed());
-        if waited.is_some_and(|waited| waited < Duration::from_millis(config.timing.founding_ms)) {
-            sleep(PAUSE).await;
-            continue;
-        }
-        if let Some(nodes) = founded.filter(|_| host.heard().is_none()) {
-            let nodes: Vec<_> = nodes.into_iter().zip(names).collect();
-            return Ok(Agreed::Founded(place(&nodes)));
-        }
-        if missing.is_empty() {
-            // The others only have to learn of it.
-            sleep(PAUSE / 5).await;
-            continue;
-        }
-        // A node may be missing for two reasons, or not be in the configuration.
-        let met = names.iter().filter(|name| missing.iter().all(|(it, _)| it != *name)).count();
-        let now = Progress { met, of: peers.len(), missing };
-        if reported.as_ref() != Some(&now) {
-            progress(now.clone());
-            reported = Some(now);
-        }
-        sleep(PAUSE).await;
-    }
-}
-
-/// Asks the nodes that the configuration names for a place in their cluster, until one gives it.
-async fn join(
-    host: &Host,
-    config: &NodeConfig,
-    progress: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Map, FormationError> {
-    let mut reported = None;
-    loop {
-        let mut missing = Vec::new();
-        for addr in &config.join {
-            match join::ask(host.me(), config, addr).await {
-                Ok(map) => return Ok(map),
-                Err(why) => missing.push((addr.clone(), why)),
-            }
-        }
-        let now = Progress { met: 0, of: config.join.len(), missing };
-        if reported.as_ref() != Some(&now) {
-            progress(now.clone());
-            reported = Some(now);
-        }
-        sleep(10 * PAUSE).await;
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-enum AskError {
-    #[error(transparent)]
-    Handshake(#[from] HandshakeError),
-    #[error("the connection failed: {0}")]
-    Io(#[from] io::Error),
-    #[error("the reply does not match the request")]
-    Confused,
-}
-
-/// A peer's answer.
-struct Met {
-    node: NodeId,
-    name: String,
-    /// The nodes that it has met, in the order of their names; absent if its version does not report them.
-    met: Option<Vec<NodeId>>,
-    roster: Option<Roster>,
-}
-
-async fn ask(host: &Host, addr: &str) -> Result<Met, AskError> {
-    let me = host.me();
-    let (mut stream, mut decoder, _) = dial(addr, me, Channel::Control, ANSWER).await?;
-    match exchange(&mut stream, &mut decoder, MeetAsk.into()).await? {
-        PeerBody::MeetReply(MeetReply { node, name, met, roster }) => {
-            let met = met.iter().map(|node| NodeId::from_u64(node.id)).collect();
-            Ok(Met { node: NodeId::from_u64(node), name, met: Some(met), roster })
-        }
-        PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => {
-            let body = RosterAsk { node: me.node.as_u64(), name: me.name.clone(), roster: host.roster() };
-            match exchange(&mut stream, &mut decoder, body.into()).await? {
-                PeerBody::RosterReply(reply) => {
-                    let (node, name, roster) = (NodeId::from_u64(reply.node), reply.name, reply.roster);
-                    Ok(Met { node, name, met: None, roster })
-                }
-                _ => Err(AskError::Confused),
-            }
-        }
-        _ => Err(AskError::Confused),
-    }
-}
-
-async fn exchange(stream: &mut Stream, decoder: &mut Decoder, body: PeerBody) -> Result<PeerBody, AskError> {
-    let mut out = BytesMut::new();
-    (PeerFrame { rpc: 1, body }).put(&mut out).map_err(|_| AskError::Confused)?;
-    write_out(stream, &out).await?;
-    let frame = next_frame(stream, decoder).await?.ok_or(AskError::Confused)?;
-    Ok(PeerFrame::take(&frame).map_err(|_| AskError::Confused)?.body)
 }

@@ -14,6 +14,7 @@ use crate::replicas::Replicas;
 use crate::stop::Stopping;
 use futures_util::future::join_all;
 use hapax_store::log::{GroupId, Log, LogError};
+use hapax_wire::founding::Stage;
 use hapax_wire::peer::{MapAsk, PeerBody};
 use hapax_wire::version::VERSION_OF_MAPS;
 use std::sync::Arc;
@@ -32,10 +33,17 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>,
     let mut changes = replicas.context().map.subscribe();
     // The map may have changed before this task began, and an earlier process may have left replicas behind.
     changes.mark_changed();
+    let mut stops = replicas.context().founding.stops();
     let mut is_clean = false;
     loop {
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
+            Ok(()) = stops.changed() => {
+                // Calls that were let in before, such as claims that wait for a lease to end, must not be granted now.
+                if replicas.context().founding.is_stopped() {
+                    replicas.stop_all().await;
+                }
+            }
             () = sleep(PAUSE), if !is_clean => {}
             () = stop.wait() => return,
         }
@@ -43,6 +51,7 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>,
         let context = replicas.context();
         context.links.follow(&map);
         host.set_roster(map.to_roster());
+        context.founding.follow(&map, Stage::Running);
         stop_old(&replicas, &map).await;
         is_clean = destroy_unnamed(&replicas, &map).await;
         // One that is replaced on this node makes room for the new one.

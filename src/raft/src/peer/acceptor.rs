@@ -7,6 +7,7 @@ use crate::arrivals::{Arrival, Arrivals, PortLimits};
 use crate::config::NodeConfig;
 use crate::env::Env;
 use crate::env::net::{Stream, TcpListener, TcpStream};
+use crate::founding::keeper::Keeper;
 use crate::greetings::Greetings;
 use crate::ids::NodeId;
 use crate::lives::Lives;
@@ -37,7 +38,7 @@ impl PeerAcceptor {
     /// Starts to accept peers.
     #[must_use]
     pub fn start(listener: TcpListener, config: &NodeConfig, env: Env, lives: Arc<Lives>) -> Arc<Self> {
-        let host = Arc::new(Host::new(Introduction::of(config), env, lives));
+        let host = Arc::new(Host::new(Introduction::of(config), env, lives, Arc::new(Keeper::new(config))));
         let acceptor = Arc::new(Self { host, stop: StopFlag::new() });
         crate::task::spawn(Arc::clone(&acceptor).accept(listener, config.limits.peer_port));
         acceptor

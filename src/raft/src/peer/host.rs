@@ -1,6 +1,7 @@
 //! The state that this node shares with its peers, from before the cluster is formed.
 
 use crate::env::Env;
+use crate::founding::keeper::Keeper;
 use crate::ids::NodeId;
 use crate::lives::Lives;
 use crate::map::Map;
@@ -15,6 +16,7 @@ pub struct Host {
     me: Introduction,
     env: Env,
     lives: Arc<Lives>,
+    founding: Arc<Keeper>,
     met: RwLock<Vec<RosterNode>>,
     roster: RwLock<Option<Roster>>,
     heard: RwLock<Option<Map>>,
@@ -24,9 +26,9 @@ pub struct Host {
 impl Host {
     /// For a node that knows no roster yet.
     #[must_use]
-    pub fn new(me: Introduction, env: Env, lives: Arc<Lives>) -> Self {
+    pub fn new(me: Introduction, env: Env, lives: Arc<Lives>, founding: Arc<Keeper>) -> Self {
         let (met, roster, router) = (RwLock::default(), RwLock::new(None), RwLock::new(Weak::new()));
-        Self { me, env, lives, met, roster, heard: RwLock::new(None), router }
+        Self { me, env, lives, founding, met, roster, heard: RwLock::new(None), router }
     }
 
     /// The roster that is sent to peers.
@@ -59,8 +61,12 @@ impl Host {
         self.heard.read().clone()
     }
 
-    /// Notes such a map.
+    /// Notes such a map. A node that has a cluster takes only the addresses from one that it is not in, which may be of another
+    /// founding: nodes of earlier versions show themselves in no other way.
     pub fn hear(&self, map: Map) {
+        if self.founding.id().is_some() && map.node(self.me.node).is_none() {
+            return self.founding.note_nodes(&map);
+        }
         let mut heard = self.heard.write();
         if heard.as_ref().is_none_or(|known| known.version < map.version) {
             *heard = Some(map);
@@ -71,6 +77,12 @@ impl Host {
     #[must_use]
     pub fn lives(&self) -> &Arc<Lives> {
         &self.lives
+    }
+
+    /// The founding of this node's cluster.
+    #[must_use]
+    pub fn founding(&self) -> &Arc<Keeper> {
+        &self.founding
     }
 
     /// How this node introduces itself.

@@ -4,6 +4,7 @@
 //! refused. Replies leave through one writer, in any order.
 
 use crate::call::{Call, Caller, Origin, ReplySink};
+use crate::founding::exchange;
 use crate::ids::{NodeId, ReplicaId};
 use crate::lives::greet::Guest;
 use crate::map::{Map, join, sites};
@@ -185,6 +186,9 @@ async fn take_request(
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
             return replies.refuse(rpc, refusal);
+        }
+        PeerBody::FoundingAsk(ask) if guest.is(ask.state.node.as_u64(), &ask.state.name) => {
+            return replies.send(rpc, exchange::answer(host, ask));
         }
         PeerBody::LivesAsk(ask) => return replies.send(rpc, guest.receive(host.lives(), &ask.lives).await),
         body if !guest.may_ask(host.lives(), body) => {

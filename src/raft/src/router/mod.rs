@@ -31,6 +31,9 @@ use tokio::time::Instant;
 
 /// The most exports that a node runs at once.
 const EXPORTS: usize = 16;
+/// The refusal of a cluster that has stopped for another one: see [`crate::founding`].
+const SECOND_CLUSTER: &str =
+    "this is a second cluster with this cluster.id, and has stopped: see `hapax status`";
 
 /// Finds the node that answers a call.
 pub struct Router {
@@ -93,6 +96,7 @@ impl Router {
         let (commanded, grants) = (commanded(&calls), rules.access.grants(caller.principal()));
         // Once for all calls, so that none of them takes a lock for it.
         let policies = self.context().map.policies();
+        let is_stopped = self.context().founding.is_stopped();
         for call in calls {
             let shard = call.request.ask.shard(self.context().shards);
             // Before any lookup, so that a refusal reveals nothing about what is stored.
@@ -104,6 +108,12 @@ impl Router {
                     continue;
                 }
             };
+            // Listings show which keys may have run twice.
+            if is_stopped && !matches!(call.request.ask, hapax_core::Ask::List(_)) {
+                let refusal = Refusal::definite(ErrorCode::Unavailable, SECOND_CLUSTER);
+                self.answer_now(caller, shard, &call, Reply::Error(refusal));
+                continue;
+            }
             if shard >= self.context().shards && shard != META_SHARD {
                 let invalid = hapax_core::Invalid::new("shard", "there is no such shard");
                 self.answer_now(caller, shard, &call, Reply::Error(invalid.into()));

@@ -173,6 +173,7 @@ async fn open(
         name: plan.name,
         peers: plan.peers,
         join: Vec::new(),
+        founds_by_init: false,
         protocol_version: hapax_wire::version::VERSION,
         spread_leaders: plan.spread_leaders,
         engine: "test",
