@@ -8,13 +8,15 @@ use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::execute::Slots;
 use crate::fork::Home;
+use crate::link::{Origin, ask_init};
 use crate::pool::Pool;
 use crate::routes::{Addr, Routes};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use hapax_core::{Address, Answer, ErrorCode, LogTime, Request};
 use hapax_wire::ClusterId;
-use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
+use hapax_wire::client::init::{InitReply, InitRequest};
+use hapax_wire::client::{ShardTable, Welcome};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -48,8 +50,8 @@ pub(crate) struct Inner {
     /// The process that may use this state.
     pub(crate) home: Home,
     pub(crate) heir: OnceLock<Arc<Inner>>,
-    /// The first shard table and cluster id, for `heir`.
-    pub(crate) first_known: OnceLock<(Option<Arc<ShardTable>>, Option<ClusterId>)>,
+    /// The first shard table and its cluster, for `heir`.
+    pub(crate) first_known: OnceLock<(Option<Arc<ShardTable>>, Origin)>,
     pub(crate) env: Env,
     pub(crate) config: Arc<ClientConfig>,
     pub(crate) routes: Arc<Routes>,
@@ -113,7 +115,7 @@ impl Client {
     pub async fn connect_in(config: impl Into<ClientConfig>, env: Env) -> Result<Self, Error> {
         let config = Arc::new(config.into());
         config.check()?;
-        let client = Self::unconnected(config, env)?;
+        let client = Self::unconnected(config, env, false)?;
         let made = &client.made;
         made.learn_first(env::after(made.env.now(), client.timeout)).await?;
         Ok(client)
@@ -127,13 +129,41 @@ impl Client {
     pub fn connect_later(config: impl Into<ClientConfig>) -> Result<Self, Error> {
         let config = Arc::new(config.into());
         config.check()?;
-        Self::unconnected(config, Env::real())
+        Self::unconnected(config, Env::real(), false)
     }
 
-    fn unconnected(config: Arc<ClientConfig>, env: Env) -> Result<Self, Error> {
+    /// For the command line: like [`Client::connect`], but also to a cluster that has stopped for another one.
+    ///
+    /// # Errors
+    /// As for [`Client::connect`].
+    #[doc(hidden)]
+    pub async fn connect_to_stopped(config: ClientConfig) -> Result<Self, Error> {
+        config.check()?;
+        let client = Self::unconnected(Arc::new(config), Env::real(), true)?;
+        client.made.learn_first(env::after(client.made.env.now(), client.timeout)).await?;
+        Ok(client)
+    }
+
+    /// For the command line: sends a request about its founding to the node with this client address, once, whichever cluster
+    /// it has. There is no reply if the node's version has no such requests.
+    ///
+    /// # Errors
+    /// The node's refusal, or `unavailable`.
+    #[doc(hidden)]
+    pub async fn ask_init(
+        &self,
+        client_addr: &str,
+        request: InitRequest,
+    ) -> Result<(Welcome, Option<InitReply>), Error> {
+        let Inner { env, config, .. } = &**self.inner();
+        crate::config::check_addr(client_addr)?;
+        ask_init(env, config, client_addr, request, env::after(env.now(), self.timeout)).await
+    }
+
+    fn unconnected(config: Arc<ClientConfig>, env: Env, reads_stopped: bool) -> Result<Self, Error> {
         let env = env.protected(&config)?;
-        let (timeout, cluster) = (config.timeout, config.cluster);
-        let made = Arc::new(Inner::new(env, config, cluster, Home::here()));
+        let (timeout, origin) = (config.timeout, Origin::new(config.cluster, reads_stopped));
+        let made = Arc::new(Inner::new(env, config, origin, Home::here()));
         Ok(Self { timeout, not_after: None, shows_release_reasons: false, made })
     }
 
@@ -215,7 +245,7 @@ impl Client {
     /// The cluster's id.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
-        self.inner().pool.cluster()
+        self.inner().pool.origin().cluster
     }
 
     /// Queries the status of every node in the table.
@@ -342,10 +372,10 @@ impl std::fmt::Debug for Client {
 }
 
 impl Inner {
-    pub(crate) fn new(env: Env, config: Arc<ClientConfig>, cluster: Option<ClusterId>, home: Home) -> Self {
+    pub(crate) fn new(env: Env, config: Arc<ClientConfig>, origin: Origin, home: Home) -> Self {
         let routes = Arc::new(Routes::default());
         Self {
-            pool: Pool::new(env.clone(), Arc::clone(&config), Arc::clone(&routes), (cluster, home.clone())),
+            pool: Pool::new(env.clone(), Arc::clone(&config), Arc::clone(&routes), (origin, home.clone())),
             cache: Cache::new(config.cache),
             counts: Counts::default(),
             executions: Slots::new(config.max_executions),
@@ -368,7 +398,7 @@ impl Inner {
         loop {
             let error = match self.refresh(deadline).await {
                 Ok(()) => {
-                    let _known_already = self.first_known.set((self.routes.table(), self.pool.cluster()));
+                    let _known_already = self.first_known.set((self.routes.table(), self.pool.origin()));
                     return Ok(());
                 }
                 Err(error) => error,

@@ -5,10 +5,9 @@ use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::fork::Home;
-use crate::link::{Link, dial};
+use crate::link::{Link, Origin, dial};
 use crate::routes::{Addr, Routes};
 use hapax_core::ErrorCode;
-use hapax_wire::ClusterId;
 use parking_lot::RwLock;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -30,8 +29,8 @@ struct Shared {
     env: Env,
     config: Arc<ClientConfig>,
     routes: Arc<Routes>,
-    /// The cluster from the configuration or the first welcome.
-    cluster: RwLock<Option<ClusterId>>,
+    /// The cluster from the configuration or the first node that served.
+    origin: RwLock<Origin>,
     connects: AtomicU64,
 }
 
@@ -43,9 +42,8 @@ struct Node {
 
 struct Dial {
     pause: Backoff,
-    not_before: Option<Instant>,
-    /// The error of the last attempt, if it names what is at fault.
-    fault: Option<Error>,
+    /// The time before which no attempt is made, and why the last one failed.
+    not_before: Option<(Instant, Error)>,
 }
 
 impl Pool {
@@ -53,10 +51,10 @@ impl Pool {
         env: Env,
         config: Arc<ClientConfig>,
         routes: Arc<Routes>,
-        (cluster, home): (Option<ClusterId>, Home),
+        (origin, home): (Origin, Home),
     ) -> Self {
-        let (cluster, connects) = (RwLock::new(cluster), AtomicU64::new(0));
-        let shared = Arc::new(Shared { env, config, routes, cluster, connects });
+        let (origin, connects) = (RwLock::new(origin), AtomicU64::new(0));
+        let shared = Arc::new(Shared { env, config, routes, origin, connects });
         Self { shared, nodes: RwLock::default(), home }
     }
 
@@ -77,12 +75,13 @@ impl Pool {
         if let Some(link) = node.open() {
             return Ok(link);
         }
-        if dialling.not_before.is_some_and(|at| self.shared.env.now() < at) {
-            let text = format!("node {addr}: unreachable");
-            return Err(dialling
-                .fault
-                .clone()
-                .unwrap_or_else(|| Error::definite(ErrorCode::Unavailable, text)));
+        if let Some((_, why)) = dialling.not_before.as_ref().filter(|(at, _)| self.shared.env.now() < *at) {
+            if why.field() == Some("certificate") {
+                return Err(why.clone());
+            }
+            let why = why.text().strip_prefix(&format!("node {addr}: ")).unwrap_or(why.text());
+            let text = format!("node {addr}: unreachable: {why}");
+            return Err(Error::definite(ErrorCode::Unavailable, text));
         }
         // In a task of its own: a caller with a short deadline, or one that disconnects, must not interrupt what others
         // need.
@@ -103,9 +102,9 @@ impl Pool {
         nodes.iter().filter(|(_, node)| node.open().is_some()).map(|(addr, _)| Arc::clone(addr)).collect()
     }
 
-    /// The cluster, once known.
-    pub(crate) fn cluster(&self) -> Option<ClusterId> {
-        *self.shared.cluster.read()
+    /// The cluster, as far as it is known.
+    pub(crate) fn origin(&self) -> Origin {
+        *self.shared.origin.read()
     }
 
     /// The number of connections opened so far.
@@ -129,7 +128,6 @@ impl Pool {
             let dial = Dial {
                 pause: Backoff::new(self.shared.config.connect_backoff),
                 not_before: None,
-                fault: None,
             };
             Arc::new(Node { link: RwLock::new(None), dial: Arc::new(Mutex::new(dial)) })
         };
@@ -146,20 +144,17 @@ impl Shared {
         mut dialling: OwnedMutexGuard<Dial>,
     ) -> Result<Arc<Link>, Error> {
         let by = self.env.now() + self.config.connect_timeout;
-        let cluster = *self.cluster.read();
-        match dial(&self.env, &self.config, &self.routes, &addr, cluster, by).await {
-            Ok((link, welcome)) => {
+        match dial(&self.env, &self.config, &self.routes, &addr, &self.origin, by).await {
+            Ok(link) => {
                 dialling.pause.reset();
                 dialling.not_before = None;
-                self.cluster.write().get_or_insert(welcome.cluster);
                 self.connects.fetch_add(1, Ordering::Relaxed);
                 let link = Arc::new(link);
                 *node.link.write() = Some(Arc::clone(&link));
                 Ok(link)
             }
             Err(error) => {
-                dialling.fault = (error.field() == Some("certificate")).then(|| error.clone());
-                dialling.not_before = Some(self.env.now() + dialling.pause.next(&self.env));
+                dialling.not_before = Some((self.env.now() + dialling.pause.next(&self.env), error.clone()));
                 Err(error)
             }
         }

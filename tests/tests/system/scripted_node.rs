@@ -4,7 +4,9 @@ use anyhow::{Context as _, Result};
 use bytes::BytesMut;
 use hapax_core::{Answer, Ask, LogTime, Reply, Request, Witness};
 use hapax_wire::client as wire;
+use hapax_wire::client::init::{Identity, InitReply};
 use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable, ToClient, ToServer};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::{ClusterId, Decoder, limits};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -70,6 +72,13 @@ async fn serve(
                 ToServer::TableAsk(ask) => {
                     vec![ToClient::Table(wire::Table { id: ask.id, table: table.clone() })]
                 }
+                ToServer::InitAsk(ask) => vec![ToClient::InitAnswer(wire::InitAnswer {
+                    id: ask.id,
+                    reply: InitReply::Identity(Identity {
+                        founding: Some(FoundingId::FIRST),
+                        unavailable: None,
+                    }),
+                })],
                 ToServer::Ping(ping) => vec![ToClient::Pong(wire::Pong { nonce: ping.nonce })],
                 ToServer::Calls(calls) => {
                     let answers = calls.calls.into_iter().filter_map(|call| {

@@ -1,8 +1,8 @@
-//! Opening a connection: the socket, then the handshake (hello and welcome).
+//! Opening a connection: the socket, then the handshake (hello, welcome, and which founding the node belongs to).
 
 use super::owned::Owned;
 use super::places::Places;
-use super::{Bounds, Link, Shared, drive};
+use super::{Bounds, Link, Origin, Shared, drive};
 use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant, Stream};
 use crate::error::Error;
@@ -10,10 +10,13 @@ use crate::link::pending::Pending;
 use crate::routes::Routes;
 use bytes::BytesMut;
 use hapax_core::ErrorCode;
+use hapax_wire::client::init::{Identity, InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{Hello, ToClient, Welcome};
+use hapax_wire::founding::{FoundingId, VERSION_OF_FOUNDINGS};
 use hapax_wire::version::format_of;
-use hapax_wire::{ClusterId, Decoder, Frame, Message, Versions, limits};
-use std::sync::Arc;
+use hapax_wire::{ClusterId, Decoder, Frame, Message, MessageFault, Versions, limits};
+use parking_lot::RwLock;
+use std::sync::{Arc, OnceLock};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 
@@ -26,7 +29,7 @@ pub(super) struct Opened {
     pub(super) decoder: Decoder,
 }
 
-/// Connects to `addr` before `deadline`, as a client of `cluster` if it is known.
+/// Connects to `addr` before `deadline`, as a client of `origin`, which the first node that serves completes.
 ///
 /// # Errors
 /// Always definite: only the handshake was sent. A refusal of the node keeps its code.
@@ -35,9 +38,59 @@ pub(crate) async fn dial(
     config: &ClientConfig,
     routes: &Arc<Routes>,
     addr: &str,
+    origin: &RwLock<Origin>,
+    deadline: Instant,
+) -> Result<Link, Error> {
+    let cluster = origin.read().cluster;
+    let (mut opened, welcome) = open(env, config, addr, cluster, deadline).await?;
+    let identity = match opened.ask(&welcome, InitRequest::Identify, deadline).await {
+        Ok(Some(InitReply::Identity(identity))) => identity,
+        Ok(Some(InitReply::Report(_))) => return Err(stranger()),
+        Ok(None) => Identity { founding: Some(FoundingId::FIRST), unavailable: None },
+        Err(error) => return Err(error.made_definite()),
+    };
+    origin.write().admit(&welcome, &identity, routes.table().as_deref())?;
+    let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
+    let places = Places::new(in_flight, config.max_in_flight);
+    let bounds = Bounds { places, ping_after: config.ping_after, ping_timeout: config.ping_timeout };
+    let (queue, taken) = mpsc::channel(places.queued());
+    let shared = Arc::new(Shared {
+        pending: Pending::default(),
+        queue: queue.downgrade(),
+        bounds,
+        routes: Arc::clone(routes),
+        env: env.clone(),
+        closed_with: OnceLock::new(),
+    });
+    let task = env.spawn(drive(Arc::clone(&shared), taken, opened));
+    Ok(Link { queue, shared, format: format_of(welcome.version), version: welcome.version, _task: task })
+}
+
+/// Sends one request on a connection of its own, to a node of any founding or of none. There is no reply if the node's version
+/// has no such requests.
+///
+/// # Errors
+/// The node's refusal, or `unavailable`.
+pub(crate) async fn ask_init(
+    env: &Env,
+    config: &ClientConfig,
+    addr: &str,
+    request: InitRequest,
+    deadline: Instant,
+) -> Result<(Welcome, Option<InitReply>), Error> {
+    let connected_by = deadline.min(env::after(env.now(), config.connect_timeout));
+    let (mut opened, welcome) = open(env, config, addr, config.cluster, connected_by).await?;
+    let reply = opened.ask(&welcome, request, deadline).await?;
+    Ok((welcome, reply))
+}
+
+async fn open(
+    env: &Env,
+    config: &ClientConfig,
+    addr: &str,
     cluster: Option<ClusterId>,
     deadline: Instant,
-) -> Result<(Link, Welcome), Error> {
+) -> Result<(Opened, Welcome), Error> {
     let unreachable = |why: String| Error::definite(ErrorCode::Unavailable, format!("node {addr}: {why}"));
     let stream = env::by(deadline, env.connect(addr)).await;
     let stream = stream
@@ -52,24 +105,63 @@ pub(crate) async fn dial(
             None => unreachable(error.to_string()),
         })?;
     let greeted = env::by(deadline, greet(stream, config, cluster)).await;
-    let (opened, welcome) =
-        greeted.ok_or_else(|| unreachable("timed out waiting for the welcome message".to_owned()))??;
-    let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
-    let places = Places::new(in_flight, config.max_in_flight);
-    let bounds = Bounds { places, ping_after: config.ping_after, ping_timeout: config.ping_timeout };
-    let (queue, taken) = mpsc::channel(places.queued());
-    let shared = Arc::new(Shared {
-        pending: Pending::default(),
-        queue: queue.downgrade(),
-        bounds,
-        routes: Arc::clone(routes),
-        env: env.clone(),
-    });
-    let task = env.spawn(drive(Arc::clone(&shared), taken, opened));
-    Ok((
-        Link { queue, shared, format: format_of(welcome.version), version: welcome.version, _task: task },
-        welcome,
-    ))
+    greeted.ok_or_else(|| unreachable("timed out waiting for the welcome message".to_owned()))?
+}
+
+impl Opened {
+    /// Sends a request before the connection carries anything else; `None` if the node's version does not know it.
+    async fn ask(
+        &mut self,
+        welcome: &Welcome,
+        request: InitRequest,
+        deadline: Instant,
+    ) -> Result<Option<InitReply>, Error> {
+        if welcome.version < VERSION_OF_FOUNDINGS {
+            return Ok(None);
+        }
+        let mut out = BytesMut::new();
+        InitAsk { id: 0, request }.put(&mut out).map_err(|fault| Error::from(fault.refusal()))?;
+        let exchange = async {
+            self.stream.write_all(&out).await.map_err(failed)?;
+            self.stream.flush().await.map_err(failed)?;
+            loop {
+                match ToClient::take(&self.next_frame().await?) {
+                    Ok(ToClient::InitAnswer(answer)) => return Ok(Some(answer.reply)),
+                    Ok(ToClient::Answer(answer)) => return Err(super::refused(answer.answer)),
+                    Ok(ToClient::Error(error)) => return Err(error.refusal.into()),
+                    // A table may be of a cluster that is not this client's.
+                    Ok(ToClient::Table(_)) | Err(MessageFault::UnknownKind { .. }) => {}
+                    _ => return Err(stranger()),
+                }
+            }
+        };
+        let late =
+            || Err(Error::indefinite(ErrorCode::Unavailable, "timed out waiting for the node's reply"));
+        env::by(deadline, exchange).await.unwrap_or_else(late)
+    }
+
+    async fn next_frame(&mut self) -> Result<Frame, Error> {
+        loop {
+            match self.decoder.poll().map_err(|_| stranger())? {
+                Some(frame) => return Ok(frame),
+                None if self.stream.read_buf(self.decoder.buffer()).await.map_err(failed)? == 0 => {
+                    return Err(closed(self.decoder.buffer()));
+                }
+                None => {}
+            }
+        }
+    }
+}
+
+/// The error for a socket that fails during the handshake. A node that rejects this client's certificate reports it only then.
+fn failed(error: std::io::Error) -> Error {
+    match hapax_tls::refusal_of(&error) {
+        Some(why) => Error::definite(ErrorCode::Unauthenticated, why),
+        None => Error::definite(
+            ErrorCode::Unavailable,
+            format!("the handshake with the node failed: {}", error.kind()),
+        ),
+    }
 }
 
 async fn greet(
@@ -77,14 +169,6 @@ async fn greet(
     config: &ClientConfig,
     cluster: Option<ClusterId>,
 ) -> Result<(Opened, Welcome), Error> {
-    // A node that rejects this client's certificate reports it only now.
-    let failed = |error: std::io::Error| match hapax_tls::refusal_of(&error) {
-        Some(why) => Error::definite(ErrorCode::Unauthenticated, why),
-        None => Error::definite(
-            ErrorCode::Unavailable,
-            format!("the handshake with the node failed: {}", error.kind()),
-        ),
-    };
     let mut stream = Owned::new(stream);
     let hello = Hello { versions: Versions::SPOKEN, cluster, name: config.name.clone(), credentials: None };
     let mut out = BytesMut::new();
@@ -92,19 +176,10 @@ async fn greet(
     stream.write_all(&out).await.map_err(failed)?;
     stream.flush().await.map_err(failed)?;
 
-    let mut decoder = Decoder::new(limits::HANDSHAKE_BYTES);
-    let frame = loop {
-        match decoder.poll().map_err(|_| stranger())? {
-            Some(frame) => break frame,
-            None if stream.read_buf(decoder.buffer()).await.map_err(failed)? == 0 => {
-                return Err(closed(decoder.buffer()));
-            }
-            None => {}
-        }
-    };
-    let welcome = welcomed(&frame, cluster)?;
-    decoder.set_limit(limits::CLIENT_FRAME_BYTES);
-    Ok((Opened { stream, decoder }, welcome))
+    let mut opened = Opened { stream, decoder: Decoder::new(limits::HANDSHAKE_BYTES) };
+    let welcome = welcomed(&opened.next_frame().await?, cluster)?;
+    opened.decoder.set_limit(limits::CLIENT_FRAME_BYTES);
+    Ok((opened, welcome))
 }
 
 /// Checks the first frame of a node.

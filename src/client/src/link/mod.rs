@@ -11,13 +11,15 @@
 //! its deadline is long past), since the node counts it until then.
 
 mod dial;
+mod origin;
 mod owned;
 mod pending;
 mod places;
 mod reader;
 mod writer;
 
-pub(crate) use dial::dial;
+pub(crate) use dial::{ask_init, dial};
+pub(crate) use origin::Origin;
 pub(crate) use places::Purpose;
 
 use crate::env::{self, Env, Instant, Task};
@@ -31,7 +33,7 @@ use hapax_wire::status::NodeStatus;
 use hapax_wire::version::VERSION_OF_MAPS;
 use pending::{Pending, Waiting};
 use places::Places;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -63,6 +65,8 @@ struct Shared {
     bounds: Bounds,
     routes: Arc<Routes>,
     env: Env,
+    /// The code with which the node has closed the connection.
+    closed_with: OnceLock<ErrorCode>,
 }
 
 /// A connection after its handshake. It closes when the last handle is dropped.
@@ -138,7 +142,15 @@ impl Link {
                 "the node runs an older version: upgrade it first",
             ));
         }
-        match self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await? {
+        let answer = self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await;
+        // A node closes the connection on a request that it cannot decode.
+        if answer.is_err() && self.shared.closed_with.get() == Some(&ErrorCode::Invalid) {
+            return Err(Error::definite(
+                ErrorCode::Version,
+                "the node runs an older version that lacks this request",
+            ));
+        }
+        match answer? {
             ToClient::AdminAnswer(answer) => Ok(answer.reply),
             ToClient::Answer(answer) => Err(refused(answer.answer)),
             _ => Err(unexpected()),

@@ -50,6 +50,7 @@ fn take_all(
             Ok(None) => break Ok(()),
             Ok(Some(frame)) => match ToClient::take(&frame) {
                 Ok(ToClient::Error(error)) => {
+                    shared.closed_with.get_or_init(|| error.refusal.code);
                     break Err(gave_up("the node closed the connection", &error.refusal));
                 }
                 Ok(message) => sort(shared, message, answers),
@@ -76,7 +77,7 @@ fn sort(shared: &Shared, message: ToClient, answers: &mut Vec<(u64, Result<ToCli
         ToClient::MapIs(map) => answers.push((map.id, Ok(ToClient::MapIs(map)))),
         ToClient::AdminAnswer(answer) => answers.push((answer.id, Ok(ToClient::AdminAnswer(answer)))),
         // The arrival of a pong is all that matters.
-        ToClient::Pong(_) | ToClient::Welcome(_) | ToClient::Error(_) => {}
+        ToClient::Pong(_) | ToClient::Welcome(_) | ToClient::InitAnswer(_) | ToClient::Error(_) => {}
     }
 }
 

@@ -8,7 +8,9 @@ use crate::env::{Instant, by};
 use bytes::BytesMut;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, StateKind};
 use hapax_wire::client as wire;
+use hapax_wire::client::init::{Identity, InitReply};
 use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable, ToClient, ToServer};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use hapax_wire::{ClusterId, Decoder, limits, version};
 use std::collections::HashMap;
@@ -76,6 +78,10 @@ impl Calls {
         let answer = match message {
             ToServer::Hello(_) => ToClient::Welcome(welcome()),
             ToServer::TableAsk(ask) => ToClient::Table(wire::Table { id: ask.id, table: table() }),
+            ToServer::InitAsk(ask) => ToClient::InitAnswer(wire::InitAnswer {
+                id: ask.id,
+                reply: InitReply::Identity(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
+            }),
             ToServer::Ping(ping) => ToClient::Pong(wire::Pong { nonce: ping.nonce }),
             ToServer::StatusAsk(ask) => ToClient::Status(wire::Status { id: ask.id, status: status() }),
             ToServer::MapAsk(wire::MapAsk { id, .. }) | ToServer::AdminAsk(wire::AdminAsk { id, .. }) => {

@@ -8,7 +8,9 @@ use hapax_client::env::{Clock, Connecting, Entropy, Env, Network, Stream};
 use hapax_client::{Client, ClientConfig, ClusterId, Error};
 use hapax_core::{Answer, ErrorCode, LeaderHint, LogTime, Refusal, Reply, Request, Witness};
 use hapax_wire::client as wire;
+use hapax_wire::client::init::{Identity, InitReply};
 use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable, ToClient, ToServer};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use hapax_wire::{Decoder, limits};
 use parking_lot::Mutex;
@@ -76,7 +78,7 @@ pub(crate) struct World {
     changed: watch::Sender<u64>,
     addrs: Mutex<Vec<String>>,
     conns: AtomicU64,
-    /// Answers the hello with this refusal.
+    /// Answers the hello, and a request of an administrator, with this refusal.
     pub(crate) refuse: Mutex<Option<Refusal>>,
     /// Refuses connections and closes the ones there are.
     pub(crate) down: watch::Sender<Vec<bool>>,
@@ -322,9 +324,17 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
                 tell(ToClient::Pong(wire::Pong { nonce: ping.nonce }));
             }
         }
+        ToServer::InitAsk(ask) => tell(ToClient::InitAnswer(wire::InitAnswer {
+            id: ask.id,
+            reply: InitReply::Identity(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
+        })),
         ToServer::Cancel(cancel) => world.note(Event::Cancel { conn, id: cancel.id }),
         ToServer::StatusAsk(ask) => tell(ToClient::Status(wire::Status { id: ask.id, status: status(node) })),
-        ToServer::MapAsk(_) | ToServer::AdminAsk(_) | ToServer::Error(_) => {}
+        ToServer::AdminAsk(_) => match world.refuse.lock().clone() {
+            Some(refusal) => tell(ToClient::Error(refusal.into())),
+            None => return false,
+        },
+        ToServer::MapAsk(_) | ToServer::Error(_) => {}
         ToServer::Calls(calls) => {
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");
             world.note(Event::Frame { calls: calls.calls.len() });
