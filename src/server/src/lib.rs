@@ -17,6 +17,7 @@
 //! | [`metrics`] | counters and gauges |
 //! | [`anomaly`] | detection of unusual rates of operations |
 //! | [`placement`] | the assignment of shards to nodes |
+//! | `init` | founds a cluster, once |
 //! | [`dev`] | a whole cluster on one machine |
 //! | [`gateway`] | the idempotency proxy for HTTP services |
 
@@ -29,6 +30,7 @@ pub mod config;
 pub mod dev;
 pub mod gateway;
 pub mod http;
+pub(crate) mod init;
 pub mod listen;
 pub mod metrics;
 pub(crate) mod pki;

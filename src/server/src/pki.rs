@@ -196,6 +196,7 @@ mod tests {
             replication: None,
             nodes: vec![node("node-1"), node("node-2")],
             join: Vec::new(),
+            founding: None,
             spread_leaders: false,
             protocol_version: None,
         }

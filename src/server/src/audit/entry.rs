@@ -7,7 +7,6 @@ use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token
 use hapax_raft::call::Origin;
 use hapax_raft::security::Denied;
 use hapax_tls::Port;
-use hapax_wire::client::admin::AdminRequest;
 use hapax_wire::map::{Change, Map};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -166,7 +165,7 @@ impl Entry {
     }
 
     /// A step of a backup or a recovery.
-    pub(super) fn admin(principal: &Principal, origin: &Origin, request: AdminRequest) -> Self {
+    pub(super) fn admin(principal: &Principal, origin: &Origin, request: impl std::fmt::Display) -> Self {
         Self { verb: Some("admin"), reason: Some(request.to_string()), ..Self::asked_by(principal, origin) }
     }
 

@@ -9,6 +9,7 @@ pub(crate) mod chain;
 mod entry;
 mod file;
 mod floods;
+mod init;
 mod service;
 #[cfg(test)]
 mod tests;

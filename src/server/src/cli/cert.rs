@@ -108,7 +108,7 @@ impl CertArgs {
                      next:\n  \
                      copy {dir}/NODE to that node as the directory security beside its configuration file, and add:\n    \
                      [security]\n    dir = \"security\"\n  \
-                     start all nodes, then: hapax status --security-dir {dir}/admin --cluster {}\n  \
+                     start all nodes, then: hapax init --security-dir {dir}/admin --cluster {}\n  \
                      keep {dir}/ca away from the nodes: with ca.key one can act as any client or node\n",
                     nodes.join(", "),
                     clients.join(",")

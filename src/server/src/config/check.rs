@@ -150,7 +150,12 @@ impl Config {
             return;
         }
         let nodes = self.cluster.nodes.len();
-        errors.that(NODE_COUNTS.contains(&nodes), "cluster.nodes", "must be 1, 3, 5 or 7 nodes");
+        // With `hapax init` the list follows the cluster as it grows.
+        errors.that(
+            NODE_COUNTS.contains(&nodes) || self.cluster.founding.is_some(),
+            "cluster.nodes",
+            "must be 1, 3, 5 or 7 nodes",
+        );
         let replication = self.replication();
         errors.that(
             replication % 2 == 1 && usize::from(replication) <= nodes.max(1),

@@ -189,6 +189,7 @@ pub(super) fn template() -> Table {
             replication: Some(1),
             nodes: Vec::<PeerSection>::new(),
             join: vec![String::new()],
+            founding: Some(super::Founding::Init),
             spread_leaders: true,
             protocol_version: Some(0),
         },

@@ -23,6 +23,7 @@ pub(crate) use layers::cluster_of;
 pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
 pub(crate) use layers::{field_error, read};
 pub use schema::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
-    LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
+    LimitsSection, LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection,
+    TimingSection,
 };

@@ -86,9 +86,12 @@ pub struct ClusterSection {
     pub replication: Option<u8>,
     /// All nodes that found the cluster, including this one: 1, 3, 5 or 7. Of a node that joins later: itself.
     pub nodes: Vec<PeerSection>,
-    /// The peer addresses, `host:port`, of nodes whose cluster this node joins. Such a node never founds a cluster.
+    /// The peer addresses, `host:port`, of nodes whose cluster this node joins. Such a node never founds one by itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub join: Vec<String>,
+    /// How the cluster is founded. Default: by the nodes of `nodes`, once all have met and none has found a cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founding: Option<Founding>,
     /// Whether leaders are always spread over the nodes. By default those of a small cluster gather on one node until it is
     /// busy, which is faster; but then the loss of that node interrupts all shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -97,6 +100,14 @@ pub struct ClusterSection {
     /// program could not follow. Default: the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol_version: Option<u16>,
+}
+
+/// How a cluster is founded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Founding {
+    /// Only by `hapax init`: a node without a cluster waits for one.
+    Init,
 }
 
 /// The addresses of a node.

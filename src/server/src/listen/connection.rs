@@ -14,7 +14,9 @@ use hapax_raft::security::{Denied, Security};
 use hapax_raft::usage::{Usage, Used};
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
+use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{CHANGES, Calls, MapAsk, ToServer};
+use hapax_wire::founding::VERSION_OF_FOUNDINGS;
 use hapax_wire::map::Change;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
@@ -111,7 +113,11 @@ async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<
     let mut stream = encrypted(stream, from, shared).await?;
     let peer = stream.peer().map(Arc::new);
     let origin = Origin { from: Some(from), certificate: peer.as_ref().map(|peer| peer.digest) };
-    let table_version = || shared.service.table().version;
+    // An earlier client cannot ask whether the node serves, and would stay with one that does not.
+    let table_version = |version| match shared.service.identity().unavailable {
+        Some(why) if version < VERSION_OF_FOUNDINGS => Err(Refusal::definite(ErrorCode::Unavailable, why)),
+        _ => Ok(shared.service.table().version),
+    };
     let enter = |caller: &Identified| enter(shared, caller);
     let greeted =
         handshake::greet(&mut stream, (Some(from), peer.as_ref()), &shared.settings, table_version, enter)
@@ -321,6 +327,7 @@ impl<S: Service> Reader<'_, S> {
                 }
             }
             ToServer::AdminAsk(ask) => self.take_admin(&ask),
+            ToServer::InitAsk(ask) => self.take_init(ask),
             ToServer::Ping(ping) => self.outbox.put(Item::Pong(ping.nonce)),
             ToServer::Hello(_) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "a second hello");
@@ -377,6 +384,38 @@ impl<S: Service> Reader<'_, S> {
             drop(export);
             outbox.put(match reply {
                 Ok(reply) => Item::Admin(id, reply),
+                Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
+            });
+        });
+    }
+
+    fn take_init(&self, InitAsk { id, request }: InitAsk) {
+        let (access, principal) = (self.shared.settings.security.access(), self.caller.principal());
+        let permitted = match request {
+            InitRequest::Identify => {
+                return self.outbox.put(Item::Init(id, InitReply::Identity(self.shared.service.identity())));
+            }
+            InitRequest::Report => {
+                access.check_cluster(principal).or_else(|_| access.check_monitor(principal))
+            }
+            _ => access.check_cluster(principal),
+        };
+        if let Err(refusal) = permitted {
+            return self.deny(id, refusal);
+        }
+        let Ok(turn) = Arc::clone(&self.export).try_lock_owned() else {
+            return self.refuse(
+                id,
+                Refusal::definite(ErrorCode::Overloaded, "the previous request is still running"),
+            );
+        };
+        let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
+        let outbox = Arc::clone(&self.outbox);
+        hapax_raft::task::spawn(async move {
+            let reply = service.init(request, &caller).await;
+            drop(turn);
+            outbox.put(match reply {
+                Ok(reply) => Item::Init(id, reply),
                 Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });

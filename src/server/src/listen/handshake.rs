@@ -43,12 +43,13 @@ pub(super) struct Greeted<P> {
     pub(super) place: P,
 }
 
-/// Reads the hello and replies. `enter` reserves a slot for the client, or refuses it.
+/// Reads the hello and replies. `enter` reserves a slot for the client, or refuses it; `table_version` may refuse
+/// its protocol version.
 pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
     stream: &mut T,
     (from, peer): (Option<SocketAddr>, Option<&Arc<Peer>>),
     settings: &Settings,
-    table_version: impl FnOnce() -> u64,
+    table_version: impl FnOnce(u16) -> Result<u64, Refusal>,
     enter: impl FnOnce(&Identified) -> Result<P, Refusal>,
 ) -> Result<Greeted<P>, NoHandshake> {
     let mut decoder = Decoder::new(limits::HANDSHAKE_BYTES);
@@ -63,7 +64,7 @@ pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
             cluster: settings.cluster,
             node: settings.node,
             node_name: settings.node_name.clone(),
-            table_version: table_version(),
+            table_version: table_version(version).map_err(NoHandshake::Refused)?,
             limits: Limits {
                 in_flight: u32::try_from(settings.calls_per_connection).unwrap_or(u32::MAX),
                 ..Limits::default()

@@ -4,6 +4,7 @@ use hapax_core::{Answer, Blob, Refusal, Reply};
 use hapax_raft::call::ReplySink;
 use hapax_raft::usage::{Usage, Used};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
+use hapax_wire::client::init::InitReply;
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub(super) enum Item {
     Map(u64, Blob),
     /// The result of a step of a backup or a recovery.
     Admin(u64, AdminReply),
+    /// The reply to a request about the founding.
+    Init(u64, InitReply),
     /// The reply to a ping.
     Pong(u64),
 }
@@ -231,7 +234,8 @@ fn weight(item: &Item) -> usize {
             Item::Answer(_, answer) => payload_bytes(answer),
             // A table or a status has about so much for each of up to a thousand shards.
             Item::Table(_) | Item::Status(..) | Item::Map(..) => 64 * 1024,
-            Item::Admin(..) => PART_BYTES,
+            Item::Admin(..) | Item::Init(_, InitReply::Report(_)) => PART_BYTES,
+            Item::Init(_, InitReply::Identity(_)) => 0,
             Item::Pong(_) => 0,
         }
 }

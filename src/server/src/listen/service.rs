@@ -1,10 +1,12 @@
 //! The interface between the client port and the node.
 
-use hapax_core::Refusal;
+use hapax_core::{ErrorCode, Refusal};
 use hapax_raft::call::{Call, Caller};
 use hapax_raft::export::Export;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
+use hapax_wire::client::init::{Identity, InitReply, InitRequest};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use std::pin::Pin;
@@ -28,6 +30,17 @@ pub trait Service: Send + Sync + 'static {
     fn status(&self) -> NodeStatus;
     /// Makes changes to the map of the cluster, if any, and returns it. The caller may do that.
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange;
+    /// Which cluster the node serves.
+    fn identity(&self) -> Identity {
+        Identity { founding: Some(FoundingId::FIRST), unavailable: None }
+    }
+    /// Carries out a request about the founding that the caller may make.
+    fn init(&self, _: InitRequest, _: &Caller) -> impl Future<Output = Result<InitReply, Refusal>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no founding")))
+    }
     /// Carries out a step of a backup or a recovery that the caller may ask for. `export` is that of its connection.
     fn admin(
         &self,

@@ -169,6 +169,11 @@ impl SecurityDir {
         }
     }
 
+    /// Why the newest files are not in use, if so.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.failure.lock().clone()
+    }
+
     /// Adds the metrics.
     pub(crate) fn levels(&self, families: &mut Families) {
         let has_failed = f64::from(u8::from(self.failure.lock().is_some()));

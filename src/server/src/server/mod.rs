@@ -7,6 +7,7 @@
 
 mod budget;
 mod files;
+mod front;
 mod health;
 mod layout;
 mod logging;

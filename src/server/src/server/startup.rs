@@ -1,12 +1,13 @@
 //! A node's startup and shutdown, in order.
 
+use super::front::Front;
 use super::health::NodeHealth;
 use super::layout::{first_layout, node_config};
 use super::storage::{CLOSE_WITHIN, Storage};
 use super::{Ports, VERSION, World};
 use crate::anomaly::{Finding, Settings as AnomalySettings, Watch};
 use crate::api;
-use crate::audit::{Audit, Audited, Change};
+use crate::audit::{Audit, Change};
 use crate::config::Config;
 use crate::http::{self, HttpLimits};
 use crate::listen::{Port, Settings};
@@ -40,7 +41,7 @@ pub struct Running {
     health: Arc<NodeHealth>,
     storage: Storage,
     node: Arc<Node>,
-    port: Port<Audited>,
+    port: Port<Front>,
     api: api::Port,
     audit: Option<Arc<Audit>>,
     tasks: Vec<JoinHandle<()>>,
@@ -91,6 +92,10 @@ impl Running {
             }
         }
         let own = node_config(&config, &world.tuning, storage.node(), &security);
+        // From here on, because `hapax init` comes before the cluster.
+        let service = Arc::new(Front::new(own.clone(), Arc::clone(&health)));
+        let settings = settings(&config, &world, storage.node(), &security);
+        let port = Port::start(ports.client, settings, Arc::clone(&service), Arc::clone(&metrics));
         let joined = join((&config, &own), &world, ports.peer, &storage, &metrics, &health, &stop).await;
         let Ok(Some(node)) = joined else {
             http.abort();
@@ -98,9 +103,7 @@ impl Running {
             return joined.map(|_| None);
         };
         health.running(Arc::clone(&node));
-        let service = Arc::new(health.audited(Arc::clone(&node)));
-        let settings = settings(&config, &world, storage.node(), &security);
-        let port = Port::start(ports.client, settings, service, Arc::clone(&metrics));
+        service.open(Arc::clone(&node));
         let watch = hapax_raft::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
         let replacing = hapax_raft::task::spawn(super::records::remove_set_aside(
             storage.records.clone(),
@@ -215,6 +218,7 @@ async fn join(
     let recalled = recalled.context("node.data_dir")?;
     let lives = Lives::open(told, &world.env, &storage.log).context("node.data_dir")?;
     let acceptor = PeerAcceptor::start(listener, told, world.env.clone(), lives);
+    health.set_host(acceptor.host());
     let formed = tokio::select! {
         formed = form(config, told, &acceptor, disk, storage, recalled, health) => formed.map(Some),
         () = stop.raised() => Ok(None),
@@ -248,11 +252,8 @@ async fn form(
 ) -> anyhow::Result<Map> {
     let place = |nodes: &[(NodeId, String)]| first_layout(config, nodes);
     let progress = |progress: Progress| {
-        let missing: Vec<String> =
-            progress.missing.iter().map(|(name, why)| format!("{name} ({why})")).collect();
-        let text =
-            format!("{} of {} nodes met; waiting for {}", progress.met, progress.of, missing.join(", "));
-        tracing::info!(text, "the cluster is being formed");
+        let text = progress.to_string();
+        tracing::info!(text, "the node has no cluster yet");
         health.starting(text);
     };
     health.starting("connecting to the other nodes".to_owned());

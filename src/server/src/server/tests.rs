@@ -33,6 +33,7 @@ async fn node(dir: &Path) -> (Config, Ports) {
             replication: Some(1),
             nodes: Vec::new(),
             join: Vec::new(),
+            founding: None,
             spread_leaders: false,
             protocol_version: None,
         },
