@@ -138,6 +138,7 @@ impl Cluster {
             replication: (role == Role::Founder).then_some(3),
             nodes,
             join: others.map(|j| peer(j).peer).collect(),
+            founding: None,
             spread_leaders: self.spread_leaders,
             protocol_version: is_old.then_some(VERSION - 1),
         }

@@ -17,8 +17,10 @@ mod gateway;
 mod get;
 mod given;
 mod groups;
+mod init;
 mod input;
 mod list;
+mod nodes;
 mod paste;
 mod policy;
 mod recover;
@@ -83,6 +85,7 @@ pub(crate) struct Cli {
 enum Command {
     Dev(dev::DevArgs),
     Server(Box<server::ServerArgs>),
+    Init(init::InitArgs),
     Gateway(gateway::GatewayArgs),
     Claim(claim::ClaimArgs),
     Renew(renew::RenewArgs),
@@ -175,6 +178,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
         let globals = &cli.globals;
         match &cli.command {
             Command::Dev(args) => args.run(globals, screen).await,
+            Command::Init(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Backup(args) => args.run(globals, screen).await,
             Command::Status(args) => args.run(globals, screen).await,
@@ -231,6 +235,7 @@ async fn verb(
         }
         Command::Dev(_)
         | Command::Server(_)
+        | Command::Init(_)
         | Command::Gateway(_)
         | Command::Run(_)
         | Command::Status(_)

@@ -23,15 +23,20 @@ warning: a key whose record was lost is granted again, unless its claim says whe
   Reconcile with your own records before callers retry: see docs/backup.md.
 ";
 
+/// Other systems are restored on every node.
+const ONE_NODE: &str = "warning: restore on one node only. Each restore is a cluster of its own; the others get the records from this one.\n";
+
 /// Create the first node of a new cluster from a backup
 ///
 /// Stop the old cluster first: it would go on granting the same keys. The configuration is that of the new node, with a new
-/// cluster.id, the same cluster.shards, and an empty data directory. Then start this node; the others join it.
+/// cluster.id, the same cluster.shards, and an empty data directory. Restore on one node only, and start it; the
+/// others start with empty data directories, and join it.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
   hapax restore /backups/monday --config /etc/hapax/node-1.toml
-  hapax server --config /etc/hapax/node-1.toml")]
+  hapax server --config /etc/hapax/node-1.toml
+  hapax init --cluster node-1:7401,node-2:7401,node-3:7401")]
 pub(super) struct RestoreArgs {
     /// The directory that `hapax backup` wrote
     dir: PathBuf,
@@ -75,7 +80,12 @@ impl RestoreArgs {
              {running} claims were running, and are marked as possibly done\n"
         );
         screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms }), &text)?;
-        screen.err(&format!("{LOST_WORK}\nnext: start `hapax server` with the same configuration\n"))?;
+        let init =
+            if config.cluster.founding.is_some() { "; then run `hapax init` with all nodes" } else { "" };
+        screen.err(&format!(
+            "{LOST_WORK}{ONE_NODE}\nnext: start `hapax server` with the same configuration, and the other nodes with empty \
+             data directories{init}\n"
+        ))?;
         Ok(Exit::Ok)
     }
 }

@@ -64,13 +64,13 @@ impl Survey {
         Ok(Self { map, survivors })
     }
 
-    /// Also asks the nodes which of their replicas are halted. An earlier version closes the connection instead, and counts
+    /// Also asks the nodes which of their replicas are halted. An earlier version lacks that request, and counts
     /// as having none. A node that is only slow may have some, so that is an error.
     pub(super) async fn with_halts(mut self, client: &Client) -> anyhow::Result<Self> {
         for Survivor { client_addr, halted, .. } in self.survivors.values_mut() {
             match client.admin(client_addr, AdminRequest::Halted).await {
                 Ok(AdminReply::Halted(shards)) => *halted = shards,
-                Err(error) if error.text().contains("closed the connection (invalid)") => {}
+                Err(error) if error.code() == ErrorCode::Version => {}
                 Err(error) => bail!("{client_addr} did not say which of its replicas are halted: {error}"),
                 Ok(_) => bail!("{client_addr} did not say which of its replicas are halted"),
             }
@@ -192,12 +192,18 @@ async fn ask(client: &Client, addrs: impl Iterator<Item = String>) -> anyhow::Re
 async fn ask_node(client: Client, client_addr: String) -> anyhow::Result<Option<Survivor>> {
     let inventory = match client.admin(&client_addr, AdminRequest::Inventory).await {
         Ok(AdminReply::Inventory(inventory)) => inventory,
+        // Another cluster may have the address of a lost node.
         Err(error)
-            if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Version | ErrorCode::Overloaded) =>
+            if matches!(
+                error.code(),
+                ErrorCode::Unavailable | ErrorCode::Deadline | ErrorCode::WrongCluster
+            ) && error.field() != Some("certificate") =>
         {
-            return Err(error.into());
+            return Ok(None);
         }
-        _ => return Ok(None),
+        // A node that refuses is not lost.
+        Err(error) => return Err(anyhow::Error::from(error).context(client_addr)),
+        Ok(_) => bail!("{client_addr} did not say which replicas it has"),
     };
     let skew_ms = inventory.now.0.abs_diff(client.env().wall_ms());
     let map = Map::from_bytes(inventory.map.as_slice())?;

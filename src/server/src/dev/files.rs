@@ -23,7 +23,7 @@ struct Marker {
     nodes: u16,
     shards: u32,
     engine: crate::config::Engine,
-    /// The founders that were replaced. They join: on their own they might found a second cluster.
+    /// The founders that were replaced. They join, as the nodes that were added do.
     #[serde(default)]
     replaced: BTreeSet<u16>,
     /// The base port of the latest run.

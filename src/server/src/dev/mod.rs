@@ -15,7 +15,9 @@ mod supervise;
 pub use files::{is_running, plan_in};
 pub use plan::Plan;
 
+use crate::init::Init;
 use anyhow::Context as _;
+use hapax_client::{Client, ClientConfig};
 use hapax_raft::env::Env;
 use hapax_tls::{Directory, Tls};
 use std::time::Duration;
@@ -40,10 +42,10 @@ pub async fn run(plan: &Plan, reset: bool, ask_within: Duration, say: &dyn Fn(&s
     say(&format!("starting {} nodes in {}", present.len(), plan.dir.display()));
     let mut cluster = Cluster::start(plan, program.clone(), say)?;
     let ready = async {
-        let ready = if plan.numbers().eq(present) {
-            wait_ready(plan, ask_within).await
-        } else {
-            resize::resize(plan, ask_within, say).await
+        let ready = match found(plan, &present).await {
+            Ok(()) if plan.numbers().eq(present) => wait_ready(plan, ask_within).await,
+            Ok(()) => resize::resize(plan, ask_within, say).await,
+            Err(error) => Err(error),
         };
         say(&ready.map_or_else(|error| format!("{error:#}"), |()| plan.welcome(&program)));
         std::future::pending::<()>().await;
@@ -72,6 +74,16 @@ pub async fn change(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)) -> an
     resize::resize(plan, ask_within, say).await?;
     say(&format!("ready: {} nodes, {} shards", plan.nodes, plan.shards));
     Ok(())
+}
+
+/// Founds the cluster with these nodes, unless they have one.
+async fn found(plan: &Plan, numbers: &[u16]) -> anyhow::Result<()> {
+    let addrs: Vec<String> = numbers.iter().map(|number| plan.ports(*number).client.to_string()).collect();
+    let config = ClientConfig { security: plan.secure.then(|| plan.user()), ..ClientConfig::new(addrs) };
+    let init = Init { client: &Client::connect_later(config)?, within: READY_WITHIN, keep: None };
+    let failed =
+        || format!("the cluster was not founded; the logs of its nodes are in {}", plan.dir.display());
+    init.run(&|_| ()).await.map(drop).with_context(failed)
 }
 
 async fn wait_ready(plan: &Plan, ask_within: Duration) -> anyhow::Result<()> {

@@ -1,8 +1,8 @@
 //! The ports, directories and configurations of the nodes.
 
 use crate::config::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
-    LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
+    LimitsSection, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
 };
 use anyhow::bail;
 use hapax_core::PolicyTable;
@@ -110,6 +110,7 @@ impl Plan {
                 id: cluster.to_owned(),
                 shards: self.shards,
                 replication: None,
+                founding: Some(Founding::Init),
                 spread_leaders: false,
                 protocol_version: None,
                 nodes: if joins { vec![peer(number)] } else { (1..=founders).map(peer).collect() },
@@ -120,7 +121,7 @@ impl Plan {
             },
             storage: StorageSection { engine: self.engine, ..StorageSection::default() },
             // All nodes stop at the same time, so the last ones have no peer to transfer leadership to.
-            timing: TimingSection { shutdown_ms: 2_000, founding_ms: 0, ..TimingSection::default() },
+            timing: TimingSection { shutdown_ms: 2_000, ..TimingSection::default() },
             limits: LimitsSection::default(),
             http: HttpSection { listen: own.http.to_string(), ..HttpSection::default() },
             api: ApiSection { listen: own.api.to_string() },

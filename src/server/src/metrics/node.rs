@@ -2,6 +2,7 @@
 
 use super::{Families, Kind};
 use hapax_core::shard_name;
+use hapax_raft::founding::keeper::Keeper;
 use hapax_raft::health::Health;
 use hapax_raft::node::{self, Node};
 use hapax_raft::status::{GroupStats, group_stats, missing_replicas};
@@ -21,6 +22,7 @@ pub fn of_node(node: &Node) -> Families {
     of_shards(&mut families, &groups);
     of_health(&mut families, &context.health);
     of_map(&mut families, node);
+    of_founding(&mut families, &context.founding);
     of_protocol(&mut families, &groups);
     of_log(&mut families, &node.context().log.stats());
     let troubles = float(stopped.len() as u64);
@@ -54,6 +56,13 @@ pub fn of_disk(families: &mut Families, free_bytes: u64, reserve_bytes: u64, mer
     families.single(Kind::Gauge, "hapax_disk_reserve_bytes", help, float(reserve_bytes));
     let help = "Bytes that the record store is about to write: its pending changes, and its next merge";
     families.single(Kind::Gauge, "hapax_disk_merge_bytes", help, float(merge_bytes));
+}
+
+fn of_founding(families: &mut Families, founding: &Keeper) {
+    let help = "1 if this node belongs to a second cluster with its cluster.id, which has stopped";
+    families.single(Kind::Gauge, "hapax_founding_stopped", help, f64::from(u8::from(founding.is_stopped())));
+    let help = "Nodes that were recently found serving another cluster with this cluster.id";
+    families.single(Kind::Gauge, "hapax_founding_rivals", help, float(founding.rivals().len() as u64));
 }
 
 /// A metric of each replica.

@@ -115,3 +115,15 @@ fn foreign_figures_are_part_of_the_text() {
     assert_eq!(value(&text, r#"hapax_log_sync_duration_seconds_bucket{le="+Inf"}"#), 8.0);
     assert_eq!(value(&text, "hapax_log_sync_duration_seconds_count"), 8.0);
 }
+
+/// An alert on a process that is not scraped never fires.
+#[test]
+fn every_job_that_an_alert_needs_is_scraped() {
+    let scraped = include_str!("../../../../deploy/prometheus/prometheus.yml");
+    let alerts = include_str!("../../../../deploy/prometheus/alerts.yml");
+    let jobs: Vec<&str> = alerts.split("job=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+    assert!(jobs.contains(&"hapax") && jobs.contains(&"hapax-gateway"), "{jobs:?}");
+    for job in jobs {
+        assert!(scraped.contains(&format!("job_name: {job}\n")), "{job} is not scraped");
+    }
+}

@@ -7,12 +7,14 @@ use crate::http::Health;
 use crate::listen::Service;
 use crate::metrics::{Families, Kind};
 use crate::security::SecurityDir;
+use hapax_raft::founding::advice::advice;
 use hapax_raft::ids::NodeId;
 use hapax_raft::node::{Node, Readiness};
+use hapax_raft::peer::host::Host;
 use hapax_store::disk::Disk;
 use parking_lot::RwLock;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// The phase of the node's life.
 enum Phase {
@@ -35,6 +37,7 @@ pub(super) struct NodeHealth {
     /// Whether it is deliberately open to everyone.
     is_open: bool,
     audit: OnceLock<Arc<Audit>>,
+    host: OnceLock<Weak<Host>>,
 }
 
 impl NodeHealth {
@@ -53,6 +56,7 @@ impl NodeHealth {
             security,
             is_open: config.security.open,
             audit: OnceLock::new(),
+            host: OnceLock::new(),
         })
     }
 
@@ -60,6 +64,32 @@ impl NodeHealth {
     pub(super) fn set_audit(&self, audit: &Arc<Audit>) {
         // It is set only once.
         let _set = self.audit.set(Arc::clone(audit));
+    }
+
+    /// The audit log, if there is one.
+    pub(super) fn audit(&self) -> Option<&Arc<Audit>> {
+        self.audit.get()
+    }
+
+    /// Sets the state that the node shares with its peers.
+    pub(super) fn set_host(&self, host: &Arc<Host>) {
+        self.host.get_or_init(|| Arc::downgrade(host));
+    }
+
+    /// That state, once the peer port is open.
+    pub(super) fn host(&self) -> Option<Arc<Host>> {
+        self.host.get()?.upgrade()
+    }
+
+    /// What is wrong with the node although it may be ready.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.host().map(|host| host.founding().rivals()).unwrap_or_default();
+        let rejected = self.security.as_ref().and_then(|security| security.failure());
+        warnings.extend(rejected.map(|why| {
+            format!("its security directory was rejected, and the previous one is in force: {why}")
+        }));
+        warnings.extend(self.node().and_then(|node| advice(&node.context().config, &node.map())));
+        warnings
     }
 
     /// The node as used by its ports.
@@ -87,7 +117,8 @@ impl NodeHealth {
         self.starting("the node has stopped".to_owned());
     }
 
-    fn node(&self) -> Option<Arc<Node>> {
+    /// The node, once it runs.
+    pub(super) fn node(&self) -> Option<Arc<Node>> {
         match &*self.phase.read() {
             Phase::Starting(_) => None,
             Phase::Running(node) | Phase::Stopping(node) => Some(Arc::clone(node)),

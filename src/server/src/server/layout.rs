@@ -1,7 +1,7 @@
 //! Converts the configuration for the consensus layer.
 
 use super::world::Tuning;
-use crate::config::{Config, Engine};
+use crate::config::{Config, Engine, Founding};
 use crate::placement::{Site, place};
 use hapax_raft::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
 use hapax_raft::ids::NodeId;
@@ -31,6 +31,7 @@ pub(super) fn node_config(
         name: config.node.name.clone(),
         peers: config.cluster.nodes.iter().map(peer).collect(),
         join: config.cluster.join.clone(),
+        founds_by_init: config.cluster.founding == Some(Founding::Init),
         protocol_version: config.cluster.protocol_version.unwrap_or(VERSION),
         spread_leaders: config.cluster.spread_leaders,
         engine: match config.storage.engine {
@@ -67,12 +68,15 @@ pub(super) fn first_layout(config: &Config, nodes: &[(NodeId, String)]) -> Layou
     };
     let sites: Vec<Site> =
         nodes.iter().map(|(_, name)| Site { name: name.clone(), zone: zone(name) }).collect();
-    let table = place(&sites, config.cluster.shards, config.replication());
+    // A file with `join` may ask for more replicas than it lists nodes.
+    let allowed = u8::try_from(nodes.len().saturating_sub(1) | 1).unwrap_or(u8::MAX);
+    let replication = config.replication().min(allowed).max(1);
+    let table = place(&sites, config.cluster.shards, replication);
     let mut sorted = nodes.to_vec();
     sorted.sort_by(|a, b| a.1.cmp(&b.1));
     Layout {
         version: 1,
-        replication: config.replication(),
+        replication,
         nodes: sorted,
         table: table
             .into_iter()

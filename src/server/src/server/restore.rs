@@ -1,7 +1,8 @@
 //! Writes a data directory from a backup.
 //!
 //! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes last, and
-//! a node refuses a directory with replicas but no map: a part of a backup is never served.
+//! a node refuses a directory with replicas but no map: a part of a backup is never served. Each restore is a founding
+//! of its own, so that of several at most one goes on.
 
 use super::World;
 use super::health::NodeHealth;
@@ -11,6 +12,7 @@ use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::{LogTime, META_SHARD, shard_name};
 use hapax_raft::config::FJALL_REPLICAS_MAX;
+use hapax_raft::founding::record::Record;
 use hapax_raft::map::{Map, MapNode, Row, Site, Standing, current};
 use hapax_raft::security::Security;
 use hapax_raft::seed::SeedWriter;
@@ -62,6 +64,8 @@ impl Restore<'_> {
             running += self.write(&storage, row).await.with_context(failed)?;
             progress(format!("shard {}: restored ({} of {})", row.shard, row.shard + 1, data.len()));
         }
+        let record = Record::restored(id, self.now.0);
+        record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
         current::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
         storage.close().await?;
         Ok(running)
