@@ -19,6 +19,21 @@ groups:
           summary: "{{ $value }} nodes do not answer, more than half: keys are refused"
           action: "Start them again: a majority of each shard's replicas is enough."
 
+      - alert: HapaxSecondCluster
+        expr: hapax_founding_stopped == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} belongs to a second cluster, which has stopped: its keys may have run twice"
+          action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/cluster.md."
+
+      - alert: HapaxTwoClustersServe
+        expr: hapax_founding_rivals > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has met another cluster with its cluster.id that has not stopped: keys can run twice"
+          action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/cluster.md."
+
       - alert: HapaxShardWithoutLeader
         expr: max by (job, shard) (hapax_shard_leader) == 0
         for: 30s
@@ -157,6 +172,15 @@ groups:
         annotations:
           summary: "a holder completed a claim that a person had already resolved"
           action: "The resolution may have been wrong: compare it with what the holder says."
+
+      # The other alerts of a gateway are silent while it is not scraped.
+      - alert: HapaxGatewayDown
+        expr: up{job="hapax-gateway"} == 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the gateway {{ $labels.instance }} does not answer"
+          action: "Start it again, or set `metrics` in its configuration to an address that Prometheus reaches."
 
       - alert: HapaxGatewayUnprotected
         expr: sum by (job, outcome) (increase(hapax_gateway_requests_total{outcome=~"unprotected|unmatched"}[10m])) > 0

@@ -1,4 +1,4 @@
-# Scrapes the three nodes of deploy/three-node. Check with: promtool check config prometheus.yml
+# Scrapes the three nodes of deploy/three-node, and a gateway. Check with: promtool check config prometheus.yml
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -24,3 +24,8 @@ scrape_configs:
         regex: 10\.0\.0\.(\d+):\d+
         target_label: node
         replacement: node-$1
+
+  # Every gateway; remove this job if you run none. Set `metrics` in its configuration to an address that Prometheus reaches.
+  - job_name: hapax-gateway
+    static_configs:
+      - targets: ["10.0.0.11:7441"]

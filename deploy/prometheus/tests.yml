@@ -317,6 +317,38 @@ tests:
               summary: "the gateway a reaches no node: requests with a key are refused"
               action: "See `hapax status`, the network between them, and `cluster` in the gateway's configuration."
 
+  - name: a second cluster, and a gateway that is not scraped
+    interval: 1m
+    input_series:
+      - {series: 'hapax_founding_stopped{job="hapax", instance="a"}', values: "0 0 1 1"}
+      - {series: 'hapax_founding_rivals{job="hapax", instance="b"}', values: "0 0 1 1"}
+      - {series: 'up{job="hapax-gateway", instance="g"}', values: "1 0 0 0"}
+    alert_rule_test:
+      - {alertname: HapaxSecondCluster, eval_time: 1m, exp_alerts: []}
+      - {alertname: HapaxTwoClustersServe, eval_time: 2m, exp_alerts: []}
+      - {alertname: HapaxNodeDown, eval_time: 3m, exp_alerts: []}
+      - alertname: HapaxSecondCluster
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: a}
+            exp_annotations:
+              summary: "a belongs to a second cluster, which has stopped: its keys may have run twice"
+              action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/cluster.md."
+      - alertname: HapaxTwoClustersServe
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: b}
+            exp_annotations:
+              summary: "b has met another cluster with its cluster.id that has not stopped: keys can run twice"
+              action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/cluster.md."
+      - alertname: HapaxGatewayDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax-gateway, instance: g}
+            exp_annotations:
+              summary: "the gateway g does not answer"
+              action: "Start it again, or set `metrics` in its configuration to an address that Prometheus reaches."
+
   - name: certificates, grants and the audit log
     interval: 1m
     input_series:
