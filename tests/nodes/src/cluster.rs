@@ -105,8 +105,25 @@ impl TestCluster {
     pub async fn start(program: impl AsRef<Path>, spec: Spec) -> Result<Self> {
         let cluster = Self::prepare(program, spec)?;
         cluster.launch_all()?;
+        cluster.init().await?;
         cluster.all_ready().await?;
         Ok(cluster)
+    }
+
+    /// Runs `hapax init` with the nodes that were launched, if they are [`Spec::founds_by_init`].
+    ///
+    /// # Errors
+    /// When the command fails.
+    pub async fn init(&self) -> Result<()> {
+        if self.spec.founds_by_init {
+            let launched: Vec<_> =
+                (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
+            let within = format!("{}s", READY_WITHIN.as_secs());
+            self.command()
+                .succeeds(&["init", "--cluster", &launched.join(","), "--timeout", &within])
+                .await?;
+        }
+        Ok(())
     }
 
     /// Nodes, running or not.

@@ -16,6 +16,8 @@ pub struct Spec {
     pub zones: Vec<&'static str>,
     /// Whether every node leads its share of the shards, so that a test which strikes any node strikes a leader.
     pub spread_leaders: bool,
+    /// Whether the nodes have `cluster.founding = "init"`: see [`crate::TestCluster::init`].
+    pub founds_by_init: bool,
     /// `fjall` or `sled`.
     pub engine: &'static str,
     /// More configuration for every node, TOML.
@@ -49,6 +51,7 @@ impl Spec {
             shards: 16,
             zones: Vec::new(),
             spread_leaders: true,
+            founds_by_init: false,
             engine: "fjall",
             extra: String::new(),
             hosts: Vec::new(),
@@ -72,6 +75,12 @@ impl Spec {
     #[must_use]
     pub fn joining(self, joining: usize) -> Self {
         Self { joining, ..self }
+    }
+
+    /// With nodes that found their cluster only on `hapax init`.
+    #[must_use]
+    pub fn founds_by_init(self) -> Self {
+        Self { founds_by_init: true, ..self }
     }
 
     /// With a failure domain for each node.
@@ -135,6 +144,9 @@ impl Spec {
         );
         if self.spread_leaders && !self.is_older {
             text.push_str("spread_leaders = true\n");
+        }
+        if self.founds_by_init {
+            text.push_str("founding = \"init\"\n");
         }
         let founders = 0..self.nodes;
         let joins = !founders.contains(&i);
