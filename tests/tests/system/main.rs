@@ -13,6 +13,7 @@ mod dev;
 mod failover;
 mod five_nodes;
 mod flipped_bits;
+mod founding;
 mod gateway;
 mod gateway_backends;
 mod gateway_routes;

@@ -13,6 +13,7 @@ mod cold;
 mod digests;
 mod expiry;
 mod forwarding;
+mod founding;
 mod gate;
 mod golden;
 mod harness;
