@@ -125,10 +125,7 @@ impl Pool {
             return Err(Error::definite(ErrorCode::Unavailable, "too many node addresses"));
         }
         let fresh = || {
-            let dial = Dial {
-                pause: Backoff::new(self.shared.config.connect_backoff),
-                not_before: None,
-            };
+            let dial = Dial { pause: Backoff::new(self.shared.config.connect_backoff), not_before: None };
             Arc::new(Node { link: RwLock::new(None), dial: Arc::new(Mutex::new(dial)) })
         };
         Ok(Arc::clone(nodes.entry(Arc::clone(addr)).or_insert_with(fresh)))

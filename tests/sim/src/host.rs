@@ -109,7 +109,12 @@ impl Cluster {
                 ..RecordConfig::default()
             },
             // Short enough for repairs to happen under faults.
-            timing: Timing { damaged_ms: 5_000, replaced_ms: 2_000, ..Timing::default() },
+            timing: Timing {
+                damaged_ms: 5_000,
+                replaced_ms: 2_000,
+                scrub_rest_ms: 2_000,
+                ..Timing::default()
+            },
             ..Tuning::default()
         }
     }

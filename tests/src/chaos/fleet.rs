@@ -69,6 +69,7 @@ impl Fleet {
             cluster.reroute(i, |j| addr(Place::Node(i), j), |j| addr(Place::Clients, j))?;
         }
         cluster.launch_all()?;
+        cluster.init().await?;
         cluster.all_ready().await?;
         let seats = || (0..nodes).map(|_| tokio::sync::Mutex::new(())).collect();
         Ok(Self {

@@ -132,6 +132,7 @@ kinds! {
     DamagedLog, "damaged-log", 0, Damage, "at the end: a log record of another shard on each node is changed", "each node quarantines that replica, and only that";
     SetBack, "directory-set-back", 1, Directories, "a node is started with an older copy of its data directory, and then with the newest one again", "the node and a peer say that it is old, and it exits with 1; then it is ready again";
     Cloned, "directory-cloned", 1, Directories, "a copy of a running node's data directory is started beside it", "the copy says that it takes no part, leads nothing and grants nothing; the others know the node alone, which is ready";
+    Wiped, "directory-wiped", 0, Directories, "at the end, twice: all nodes are killed, one loses its data directory, and they start in any order", "alone, the wiped node waits for a cluster; then the map has its new replicas";
     Overload, "overload", 1, Clients, "five times the calls a second that the cluster can take, or more, for 1.5 to 2.5 s", "what sockets took in that time, calls refused as overloaded or late, and others acknowledged; calls of a burst refused as overloaded";
     HalfFrames, "abuse-half-frames", 2, Clients, "connections that stop in the middle of a frame", "the nodes close them in time";
     Garbage, "abuse-garbage", 2, Clients, "bytes that are no frames, on client and peer ports", "the nodes close them";

@@ -1,4 +1,4 @@
-//! A run, phase by phase: warm up, faults, heal, restarts during a move, demand, damaged logs, the final scan, the checker.
+//! A run, phase by phase: warm up, faults, heal, restarts during a move, wiped nodes, demand, damaged logs, the final scan, the checker.
 
 use super::cold_starts;
 use super::faults::{self, Field};
@@ -10,6 +10,7 @@ use super::report::{Done, LeftOut, Report};
 use super::watch::Probe;
 use crate::certificates::client_config;
 use crate::ledger::replicas_agree;
+use crate::rng::Rng;
 use crate::spec::{Spec, name};
 use crate::until;
 use crate::workload::{
@@ -106,6 +107,7 @@ pub struct Options {
 pub async fn run(options: &Options) -> Result<Report> {
     let spec = if options.secure { Spec::nodes(NODES).secure() } else { Spec::nodes(NODES) };
     let spec = Spec { spread_leaders: options.seed.is_multiple_of(2), ..spec }
+        .founds_by_init()
         .shards(SHARDS)
         .extra("segment_bytes = 50331648\n\n[limits]\nlog_entries_per_shard = 100\n")
         // About what a frame of the load has for each shard, so that a burst is over it however slow the machine is.
@@ -266,6 +268,12 @@ async fn phases(
         progress.fault_ends(&done);
         report.done.push(done);
     }
+    if let Some(planned) = closing(Kind::Wiped) {
+        progress.begins("nodes are wiped and started in any order");
+        let done = wiped_nodes(fleet, &probe, planned).await?;
+        progress.fault_ends(&done);
+        report.done.push(done);
+    }
     recorder.set_phase(Phase::Healed);
     sleep(HEALED_FOR).await;
     let load = Arc::try_unwrap(load).ok().context("somebody still holds the load")?;
@@ -370,6 +378,15 @@ async fn move_restarts(fleet: &Fleet, probe: &Probe, planned: Planned) -> Result
     let (proof, to) = (proof.context("restarts during a move")?, Instant::now());
     let served = probe.served(to, SERVES_WITHIN).await.context("after the move")?;
     let after = Some(served - to);
+    Ok(Done { planned, span: (from, to), proof: Ok(proof), served_after: after, alone_after: after })
+}
+
+/// Wipes nodes under the load. A second cluster would show in the history, as keys that are granted again.
+async fn wiped_nodes(fleet: &Fleet, probe: &Probe, planned: Planned) -> Result<Done> {
+    let from = Instant::now();
+    let proof = faults::wipe_nodes(fleet, &mut Rng::new(planned.seed)).await.context("wiped nodes")?;
+    let to = Instant::now();
+    let after = Some(probe.served(to, SERVES_WITHIN).await.context("after the wipes")? - to);
     Ok(Done { planned, span: (from, to), proof: Ok(proof), served_after: after, alone_after: after })
 }
 

@@ -12,9 +12,11 @@ mod packets;
 mod process;
 mod small_disk;
 mod snapshot;
+mod wipes;
 
 pub use damage::damage_logs;
 pub use moves::{restart_during_move, with_one_replica};
+pub use wipes::wipe_nodes;
 
 use super::fleet::Fleet;
 use super::kind::Kind;
@@ -98,7 +100,7 @@ impl Field {
             Kind::DamagedEngine => self.damaged_engine(rng).await,
             Kind::DigestDiffers => self.digest_differs(rng).await,
             Kind::DamagedSnapshot => self.damaged_snapshot(rng).await,
-            Kind::MoveRestarts | Kind::DamagedLog => anyhow::bail!("only at the end of a run"),
+            Kind::MoveRestarts | Kind::Wiped | Kind::DamagedLog => anyhow::bail!("only at the end of a run"),
             Kind::SetBack => self.set_back(rng).await,
             Kind::Cloned => self.cloned(rng).await,
             Kind::Overload => self.overload(rng).await,
