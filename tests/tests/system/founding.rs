@@ -31,8 +31,10 @@ async fn founding(cluster: &TestCluster, i: usize) -> Result<String> {
     let status =
         cluster.command().run(&["status", "--json", "--cluster", &cluster.client_addr(i)]).await?.json()?;
     let nodes = status["nodes"].as_array().context("no nodes")?;
-    let own =
-        nodes.iter().find(|node| node["client_addr"] == cluster.client_addr(i)).context("not listed")?;
+    let own = nodes
+        .iter()
+        .find(|node| node["client_addr"] == cluster.client_addr(i) && node["up"] == true)
+        .context("not listed")?;
     Ok(own["founding"].as_str().context("no founding")?.to_owned())
 }
 

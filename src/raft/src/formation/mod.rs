@@ -45,17 +45,17 @@ const NEWER_MAP: Duration = Duration::from_secs(1);
 /// The pause between two rounds of a restored node that waits.
 const RESTORED_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What a node without a cluster waits for. `missing` has the nodes that it does not get on with, each with the reason.
+/// What a node without a cluster waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// For a cluster to join, or for `hapax init`.
     Waiting {
-        /// See above.
+        /// The nodes that are silent or of no use, each with the reason.
         missing: Vec<(String, String)>,
     },
     /// It was restored from a backup, and waits for `hapax init`.
     Restored {
-        /// See above.
+        /// The nodes that are silent or of no use, each with the reason.
         missing: Vec<(String, String)>,
     },
     /// For the other nodes of its configuration.
@@ -64,7 +64,7 @@ pub enum Progress {
         met: usize,
         /// Nodes of the configuration.
         of: usize,
-        /// See above.
+        /// The nodes that are silent or of no use, each with the reason.
         missing: Vec<(String, String)>,
     },
 }

@@ -1,6 +1,6 @@
 //! Founds a cluster, once: what `hapax init` and `hapax dev` do.
 //!
-//! Contract: in rounds it has every named node ask all that it knows of, [decides](decide) from the answers, and gives the next
+//! Contract: in rounds it has every named node ask all that it knows of, [decides](mod@decide) from the answers, and gives the next
 //! order. No order is given on silence. Every order may be given again, so the command may be repeated, interrupted, or run
 //! several times at once.
 
