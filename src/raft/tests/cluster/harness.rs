@@ -90,6 +90,13 @@ impl Cluster {
     }
 
     pub(crate) async fn form_with(setup: Setup) -> Self {
+        let cluster = Self::start_with(setup).await;
+        cluster.wait_ready().await;
+        cluster
+    }
+
+    /// Starts the nodes, and does not wait for leaders.
+    pub(crate) async fn start_with(setup: Setup) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let listeners: Vec<_> =
             (0..setup.nodes).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
@@ -121,7 +128,6 @@ impl Cluster {
             starts.map(|(i, listener)| TestNode::start(&cluster.homes[i], cluster.plan(i), listener));
         let started = futures_util::future::join_all(starts).await;
         cluster.nodes = started.into_iter().map(Some).collect();
-        cluster.wait_ready().await;
         cluster
     }
 
