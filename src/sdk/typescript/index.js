@@ -320,7 +320,7 @@ async function endFailed(run, error, { isRejected, isRetryable, retention_ms }) 
     await run._release("the work threw a retryable error", true);
     return error;
   }
-  await run._release("the work failed");
+  await run._release(`the work threw ${error?.constructor?.name ?? "nothing"}`); // Not its message, which may hold secrets.
   if (!(error instanceof HapaxError)) return error; // That of another call must not pass for the end of this one.
   return new Unrecorded({ reply: "unrecorded", detail: `the work threw ${error}` }, undefined, error);
 }

@@ -128,7 +128,7 @@ class Attempt:
         if options.retryable.matches(error):
             run._release(f"the work raised {type(error).__name__}, which is retryable", nothing_happened=True)
             raise error
-        run._release("the work failed")
+        run._release(f"the work raised {type(error).__name__}")  # Not its message, which may hold secrets.
         if isinstance(error, HapaxError):  # That of another call must not pass for the end of this one.
             raise Unrecorded({"reply": "unrecorded", "detail": f"the work raised {message(error, show=repr)}"}) from error
         raise error

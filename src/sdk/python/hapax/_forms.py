@@ -131,6 +131,21 @@ def _result_form(value: Any) -> Any:
     if isinstance(value, enum.Enum):
         return _result_form(value.value)
     if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
-        return _result_form((value.model_dump if hasattr(value, "model_dump") else value.dict)(by_alias=True))
+        return _result_form(_dumped(value))
     fields = record_fields(value)
     return scalar_form(value) if fields is None else _result_form(fields)
+
+
+def _dumped(model: Any) -> Any:
+    """A model under its aliases; under its field names if it reads only those back, as with a `serialization_alias`."""
+    if not hasattr(model, "model_dump"):  # Version 1.
+        return model.dict(by_alias=True)
+    by_alias, by_name = model.model_dump(by_alias=True), model.model_dump(by_alias=False)
+    return by_name if by_alias != by_name and not _rebuilds(model, by_alias) and _rebuilds(model, by_name) else by_alias
+
+
+def _rebuilds(model: Any, dumped: Any) -> bool:
+    try:
+        return bool(type(model).model_validate(dumped) == model)
+    except Exception:
+        return False

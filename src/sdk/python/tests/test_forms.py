@@ -237,3 +237,10 @@ class Results(KeyedTest):
         self.assertEqual(self.replay(request, decode=Payment.model_validate), result)
         with self.assertRaises(hapax.Mismatch):
             self.replay(Payment(Amount="9.99", card="5555"))
+
+        class Receipt(pydantic.BaseModel):
+            number: int = pydantic.Field(0, serialization_alias="receiptNumber")
+
+        self.new_key()
+        self.execute(1, lambda run: Receipt(number=7))
+        self.assertEqual(self.replay(decode=Receipt.model_validate), Receipt(number=7))

@@ -72,6 +72,10 @@ class Messages(KeyedTest):
                 self.replay()
             self.assertEqual(caught.exception.value["error"], type(error).__name__)
 
+    def test_operators_see_the_class_of_an_exception(self):
+        self.assertRaises(TimeoutError, self.execute, 1, raising(TimeoutError("card 4242")))
+        self.assertEqual(self.client.call("get", OPERATION, self.key)["release_reason"], "the work raised TimeoutError")
+
     def test_the_reason_of_a_call_is_cut(self):
         token = self.client.call("claim", OPERATION, self.key, request=1)["token"]
         self.client.call("release", OPERATION, self.key, token=token, reason="\ud83d" + "😀" * 600)

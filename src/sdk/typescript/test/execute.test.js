@@ -153,3 +153,9 @@ test("a lease that ended during a suspend is lost", async (context) => {
     clearTimeout(alive);
   }, options);
 });
+
+test("operators see the class of an error, and not its message", async () => {
+  const key = crypto.randomUUID();
+  await assert.rejects(client.execute(OPERATION, key, 1, throwing(new Busy("card 4242"))), Busy);
+  assert.equal((await client.call("get", OPERATION, key)).release_reason, "the work threw Busy");
+});

@@ -41,7 +41,7 @@ pub(in crate::cli) fn rows(rows: &[Row], more: bool, columns: Columns) -> String
     let first = first.into_iter().flatten();
     let has_reasons = rows.iter().any(|row| row.view.release_reason().is_some());
     let header = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]);
-    let header: Vec<&str> = header.chain(has_reasons.then_some("RELEASED")).collect();
+    let header: Vec<&str> = header.chain(has_reasons.then_some("REASON")).collect();
     let mut table = plain_table(&header);
     for Row { address, view } in rows {
         let time = |time: Option<LogTime>| time.map_or(String::new(), |time| utc(time.0));
@@ -212,7 +212,7 @@ fn view(page: &mut Page, it: &View) {
     if let Some(resolution) = &detail.resolution {
         page.row("resolved", format!("{}: {}", utc(resolution.at.0), resolution.reason));
     }
-    page.maybe("released", it.release_reason().map(str::to_owned));
+    page.maybe("reason", it.release_reason().map(str::to_owned));
     if let Some(outcome) = it.outcome() {
         if detail.resolution.as_ref().is_some_and(|resolution| resolution.token == it.token) {
             // Needed to correct a wrong outcome: `resolve --replaces`.
