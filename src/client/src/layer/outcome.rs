@@ -87,9 +87,13 @@ impl Outcomes {
     pub(super) fn infer(&self, seen: &Seen<'_>) -> Outcome {
         let is_shed = seen.took < self.shed_within && !is_of_envoy(seen.headers);
         let unless_shed = if is_shed { Outcome::Release } else { Outcome::InDoubt };
-        match seen.grpc {
-            Some(grpc) if grpc.code.is_some() || seen.status == StatusCode::OK => by_grpc(grpc, unless_shed),
-            _ => by_status(seen.status, unless_shed),
+        match (by_status(seen.status, unless_shed), seen.grpc) {
+            // A proxy that does not know what its upstream did cannot know it in `grpc-status` either.
+            (Outcome::InDoubt, _) => Outcome::InDoubt,
+            (_, Some(grpc)) if grpc.code.is_some() || seen.status == StatusCode::OK => {
+                by_grpc(grpc, unless_shed)
+            }
+            (outcome, _) => outcome,
         }
     }
 }
@@ -205,6 +209,9 @@ mod tests {
         assert_eq!(outcome(200, Some(14), false, 500), Outcome::InDoubt);
         assert_eq!(outcome(200, Some(8), true, 0), Outcome::InDoubt, "it had started");
         assert_eq!(outcome(401, None, false, 0), Outcome::Release, "a proxy answered");
+        for status in [502, 504] {
+            assert_eq!(outcome(status, Some(14), false, 0), Outcome::InDoubt, "its upstream may have died");
+        }
     }
 
     #[test]

@@ -27,7 +27,7 @@ pub(super) fn decode(text: &[u8]) -> Vec<Parameter> {
 
 /// The parameters in one spelling, sorted by name. The values of one name keep their order.
 pub(super) fn canonical(mut parameters: Vec<Parameter>) -> Vec<u8> {
-    parameters.sort_by(|a, b| group_of(&a.name).cmp(group_of(&b.name)));
+    parameters.sort_by_cached_key(|parameter| group_of(&parameter.name));
     let mut text = Vec::new();
     for Parameter { name, value } in parameters {
         if !text.is_empty() {
@@ -43,9 +43,10 @@ pub(super) fn canonical(mut parameters: Vec<Parameter>) -> Vec<u8> {
 }
 
 /// The part of a name by which it is sorted: all before `[]`. In Rails and PHP, the order of `items[][id]` and
-/// `items[][count]` decides which count belongs to which item.
-pub(super) fn group_of(name: &[u8]) -> &[u8] {
-    &name[..name.windows(2).position(|pair| pair == b"[]").unwrap_or(name.len())]
+/// `items[][count]` decides which count belongs to which item. In lower case, since some frameworks take `a` and `A` for one
+/// name.
+pub(super) fn group_of(name: &[u8]) -> Vec<u8> {
+    name[..name.windows(2).position(|pair| pair == b"[]").unwrap_or(name.len())].to_ascii_lowercase()
 }
 
 /// Appends `bytes`, with an escape for each that could be read as a delimiter or another escape.

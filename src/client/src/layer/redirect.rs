@@ -7,7 +7,7 @@
 //! That record has the same tenant and operation. Its key begins with a zero byte, which no header can carry. If it is
 //! lost, a retry gets a mismatch: nothing runs twice.
 
-use super::fingerprint::digest_of;
+use super::fingerprint::{Target, digest_of};
 use crate::claim::ClaimRequest;
 use crate::client::Client;
 use crate::digest::base32;
@@ -21,21 +21,27 @@ use hapax_core::{Address, Fingerprint, Metadata, Outcome, OutcomeClass, StateKin
 pub(super) struct Redirect {
     address: Address,
     fingerprint: Fingerprint,
+    target: Target,
 }
 
 impl Redirect {
     /// The place for the request at `address` with the exact fingerprint `exact`.
-    pub(super) fn new(address: &Address, exact: &[u8; 32]) -> Self {
+    pub(super) fn new(address: &Address, exact: &[u8; 32], target: Target) -> Self {
         let key = format!("\0redirect:{}", base32(&digest_of([address.key(), exact])));
         let address = crate::address(address.tenant(), address.operation(), key);
         Self {
             address: address.expect("tenant and operation are those of an address, and the key is short"),
             fingerprint: crate::fingerprint::bytes(exact),
+            target,
         }
     }
 
     /// Stores the status and headers of the redirect, unless one is stored. Clients do not read its body.
     pub(super) async fn store(&self, client: &Client, metadata: Metadata) -> Result<(), Error> {
+        // After a redirect to HTTPS or to another port, the next request is the same one: it would be redirected for good.
+        if metadata.headers.iter().any(|(name, value)| name == "location" && self.target.is_named_by(value)) {
+            return Ok(());
+        }
         let ClaimReply::Granted(granted) = self.claim(client).await? else { return Ok(()) };
         let outcome = Outcome { class: OutcomeClass::Success, result: Vec::new().into(), metadata };
         let (address, token) = (self.address.clone(), granted.token);

@@ -197,7 +197,7 @@ impl Shared {
             tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
         }
         parts.headers.remove(ACCEPT_ENCODING);
-        let redirect = Redirect::new(&address, &identity.exact);
+        let redirect = Redirect::new(&address, &identity.exact, super::fingerprint::Target::of(parts));
         let claim = Claim { address, print: identity.print, trace: trace_of(&parts.headers), redirect };
         Ok(Some(Keyed { claim, body, share }))
     }

@@ -199,6 +199,26 @@ async fn a_retry_is_redirected_again_and_ends_in_the_stored_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_redirect_to_the_same_target_is_not_replayed_to_the_request_that_follows_it() {
+    for location in
+        ["https://Shop:8443/?y=2&x=1", "//shop/?x=1&y=2", "/?x=1&y=2#top", "./?x=1&y=2", "?x=1&y=2"]
+    {
+        let answer = move |request: Request| {
+            ready(match request.headers().contains_key("x-secure") {
+                true => StatusCode::CREATED.into_response(),
+                false => (StatusCode::PERMANENT_REDIRECT, [("location", location)]).into_response(),
+            })
+        };
+        let shop = Shop::over(sound(), identity, answer).await;
+        assert_eq!(post(&shop, "/?x=1&y=2", &[("host", "shop")], "order").await.status, 308);
+        for _ in 0..2 {
+            let answer = post(&shop, "/?x=1&y=2", &[("host", "shop"), ("x-secure", "1")], "order").await;
+            assert_eq!((answer.status, shop.runs()), (201, 2), "{location}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn duplicates_that_follow_a_redirect_at_once_all_get_the_answer() {
     for stagger_ms in 0..12 {
         let mut model = Model::new();

@@ -18,9 +18,9 @@ use crate::digest::sha256;
 use crate::fingerprint::Print;
 use hapax_core::limits::{FIELD_NAME_BYTES, FIELDS};
 use hapax_core::{FieldDigest, Fields};
-use http::HeaderValue;
 use http::header::{HOST, HeaderName};
 use http::request::Parts;
+use http::{HeaderValue, Uri};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
@@ -91,6 +91,44 @@ pub(super) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize
 /// Whether the fields of a mismatch leave it possible that the request follows a redirect. A policy may hide them all.
 pub(super) fn may_differ_in_target(fields: &[String]) -> bool {
     fields.is_empty() || fields.iter().any(|name| ["host", "path", "query"].contains(&name.as_str()))
+}
+
+/// Where a request goes, as far as its exact form tells: without scheme and port.
+#[derive(Clone, Debug)]
+pub(super) struct Target {
+    host: Vec<u8>,
+    uri: Uri,
+}
+
+impl Target {
+    pub(super) fn of(request: &Parts) -> Self {
+        Self { host: host_of(request), uri: request.uri.clone() }
+    }
+
+    /// Whether a `Location`, absolute or relative, names this target.
+    pub(super) fn is_named_by(&self, location: &str) -> bool {
+        let location = location.split('#').next().unwrap_or_default();
+        let path = self.uri.path();
+        let absolute = match location.as_bytes() {
+            [] => return true,
+            [b'/', b'/', ..] => format!("http:{location}"),
+            [b'/', ..] => location.to_owned(),
+            [b'?', ..] => format!("{path}{location}"),
+            _ if location.split(['/', '?']).next().is_some_and(|first| first.ends_with(':')) => {
+                location.to_owned()
+            }
+            _ => {
+                let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
+                format!("{directory}/{}", location.trim_start_matches("./"))
+            }
+        };
+        let Ok(named) = absolute.parse::<Uri>() else { return false };
+        let query =
+            |uri: &Uri| parameters::canonical(parameters::decode(uri.query().unwrap_or_default().as_bytes()));
+        named.host().is_none_or(|host| host.as_bytes().eq_ignore_ascii_case(&self.host))
+            && path_of(named.path()) == path_of(path)
+            && query(&named) == query(&self.uri)
+    }
 }
 
 fn field(name: &str, digest: [u8; 32]) -> FieldDigest {

@@ -80,6 +80,7 @@ fn the_order_and_spelling_of_parameters_do_not_count() {
         }
         for (a, b) in [
             ("a=1&a=2", "a=2&a=1"),
+            ("a=1&A=2", "A=2&a=1"),
             ("a=1&b=2", "a=1%26b%3D2"),
             ("a=%FE", "a=%FF"),
             ("a=%2B", "a=+"),
