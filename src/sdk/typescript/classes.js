@@ -70,6 +70,34 @@ export function hiddenStateOf(object) {
   return state;
 }
 
+/**
+ * Whether it has data that `Object.keys` does not list: a number or text that is not enumerable, or one that it inherits.
+ * @param {any} object @returns {boolean}
+ */
+export function hasUnlistedData(object) {
+  /** @param {PropertyDescriptor} property @returns {boolean} */
+  const isData = ({ value }) => ["number", "bigint", "string", "boolean"].includes(typeof value);
+  const own = Object.getOwnPropertyDescriptors(object);
+  if (Object.values(own).some((property) => !property.enumerable && isData(property))) return true;
+  for (let above = Object.getPrototypeOf(object); above && !isRoot(above); above = Object.getPrototypeOf(above)) {
+    if (Object.hasOwn(above, "constructor")) continue; // What a class's prototype holds is the same for all its instances.
+    const inherited = Object.entries(Object.getOwnPropertyDescriptors(above));
+    if (inherited.some(([name, property]) => isData(property) && !Object.hasOwn(own, name))) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether a subclass of a built-in class adds private fields.
+ * @param {object} object @returns {boolean}
+ */
+export function addsPrivateFields(object) {
+  const prototype = Object.getPrototypeOf(object);
+  const source = Function.prototype.toString.call(prototype.constructor);
+  if (HIDING_SOURCES[0].test(source)) return false;
+  return judge(prototype) === "certain" || addsPrivateFields(prototype);
+}
+
 /** @param {object} prototype @returns {HiddenState} */
 function judge(prototype) {
   const constructor = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;

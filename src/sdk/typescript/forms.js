@@ -11,7 +11,7 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { types } from "node:util";
-import { brandOf, hiddenStateOf, isNodeStream, isPlain } from "./classes.js";
+import { addsPrivateFields, brandOf, hasUnlistedData, hiddenStateOf, isNodeStream, isPlain } from "./classes.js";
 import { Raw, Tagged } from "./json.js";
 import { finishedItems } from "./lazy.js";
 
@@ -73,6 +73,11 @@ export class Forms {
     if (Number.isFinite(value) || value instanceof Raw) return value;
     if (typeof value === "bigint") return this.#isRequest ? value : this.#tag("bigint", String(value));
     if (typeof value === "number" && !this.#isRequest) return this.#tag("number", String(value));
+    // Inside a result's JSON data these have always been left out, or null; no content is lost with them.
+    if (!this.#isRequest && this.#containers === 0 && this.#ancestors.size > 0) {
+      if (typeof value === "symbol" || typeof value === "function") return undefined;
+      if (types.isDate(value) && Number.isNaN(value.getTime())) return null;
+    }
     this.#path.push(name);
     if (typeof value !== "object") throw this.#noForm(typeof value === "number" ? String(value) : `a ${typeof value}`);
     if (this.#ancestors.has(value)) throw this.#noForm("a circular reference");
@@ -119,6 +124,7 @@ export class Forms {
     if (types.isTypedArray(object)) return false;
     if (isNodeStream(object) || brandOf(object) === "Response") return true;
     if (!this.#isRequest && !looksEmpty) return false;
+    if (this.#isRequest && hasUnlistedData(object)) return true;
     const state = hiddenStateOf(object);
     if (state === "certain" || (looksEmpty && state === "possible")) return true;
     if (looksEmpty && (this.#isRequest || !isPlain(object)) && Reflect.ownKeys(object).length > 0) return true;
@@ -140,6 +146,8 @@ export class Forms {
       : this.#container(object);
     this.#containers -= 1;
     if (form && !finished && Object.keys(object).length > 0) throw this.#noForm(`${describe(object)} with properties of its own`);
+    const isCollection = types.isMap(object) || types.isSet(object);
+    if (this.#isRequest && isCollection && addsPrivateFields(object)) throw this.#noForm(`${describe(object)} with private fields`);
     return form;
   }
 

@@ -111,9 +111,9 @@ class Attempt:
             raise
         form = NO_FORM if encoded is NO_FORM else self._converted(_stored_form, encoded)
         has_hook = options.encode is not None or options.decode is not None
-        if_unrecorded = restore(value if form is NO_FORM or has_hook or not _is_plain(value) else form, [it for it in layers if it in _ITERATORS])
-        answer = run._complete("success", form, options.retention_ms, self._headers(layers), if_unrecorded)
         keeps_own = form is NO_FORM or not (has_hook or _is_plain(value))
+        if_unrecorded = restore(value if keeps_own or has_hook else form, [it for it in layers if it in _ITERATORS])
+        answer = run._complete("success", form, options.retention_ms, self._headers(layers), if_unrecorded)
         return _executed(value if keeps_own else self._decoded(form), False, answer, layers)
 
     def _fail(self, run: Run, error: BaseException) -> NoReturn:

@@ -92,10 +92,20 @@ def member_name(key: object) -> str | None:
         return None
 
 
-def record_fields(value: Any) -> dict[str, Any] | None:
-    """All fields of a dataclass, a pydantic model or a namespace; None for other values."""
+def own_attributes(value: object, *, with_private: bool) -> dict[str, Any]:
+    """The attributes and slots of an instance. Cached properties are left out: they differ between a call and its retry."""
+    kind = type(value)
+    slots = [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, types.MemberDescriptorType)]
+    stored = [name for name in getattr(value, "__dict__", ()) if not hasattr(getattr(kind, name, None), "__get__")]
+    hidden = "__" if with_private else "_"
+    return {name: getattr(value, name, None) for name in slots + stored if not name.startswith(hidden)}
+
+
+def record_fields(value: Any, *, with_private: bool = False) -> dict[str, Any] | None:
+    """All fields of a dataclass, a pydantic model or a namespace, also undeclared ones; None for other values."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        declared = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        return declared | own_attributes(value, with_private=with_private)
     if is_pydantic(value, "BaseModel"):
         if not hasattr(value, "model_dump"):  # Version 1.
             return dict(vars(value))

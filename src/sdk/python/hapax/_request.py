@@ -12,7 +12,6 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
-from types import MemberDescriptorType
 from typing import Any, Final, cast
 
 from ._forms import (
@@ -24,6 +23,7 @@ from ._forms import (
     is_pydantic,
     is_scalar,
     member_name,
+    own_attributes,
     record_fields,
     result_json,
     scalar_form,
@@ -87,7 +87,7 @@ def _form(value: Any, at: str, notes: list[_Note]) -> Any:
     if is_pydantic(value, "SecretStr", "SecretBytes", "Secret"):  # Its text is the same for all values.
         secret = sort_key(_form(value.get_secret_value(), at, notes))
         return _tagged("$secret", hashlib.sha256(secret.encode()).hexdigest(), at, notes)
-    if (fields := record_fields(value)) is not None:
+    if (fields := record_fields(value, with_private=True)) is not None:
         notes.append((at, f"class {type(value).__name__}"))
         return _form(fields, at, notes)
     return scalar_form(value)
@@ -148,10 +148,8 @@ def _subclass_notes(value: Any) -> Iterable[str]:
     if kind.__module__ in _PLAIN_MODULES or kind is Decimal:
         return
     yield f"class {kind.__name__}"
-    slots = [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, MemberDescriptorType)]
-    # Private and cached attributes may differ between a call and its retry.
-    own = [name for name in getattr(value, "__dict__", ()) if not hasattr(getattr(kind, name, None), "__get__")]
-    hidden = {name: getattr(value, name, None) for name in slots + own if not name.startswith("_")}
+    # Private attributes of what `json` writes may differ between a call and its retry, and stored records never had them.
+    hidden = own_attributes(value, with_private=isinstance(value, (Decimal, *SETS)))
     if isinstance(value, dict) and hasattr(kind, "getlist"):  # `items()` shows only one of the values of each key.
         hidden["getlist()"] = {key: cast(Any, value).getlist(key) for key in value}
     for name, content in hidden.items():

@@ -129,6 +129,31 @@ class Requests(KeyedTest):
         self.execute(Charge(Decimal("9.99")), lambda run: "first")
         self.assertEqual(self.replay({"amount": "9.99"}), "first")
 
+    def test_attributes_beside_the_declared_fields_count(self):
+        class Public(Charge):
+            def __init__(self, cents):
+                super().__init__("eur")
+                object.__setattr__(self, "cents", cents)
+
+        class Private(Charge):
+            def __init__(self, cents):
+                super().__init__("eur")
+                object.__setattr__(self, "_cents", cents)
+
+        class Money(Decimal):
+            def __init__(self, text):
+                self._currency = text
+
+            def __new__(cls, text):
+                return super().__new__(cls, 10)
+
+        for kind in (Public, Private, Money):
+            self.new_key()
+            self.execute(kind("10"), lambda run: Public(10))
+            self.assertEqual(self.replay(kind("10")), {"amount": "eur", "cents": 10})
+            with self.assertRaises(hapax.Mismatch):
+                self.replay(kind("9999"))
+
     def test_only_the_chosen_fields_count(self):
         fields = {"amount": "/amount"}
         self.execute({"amount": {1: 2}, "sent": {3: 4}}, lambda run: "first", fields=fields)

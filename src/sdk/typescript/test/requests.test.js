@@ -139,3 +139,15 @@ test("a request counts as it was when the call began", async () => {
   await done;
   assert.equal((await key.get({ request: { file: new Blob(["a"]), amounts: new Set([10]) } })).result, 10);
 });
+
+test("an amount that no key lists is refused before the claim", async () => {
+  class Basket extends Map {
+    #amount = 10;
+    total() {
+      return this.#amount;
+    }
+  }
+  const hidden = [Object.defineProperty({ currency: "eur" }, "amount", { value: 10 }), Object.assign(Object.create({ amount: 10 }), { currency: "eur" })];
+  for (const request of [...hidden, new Basket()]) await assert.rejects(new Key().execute({ request }, never), TypeError);
+  assert.equal((await new Key().execute(new (class extends Map {})([["amount", 10]]), () => 7)).value, 7);
+});

@@ -180,3 +180,9 @@ test("what cannot be run to its end is never completed", async () => {
     assert.equal(await key.state(), "in_doubt");
   }
 });
+
+test("members that JSON has always left out do not cost a result", async () => {
+  const result = { id: "ch_1", tag: Symbol("a"), hooks: [() => 1], paid: new Date(NaN) };
+  const kept = { id: "ch_1", hooks: [null], paid: null };
+  assert.deepEqual(await new Key().twice(() => result), [kept, kept]);
+});

@@ -5,6 +5,16 @@
 export function isPlain(object: object): boolean;
 /** @param {object} object @returns {HiddenState} */
 export function hiddenStateOf(object: object): HiddenState;
+/**
+ * Whether it has data that `Object.keys` does not list: a number or text that is not enumerable, or one that it inherits.
+ * @param {any} object @returns {boolean}
+ */
+export function hasUnlistedData(object: any): boolean;
+/**
+ * Whether a subclass of a built-in class adds private fields.
+ * @param {object} object @returns {boolean}
+ */
+export function addsPrivateFields(object: object): boolean;
 export function brandOf(object: object): string;
 export function hasMethod(object: any, name: string): boolean;
 export function isNodeStream(object: any): boolean;
