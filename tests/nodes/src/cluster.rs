@@ -119,9 +119,11 @@ impl TestCluster {
             let launched: Vec<_> =
                 (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
             let within = format!("{}s", READY_WITHIN.as_secs());
-            self.command()
-                .succeeds(&["init", "--cluster", &launched.join(","), "--timeout", &within])
-                .await?;
+            let launched = launched.join(",");
+            let mut arguments = vec!["init", "--cluster", &launched, "--timeout", &within];
+            // The nodes may have network namespaces of their own.
+            arguments.extend(self.certificates.is_none().then_some("--open"));
+            self.command().succeeds(&arguments).await?;
         }
         Ok(())
     }
