@@ -3,7 +3,8 @@
 //! Only a quorum of the meta shard can correct the map, and it has none if all nodes have moved. A node that misses a peer
 //! therefore exchanges addresses with the nodes of `cluster.join`, and with the peers that it does reach.
 //!
-//! Contract: a reported address is only one more for a link to try. The link's handshake decides who is there, and each
+//! Contract: a reported address is only one more for a link to try, and only to a peer that `cluster.nodes` lacks.
+//! The link's handshake decides who is there, and each
 //! node corrects its own entry in the map ([`super::join::announce`]).
 
 use crate::config::PeerConfig;

@@ -71,8 +71,12 @@ impl Links {
         }
     }
 
-    /// Notes where a node of the map is said to be. Its link tries that address, too; if it has none, it gets one.
+    /// Notes where a node of the map is said to be. Its link tries that address, too; if it has none, it gets one. A
+    /// node that the configuration lists is not looked for elsewhere: its address there may name a proxy or a network on purpose.
     pub fn suggest(&self, node: NodeId, config: PeerConfig) {
+        if self.configured(&config.name).is_some() {
+            return;
+        }
         let mut known = self.nodes.write();
         let is_in_map = self.map.read().as_ref().is_some_and(|map| map.node(node).is_some());
         match known.get(&node) {
