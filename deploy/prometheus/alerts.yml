@@ -24,7 +24,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} belongs to a second cluster, which has stopped: its keys may have run twice"
-          action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/cluster.md."
+          action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/operating/cluster.md."
 
       - alert: HapaxTwoClustersServe
         expr: hapax_founding_rivals > 0
@@ -32,7 +32,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has met another cluster with its cluster.id that has not stopped: keys can run twice"
-          action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/cluster.md."
+          action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/operating/cluster.md."
 
       - alert: HapaxShardWithoutLeader
         expr: max by (job, shard) (hapax_shard_leader) == 0
@@ -56,7 +56,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a move of shard {{ $labels.shard }} has not finished in 30 minutes"
-          action: "`hapax shard list` shows what the new replica lacks: see docs/cluster.md."
+          action: "`hapax shard list` shows what the new replica lacks: see docs/operating/cluster.md."
 
       - alert: HapaxPlannerPaused
         expr: max by (job) (hapax_planner_paused) == 1
@@ -202,14 +202,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a certificate ({{ $labels.certificate }}) on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/security.md."
+          action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/operating/security.md."
 
       - alert: HapaxCertificateEndsSoon
         expr: hapax_certificate_expires_seconds < 7 * 86400
         labels: {severity: page}
         annotations:
           summary: "a certificate ({{ $labels.certificate }}) on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          action: "After its own certificate ends no peer and no client talks to the node. Renew it now: docs/security.md."
+          action: "After its own certificate ends no peer and no client talks to the node. Renew it now: docs/operating/security.md."
 
       - alert: HapaxSecurityNotReloaded
         expr: hapax_security_reload_failed == 1
@@ -232,4 +232,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "anyone who can reach a port of {{ $labels.instance }} may read and change everything"
-          action: "security.open is set. Switch certificates on: docs/security.md."
+          action: "security.open is set. Switch certificates on: docs/operating/security.md."

@@ -333,14 +333,14 @@ tests:
           - exp_labels: {severity: page, job: hapax, instance: a}
             exp_annotations:
               summary: "a belongs to a second cluster, which has stopped: its keys may have run twice"
-              action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/cluster.md."
+              action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/operating/cluster.md."
       - alertname: HapaxTwoClustersServe
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: page, job: hapax, instance: b}
             exp_annotations:
               summary: "b has met another cluster with its cluster.id that has not stopped: keys can run twice"
-              action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/cluster.md."
+              action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/operating/cluster.md."
       - alertname: HapaxGatewayDown
         eval_time: 3m
         exp_alerts:
@@ -365,7 +365,7 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, instance: a, certificate: own}
             exp_annotations:
               summary: "a certificate (own) on a ends in 29d 23h 56m 0s"
-              action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/security.md."
+              action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/operating/security.md."
       - {alertname: HapaxSecurityNotReloaded, eval_time: 6m, exp_alerts: []}
       - alertname: HapaxSecurityNotReloaded
         eval_time: 8m
@@ -387,7 +387,7 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, instance: a}
             exp_annotations:
               summary: "anyone who can reach a port of a may read and change everything"
-              action: "security.open is set. Switch certificates on: docs/security.md."
+              action: "security.open is set. Switch certificates on: docs/operating/security.md."
 
   - name: missing replicas, moves and a pause are alerted only if they last, whichever node leads
     interval: 30s
@@ -418,7 +418,7 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, shard: "3"}
             exp_annotations:
               summary: "a move of shard 3 has not finished in 30 minutes"
-              action: "`hapax shard list` shows what the new replica lacks: see docs/cluster.md."
+              action: "`hapax shard list` shows what the new replica lacks: see docs/operating/cluster.md."
       - {alertname: HapaxPlannerPaused, eval_time: 119m, exp_alerts: []}
       - alertname: HapaxPlannerPaused
         eval_time: 121m

@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-PAGES = [HERE / "python/README.md", HERE / "typescript/README.md", HERE.parents[1] / "docs/languages.md"]
+PAGES = [HERE / "python/README.md", HERE / "typescript/README.md", HERE.parents[1] / "docs/guides/any-language.md"]
 RUNS = {
     "python": [sys.executable, "-"],
     "js": ["node", "--input-type=module", "-"],

@@ -25,7 +25,7 @@ const ACCESS_FILE: &str = "access.toml";
 /// The beginning of every new access table.
 const ACCESS_HEAD: &str = "\
 # Roles of clients; the same file on all nodes, reloaded every 5 s. It contains no secrets: keep it under version control.
-# Each role has a list of scopes: TENANT, TENANT:OPERATION or TENANT:START*; '*' alone means everything. See docs/security.md.
+# Each role has a list of scopes: TENANT, TENANT:OPERATION or TENANT:START*; '*' alone means everything. See docs/operating/security.md.
 #
 # [clients.payments]
 # caller = [\"acme:payments.*\"]     # claims, completes, releases

@@ -67,7 +67,7 @@ impl Authority {
     pub fn open(certificate: &str, key: &str) -> Result<Self, AuthorityError> {
         let foreign = || CredentialsError::Content {
             file: "ca.crt",
-            why: "was not made by hapax cert init; let your own authority sign the names in docs/security.md"
+            why: "was not made by hapax cert init; let your own authority sign the names in docs/operating/security.md"
                 .to_owned(),
         };
         let found = certificates("ca.crt", certificate.as_bytes())?;

@@ -301,9 +301,9 @@ async fn hostile_input(api: &Api) -> Result<()> {
     Ok(())
 }
 
-/// The example of docs/http.md, as it stands there, run twice.
+/// The example of docs/guides/http.md, as it stands there, run twice.
 async fn the_page_runs(api: &Api) -> Result<()> {
-    let page = include_str!("../../../docs/http.md");
+    let page = include_str!("../../../docs/guides/http.md");
     let example = page.split("```python\n").nth(1).and_then(|rest| rest.split("```").next());
     let example = example.context("no example")?.replace("127.0.0.1:7431", &api.0.api_addr(0));
     for _ in 0..2 {
@@ -315,7 +315,7 @@ async fn the_page_runs(api: &Api) -> Result<()> {
             .stderr(Stdio::piped())
             .kill_on_drop(true);
         let Ok(mut python) = command.spawn() else {
-            note!("python3 is not there: the example of docs/http.md was not run");
+            note!("python3 is not there: the example of docs/guides/http.md was not run");
             return Ok(());
         };
         python.stdin.take().context("no input")?.write_all(example.as_bytes()).await?;

@@ -81,8 +81,8 @@ fn verification_covers_every_property() {
 
 #[test]
 fn decisions_are_numbered_and_listed() {
-    let index = fs::read_to_string(root().join("docs/decisions/README.md")).unwrap();
-    let mut pages = files(&["docs/decisions"], ".md");
+    let index = fs::read_to_string(root().join("docs/internals/decisions/README.md")).unwrap();
+    let mut pages = files(&["docs/internals/decisions"], ".md");
     pages.retain(|page| !page.path.ends_with("README.md"));
     let mut breaches = Vec::new();
     for (number, page) in (1..).zip(&pages) {
@@ -116,7 +116,7 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
 #[test]
 fn operations_names_every_metric_that_there_is_and_no_other() {
     const FOLDERS: [&str; 3] = ["src/server/src/metrics", "src/server/src/security", "src/server/src/server"];
-    let text = fs::read_to_string(root().join("docs/operations.md")).unwrap();
+    let text = fs::read_to_string(root().join("docs/operating/deploy.md")).unwrap();
     let mut made = BTreeSet::new();
     for source in files(&FOLDERS, ".rs").iter().filter(|source| source.is_product()) {
         made.extend(
@@ -141,7 +141,7 @@ fn is_metric(word: &str) -> bool {
 
 #[test]
 fn operations_names_every_field_of_the_configuration() {
-    let text = fs::read_to_string(root().join("docs/operations.md")).unwrap();
+    let text = fs::read_to_string(root().join("docs/operating/deploy.md")).unwrap();
     let schema = fs::read_to_string(root().join("src/server/src/config/schema.rs")).unwrap();
     let fields = schema.lines().filter_map(|line| line.strip_prefix("    pub ")?.split(':').next());
     let fields: Vec<&str> = fields.filter(|field| !field.contains(' ')).collect();
@@ -152,7 +152,7 @@ fn operations_names_every_field_of_the_configuration() {
 
 #[test]
 fn gateway_names_its_fields_and_metrics() {
-    let text = fs::read_to_string(root().join("docs/gateway.md")).unwrap();
+    let text = fs::read_to_string(root().join("docs/guides/gateway.md")).unwrap();
     let read = |file: &str| fs::read_to_string(root().join("src/server/src/gateway").join(file)).unwrap();
     let (schema, metrics) = (read("config.rs"), read("metrics.rs"));
     // `match` is a keyword, and `routes` is written `[[route]]`.
@@ -167,7 +167,7 @@ fn gateway_names_its_fields_and_metrics() {
 
 #[test]
 fn policies_names_every_field_of_a_policy() {
-    let text = fs::read_to_string(root().join("docs/policies.md")).unwrap();
+    let text = fs::read_to_string(root().join("docs/guides/policies.md")).unwrap();
     let source = fs::read_to_string(root().join("src/core/src/policy.rs")).unwrap();
     let policy =
         source.split("pub struct Policy {").nth(1).and_then(|rest| rest.split("\n}").next()).unwrap();

@@ -121,7 +121,7 @@ pub enum FormationError {
     /// The log is empty although the cluster was formed.
     #[error(
         "the log is empty although this node was in the cluster: a part of the data directory was wiped. If the other \
-         nodes serve, wipe all of it to let this one join as a new one; otherwise keep it, and see docs/backup.md"
+         nodes serve, wipe all of it to let this one join as a new one; otherwise keep it, and see docs/operating/backup.md"
     )]
     LogWiped,
     /// There are replicas, but nothing says where they belong.

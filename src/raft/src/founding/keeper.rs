@@ -59,7 +59,7 @@ impl Inner {
         Some(format!(
             "this is a second cluster with this cluster.id (founding {}), and has stopped for the one{at} (founding {}). Its \
              data is kept. Its keys may have run twice: list them with `hapax list --cluster {addr} --tenant TENANT`. Then \
-             wipe its nodes, or choose it with `hapax init --keep`: see \"Two clusters\" in docs/cluster.md",
+             wipe its nodes, or choose it with `hapax init --keep`: see \"Two clusters\" in docs/operating/cluster.md",
             own.id(),
             winner.rank.founding.id,
         ))
@@ -74,7 +74,7 @@ impl Inner {
         self.rivals.retain(|_, (_, met)| met.elapsed() < RIVAL_TIMEOUT);
         let text = format!(
             "{} at {} serves another cluster with this cluster.id (founding {}), and grants the same keys: see \"Two \
-             clusters\" in docs/cluster.md",
+             clusters\" in docs/operating/cluster.md",
             peer.name.escape_debug(),
             peer.peer_addr.escape_debug(),
             rival.id()

@@ -157,7 +157,7 @@ impl Lives {
              of it: other nodes know of start {} with {} writes, here is start {} with {}. Taking part would \
              run again what was completed. Put the newest data directory back; if it is lost, wipe this one \
              and start the node again, unless it has the only replica of a shard \
-             (see \"A data directory from the past\" in docs/operations.md)",
+             (see \"A data directory from the past\" in docs/operating/deploy.md)",
             self.me, seen.start, seen.written, here.start, here.written
         ))
     }

@@ -31,7 +31,7 @@ const RESTART_LONGEST: Duration = Duration::from_secs(10);
 const OUTVOTED: &str =
     "its digest differed from that of its peers; its records are being replaced with theirs";
 const UNDECIDED: &str =
-    "replicas differ and no majority agrees: see \"Digests differ\" in docs/operations.md";
+    "replicas differ and no majority agrees: see \"Digests differ\" in docs/operating/deploy.md";
 
 /// The trouble of a replica that is a quorum by itself: peers cannot keep a copy of it from granting keys.
 const DISPLACED: &str = "it is the only voter, and waits until the other process of this node has ended; \

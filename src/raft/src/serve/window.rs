@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 /// How long a tenant counts as active; also the period of the shortest round trip.
 const PERIOD: Duration = Duration::from_secs(10);
-/// The smallest share. A lower one costs throughput and no longer shortens the wait of others (docs/performance.md).
+/// The smallest share. A lower one costs throughput and no longer shortens the wait of others (docs/operating/performance.md).
 const SHARE_MIN: usize = 24;
 /// The commands that a shard handles at least.
 const COMMANDS_PER_MS: u128 = 24;

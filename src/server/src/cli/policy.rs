@@ -27,7 +27,7 @@ Examples:
   hapax policy diff policies.toml
   hapax policy set policies.toml --replaces 1
 
-With TLS, all of these need the role admin for the tenant .cluster. See docs/policies.md.")]
+With TLS, all of these need the role admin for the tenant .cluster. See docs/guides/policies.md.")]
 pub(super) struct PolicyArgs {
     #[command(subcommand)]
     command: PolicyCommand,

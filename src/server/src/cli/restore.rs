@@ -20,7 +20,7 @@ const BEHIND_MAX_MS: u64 = 60_000;
 /// What an operator must know after records may have been lost.
 pub(super) const LOST_WORK: &str = "\
 warning: a key whose record was lost is granted again, unless its claim says when it was first sent (first_sent).
-  Reconcile with your own records before callers retry: see docs/backup.md.
+  Reconcile with your own records before callers retry: see docs/operating/backup.md.
 ";
 
 /// Other systems are restored on every node.

@@ -74,7 +74,7 @@ impl VerifyDataArgs {
         let mut report = Report { screen, shards: Vec::new(), damaged: 0 };
         let advice = if ["identity", "log", "records"].iter().any(|name| self.dir.join(name).exists()) {
             self.data_dir(&mut report)?;
-            "a node replaces them from other replicas, if there are any; see docs/operations.md"
+            "a node replaces them from other replicas, if there are any; see docs/operating/deploy.md"
         } else {
             let backup = Backup::at(&self.dir);
             for file in backup.open()?.0.shards {

@@ -23,7 +23,7 @@ const ADVICE: &str = "Create certificates for all nodes, once:
   copy pki/NODE to each node as the directory security next to its configuration file, and add to that file:
     [security]
     dir = \"security\"
-  See docs/security.md. Without it, anyone who can reach a port can read and change everything. If that is intended, set
+  See docs/operating/security.md. Without it, anyone who can reach a port can read and change everything. If that is intended, set
   security.open = true.";
 
 impl Config {

@@ -148,7 +148,7 @@ impl Config {
 }
 
 /// Sets the default number of shards to the number of nodes: each node then leads one, and concurrent commands are
-/// spread over as few log entries as possible. For measurements see docs/performance.md.
+/// spread over as few log entries as possible. For measurements see docs/operating/performance.md.
 fn fill_shards(table: &mut Table) {
     let Some(Value::Table(cluster)) = table.get_mut("cluster") else { return };
     if let Some(Value::Array(nodes)) = cluster.get("nodes")

@@ -264,7 +264,7 @@ impl Default for ApiSection {
     }
 }
 
-/// Authentication and access control; see docs/security.md.
+/// Authentication and access control; see docs/operating/security.md.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SecuritySection {

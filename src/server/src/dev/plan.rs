@@ -192,7 +192,7 @@ impl Plan {
              hapax run jobs.hello today -- echo hello\n  \
              hapax status\n  \
              {curl} {scheme}://{http}/metrics\n\n\
-             or from any language (docs/http.md):\n{nodes}  \
+             or from any language (docs/guides/http.md):\n{nodes}  \
              {curl} {scheme}://{api}/v1/claim --json \
              '{{\"operation\":\"payments.charge\",\"key\":\"order-992\",\"request\":{{\"amount\":1234}}}}'\n\n\
              (hapax is {program})\nCtrl-C ends it; the data stays in {}",

@@ -106,7 +106,7 @@ pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> 
     if !serving.is_empty() || survey.has_earlier_version {
         let unused = others
             .iter()
-            .map(|it| format!("not a part of it: {it}; see \"Two clusters\" in docs/cluster.md"));
+            .map(|it| format!("not a part of it: {it}; see \"Two clusters\" in docs/operating/cluster.md"));
         return Ok(Step::Done {
             id: serving.first().map(|it| it.id),
             warnings: unused.chain(silent).collect(),
@@ -130,7 +130,7 @@ pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> 
 fn several(what: &str, clusters: &[Cluster<'_>]) -> String {
     format!(
         "{what}:\n{}\nnext: choose one with `hapax init --keep ID`, and start the other nodes with empty data directories; see \
-         \"Two clusters\" in docs/cluster.md",
+         \"Two clusters\" in docs/operating/cluster.md",
         list(clusters)
     )
 }

@@ -36,7 +36,7 @@ pub fn of_node(node: &Node) -> Families {
     families.single(Kind::Gauge, "hapax_waiters", "Callers waiting for another caller's run to end", waiters);
     let format = float(node.context().links.format().into());
     let help =
-        "The newest command format that all nodes are known to support; see docs/operations.md on upgrades";
+        "The newest command format that all nodes are known to support; see docs/operating/deploy.md on upgrades";
     families.single(Kind::Gauge, "hapax_command_format", help, format);
     let changes = float(*node.table_changes().borrow());
     let help = "Leader changes seen by this node's replicas";

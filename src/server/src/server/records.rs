@@ -73,7 +73,7 @@ pub(super) async fn open(
                     let dir = place.dir.display();
                     bail!(
                         "{error}. No other node has its data, so {dir} is left unchanged: see \"Damaged records\" in \
-                         docs/operations.md"
+                         docs/operating/deploy.md"
                     );
                 }
                 if !wanted.is_empty() {
@@ -168,7 +168,7 @@ impl<'a> Place<'a> {
         {
             bail!(
                 "the records of shard {} are unreadable: {error}. No other node has them, so {} is left unchanged: see \
-                 \"Damaged records\" in docs/operations.md",
+                 \"Damaged records\" in docs/operating/deploy.md",
                 id.shard,
                 self.dir.display()
             );
