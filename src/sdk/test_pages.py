@@ -8,7 +8,15 @@ import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-PAGES = [HERE / "python/README.md", HERE / "typescript/README.md", HERE.parents[1] / "docs/guides/any-language.md"]
+GUIDES = HERE.parents[1] / "docs/guides"
+#: Each page, and the language in which it must have an example.
+PAGES = {
+    HERE / "python/README.md": "python",
+    HERE / "typescript/README.md": "js",
+    GUIDES / "python.md": "python",
+    GUIDES / "typescript.md": "js",
+    GUIDES / "any-language.md": "sh",
+}
 RUNS = {
     "python": [sys.executable, "-"],
     "js": ["node", "--input-type=module", "-"],
@@ -24,11 +32,11 @@ class Pages(unittest.TestCase):
                 if language not in RUNS:
                     continue
                 ran.add((page, language))
-                with self.subTest(page=page.name, example=example.splitlines()[0]):
+                with self.subTest(page=str(page.relative_to(HERE.parents[1])), example=example.splitlines()[0]):
                     first, second = (self.run_example(language, example) for _ in range(2))
                     self.assertTrue(first)
                     self.assertNotIn("charging", second)
-        self.assertEqual(len(ran), 4, "an example of each kind")
+        self.assertEqual(ran, set(PAGES.items()), "each page has examples in its language")
 
     def run_example(self, language: str, example: str) -> str:
         example = example.replace("http://127.0.0.1:7431", os.environ["HAPAX_NODES"])
