@@ -1,4 +1,5 @@
-# What a person should look at. `page` needs somebody now, `ticket` can wait for the morning.
+# Severity `page` needs a person at once, and `ticket` can wait for the morning. `runbook` names the page to follow, from the root
+# of the repository.
 groups:
   - name: hapax-alerts
     rules:
@@ -8,9 +9,10 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          action: "One node of three may be away; start it again, or replace it before another one fails."
+          action: "One node of three may be down; start it again, or replace it before another one fails."
+          runbook: docs/runbooks/node-down.md
 
-      # Their shards have no series left that could tell.
+      # A shard whose nodes are all down has no series left, so no other alert covers it.
       - alert: HapaxMajorityDown
         expr: count by (job) (up{job="hapax"} == 0) > 0.5 * count by (job) (up{job="hapax"})
         for: 30s
@@ -18,13 +20,15 @@ groups:
         annotations:
           summary: "{{ $value }} nodes do not answer, more than half: keys are refused"
           action: "Start them again: a majority of each shard's replicas is enough."
+          runbook: docs/runbooks/shard-without-leader.md
 
       - alert: HapaxSecondCluster
         expr: hapax_founding_stopped == 1
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} belongs to a second cluster, which has stopped: its keys may have run twice"
-          action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/operating/cluster.md."
+          action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it."
+          runbook: docs/runbooks/two-clusters.md
 
       - alert: HapaxTwoClustersServe
         expr: hapax_founding_rivals > 0
@@ -32,7 +36,8 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has met another cluster with its cluster.id that has not stopped: keys can run twice"
-          action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/operating/cluster.md."
+          action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`."
+          runbook: docs/runbooks/two-clusters.md
 
       - alert: HapaxShardWithoutLeader
         expr: max by (job, shard) (hapax_shard_leader) == 0
@@ -41,6 +46,7 @@ groups:
         annotations:
           summary: "shard {{ $labels.shard }} has no leader: its keys are refused"
           action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
+          runbook: docs/runbooks/shard-without-leader.md
 
       - alert: HapaxShardShortOfReplicas
         expr: max by (job, shard) (max_over_time(hapax_shard_replicas_missing[1m])) > 0
@@ -49,6 +55,7 @@ groups:
         annotations:
           summary: "shard {{ $labels.shard }} has had too few replicas for 20 minutes"
           action: "See `hapax shard list`. Start the missing node or add one; `hapax cluster show` says whether repairs are paused."
+          runbook: docs/runbooks/replicas-missing.md
 
       - alert: HapaxMoveStuck
         expr: max by (job, shard) (hapax_shard_moving) == 1
@@ -56,7 +63,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a move of shard {{ $labels.shard }} has not finished in 30 minutes"
-          action: "`hapax shard list` shows what the new replica lacks: see docs/operating/cluster.md."
+          action: "`hapax shard list` shows what the new replica lacks."
+          runbook: docs/runbooks/move-stuck.md
 
       - alert: HapaxPlannerPaused
         expr: max by (job) (hapax_planner_paused) == 1
@@ -65,6 +73,7 @@ groups:
         annotations:
           summary: "the cluster is paused: lost and damaged replicas are not replaced"
           action: "Run `hapax cluster set --paused false` when the maintenance is over."
+          runbook: docs/runbooks/cluster-paused.md
 
       - alert: HapaxReplicaStopped
         expr: hapax_shards_stopped > 0
@@ -73,13 +82,15 @@ groups:
         annotations:
           summary: "{{ $value }} replicas on {{ $labels.instance }} do not run"
           action: "See /readyz and the log of the node for the reason of each."
+          runbook: docs/runbooks/replica-stopped.md
 
       - alert: HapaxReplicaQuarantined
         expr: hapax_log_quarantined_groups > 0
         labels: {severity: page}
         annotations:
           summary: "the log of {{ $labels.instance }} is damaged: {{ $value }} replicas take no part"
-          action: "Replace the node under a new id; check its disk first. Never copy the directory back."
+          action: "Check its disk. The cluster replaces these replicas after a minute. Never copy a directory over this one."
+          runbook: docs/runbooks/replica-quarantined.md
 
       - alert: HapaxClaimsInDoubt
         expr: hapax:claims_in_doubt > 0 and hapax:claims_in_doubt_oldest_age_seconds > 300
@@ -87,13 +98,15 @@ groups:
         annotations:
           summary: "{{ $value }} claims may have happened, and wait to be resolved"
           action: "`hapax list --state in_doubt --tenant TENANT` (with all tenants below it), find out what happened, `hapax resolve`."
+          runbook: docs/runbooks/claim-in-doubt.md
 
       - alert: HapaxClaimInDoubtForLong
         expr: hapax:claims_in_doubt_oldest_age_seconds > 3600
         labels: {severity: page}
         annotations:
           summary: "a claim is in doubt for {{ $value | humanizeDuration }}"
-          action: "Whoever waits for it gets no answer until it is resolved."
+          action: "Its caller gets no result until it is resolved: find out what happened, then `hapax resolve`."
+          runbook: docs/runbooks/claim-in-doubt.md
 
       - alert: HapaxSyncSlow
         expr: hapax:log_sync_duration_seconds:p99 > 0.1
@@ -102,6 +115,7 @@ groups:
         annotations:
           summary: "one sync in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           action: "Every acknowledged write waits for a sync: look at the disk and at what shares it."
+          runbook: docs/runbooks/disk-slow.md
 
       - alert: HapaxDiskAlmostFull
         expr: hapax_disk_free_bytes < 4 * hapax_disk_reserve_bytes + hapax_disk_merge_bytes
@@ -109,7 +123,8 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanize1024 }}B are free on {{ $labels.instance }}"
-          action: "Below hapax_disk_reserve_bytes + hapax_disk_merge_bytes it takes no new claims and leads nothing: make room."
+          action: "Below hapax_disk_reserve_bytes + hapax_disk_merge_bytes it takes no new claims and leads nothing: free space."
+          runbook: docs/runbooks/disk-full.md
 
       - alert: HapaxNodeTakesNoClaims
         expr: hapax_can_lead == 0
@@ -117,7 +132,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.instance }} takes no new claims: other nodes lead its shards"
-          action: "See /readyz: make room, or look at why the disk stands still, before another node is in the same state."
+          action: "See /readyz: free space, or find out why the disk has stalled, before another node is in the same state."
+          runbook: docs/runbooks/disk-full.md
 
       - alert: HapaxNoNodeTakesClaims
         expr: max by (job) (hapax_can_lead) == 0
@@ -125,7 +141,8 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "no node's disk takes new claims: they are refused"
-          action: "Make room on the nodes. What is running can still be completed, for a while."
+          action: "Free space on the nodes. What is running can still be completed, for a while."
+          runbook: docs/runbooks/disk-full.md
 
       - alert: HapaxSettingsDiffer
         expr: max by (job, setting) (hapax_settings_differ) > 0
@@ -133,7 +150,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "nodes have different {{ $labels.setting }}: which one counts changes with the leaders"
-          action: "Compare `hapax server --dump-config` of the nodes, and finish the change or take it back."
+          action: "Compare `hapax server --dump-config` of the nodes, and finish the change or undo it."
+          runbook: docs/runbooks/settings-differ.md
 
       - alert: HapaxErrors
         expr: hapax:error:ratio5m > 0.05
@@ -142,6 +160,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of all operations end with an error"
           action: "See hapax_errors_total by code."
+          runbook: docs/runbooks/error-rate-high.md
 
       - alert: HapaxReplicationLag
         expr: hapax_shard_replication_lag_entries > 10000
@@ -149,7 +168,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a replica of shard {{ $labels.shard }} lacks {{ $value }} entries"
-          action: "It is away or slow; until it is back the shard can lose one replica less."
+          action: "It is down or slow; until it has caught up, the shard tolerates one failure fewer."
+          runbook: docs/runbooks/replication-lag.md
 
       - alert: HapaxUnlikeItsHistory
         expr: hapax_anomaly_active == 1
@@ -158,6 +178,7 @@ groups:
         annotations:
           summary: "the share of {{ $labels.signal }} on {{ $labels.instance }} is unlike its own history"
           action: "mismatch: a client reuses keys. takeover: workers die or leases are too short. fenced: holders outlive their leases."
+          runbook: docs/runbooks/anomaly-active.md
 
       - alert: HapaxShouldNotHappen
         expr: increase(hapax_node_anomalies_total[15m]) > 0
@@ -165,6 +186,7 @@ groups:
         annotations:
           summary: "{{ $labels.what }} on {{ $labels.instance }}"
           action: "See the node's log for the shard and the reason."
+          runbook: docs/runbooks/internal-fault.md
 
       - alert: HapaxConflictWithResolve
         expr: increase(hapax_events_total{event=~"conflict_with_resolve|complete_after_resolve"}[15m]) > 0
@@ -172,6 +194,7 @@ groups:
         annotations:
           summary: "a holder completed a claim that a person had already resolved"
           action: "The resolution may have been wrong: compare it with what the holder says."
+          runbook: docs/runbooks/outcome-after-resolve.md
 
       # The other alerts of a gateway are silent while it is not scraped.
       - alert: HapaxGatewayDown
@@ -181,6 +204,7 @@ groups:
         annotations:
           summary: "the gateway {{ $labels.instance }} does not answer"
           action: "Start it again, or set `metrics` in its configuration to an address that Prometheus reaches."
+          runbook: docs/runbooks/gateway-down.md
 
       - alert: HapaxGatewayUnprotected
         expr: sum by (job, outcome) (increase(hapax_gateway_requests_total{outcome=~"unprotected|unmatched"}[10m])) > 0
@@ -188,6 +212,7 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} requests with a key ran unprotected in ten minutes ({{ $labels.outcome }})"
           action: "Their retries run again. unmatched: no route of the gateway has their path, see its log. unprotected: the cluster did not answer."
+          runbook: docs/runbooks/gateway-unprotected.md
 
       - alert: HapaxGatewayWithoutCluster
         expr: hapax_gateway_cluster_up == 0
@@ -196,20 +221,23 @@ groups:
         annotations:
           summary: "the gateway {{ $labels.instance }} reaches no node: requests with a key are refused"
           action: "See `hapax status`, the network between them, and `cluster` in the gateway's configuration."
+          runbook: docs/runbooks/gateway-without-cluster.md
 
       - alert: HapaxCertificateEnds
         expr: hapax_certificate_expires_seconds < 30 * 86400
         labels: {severity: ticket}
         annotations:
           summary: "a certificate ({{ $labels.certificate }}) on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/operating/security.md."
+          action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart."
+          runbook: docs/runbooks/certificate-expires.md
 
       - alert: HapaxCertificateEndsSoon
         expr: hapax_certificate_expires_seconds < 7 * 86400
         labels: {severity: page}
         annotations:
           summary: "a certificate ({{ $labels.certificate }}) on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          action: "After its own certificate ends no peer and no client talks to the node. Renew it now: docs/operating/security.md."
+          action: "After its own certificate expires, no peer and no client talks to the node. Renew it now."
+          runbook: docs/runbooks/certificate-expires.md
 
       - alert: HapaxSecurityNotReloaded
         expr: hapax_security_reload_failed == 1
@@ -217,7 +245,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} cannot use its security directory as it is: earlier certificates and grants are in force"
-          action: "See its log for the file at fault. Until it is fixed, nobody who was removed is locked out there."
+          action: "See its log for the file at fault. Until it is fixed, removed clients still have access there."
+          runbook: docs/runbooks/security-reload-failed.md
 
       - alert: HapaxAuditFails
         expr: hapax_audit_failed == 1
@@ -225,6 +254,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its audit log: resolve, forget and list are refused there"
           action: "Free space in audit.dir, or replace its disk. The node goes on by itself within 10 s."
+          runbook: docs/runbooks/audit-log-fails.md
 
       - alert: HapaxOpen
         expr: hapax_security_open == 1
@@ -232,4 +262,5 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "anyone who can reach a port of {{ $labels.instance }} may read and change everything"
-          action: "security.open is set. Switch certificates on: docs/operating/security.md."
+          action: "security.open is set. Turn on certificates."
+          runbook: docs/runbooks/security-open.md

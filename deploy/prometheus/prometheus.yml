@@ -19,7 +19,7 @@ scrape_configs:
     static_configs:
       - targets: ["10.0.0.1:7421", "10.0.0.2:7421", "10.0.0.3:7421"]
     relabel_configs:
-      # An address says little; the node's name is what everything else shows.
+      # Label each target with its node's name, which logs and commands show.
       - source_labels: [__address__]
         regex: 10\.0\.0\.(\d+):\d+
         target_label: node

@@ -1,11 +1,10 @@
-# What is asked most often, computed once. All sums are over nodes: each operation and each event is
-# counted on one node only, the leader of its shard.
+# Common queries, computed once. Sums over nodes are exact: only one node counts each operation and each event.
 groups:
   - name: hapax-operations
     rules:
       - record: hapax:operations:rate5m
         expr: sum by (job, verb, reply) (rate(hapax_operations_total[5m]))
-      # Of the claims that were answered with what became of the key, how many ran already.
+      # The share of claims whose key had already run, among those answered without an error.
       - record: hapax:hit:ratio5m
         expr: >
           sum by (job) (rate(hapax_operations_total{verb="claim", reply=~"replayed|spent"}[5m]))
@@ -25,7 +24,7 @@ groups:
     rules:
       - record: hapax:events:rate5m
         expr: sum by (job, event) (rate(hapax_events_total[5m]))
-      # Second calls that came while the first still ran: where no other store helps.
+      # Duplicates that arrived while the first call was still running.
       - record: hapax:concurrent_duplicates:rate5m
         expr: sum by (job) (rate(hapax_events_total{event="duplicate_in_flight"}[5m]))
       - record: hapax:mismatch:ratio5m
@@ -48,7 +47,7 @@ groups:
 
   - name: hapax-state
     rules:
-      # On a shard's leader only, so the largest of what nodes say is what holds now.
+      # Only a shard's leader reports these, so take the maximum over the nodes.
       - record: hapax:claims_in_doubt
         expr: sum by (job) (max by (job, shard) (hapax_claims_in_doubt))
       - record: hapax:claims_in_doubt_oldest_age_seconds

@@ -37,6 +37,7 @@ tests:
             exp_annotations:
               summary: "46.15% of all operations end with an error"
               action: "See hapax_errors_total by code."
+              runbook: docs/runbooks/error-rate-high.md
 
   - name: without traffic there is no ratio and no alert
     interval: 15s
@@ -78,7 +79,7 @@ tests:
         exp_samples:
           - {labels: 'hapax:prevented_value_minor_units:increase1d{job="hapax", currency="EUR"}', value: 144000}
 
-  - name: a shard without a leader on any node is told, one that changed its leader is not
+  - name: a shard without a leader on any node alerts, one that changed its leader does not
     interval: 15s
     input_series:
       - {series: 'hapax_shard_leader{job="hapax", instance="a", shard="1"}', values: "1x8 0x12"}
@@ -94,8 +95,9 @@ tests:
             exp_annotations:
               summary: "shard 1 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
+              runbook: docs/runbooks/shard-without-leader.md
 
-  # As the survivor tells it: the shard that it led has no quorum, and it hears from no other leader.
+  # As the survivor reports it: the shard that it led has no quorum, and it hears from no other leader.
   - name: two of three nodes are dead
     interval: 15s
     input_series:
@@ -116,10 +118,12 @@ tests:
             exp_annotations:
               summary: "shard 1 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
+              runbook: docs/runbooks/shard-without-leader.md
           - exp_labels: {severity: page, job: hapax, shard: "2"}
             exp_annotations:
               summary: "shard 2 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
+              runbook: docs/runbooks/shard-without-leader.md
       - alertname: HapaxMajorityDown
         eval_time: 4m
         exp_alerts:
@@ -127,6 +131,7 @@ tests:
             exp_annotations:
               summary: "2 nodes do not answer, more than half: keys are refused"
               action: "Start them again: a majority of each shard's replicas is enough."
+              runbook: docs/runbooks/shard-without-leader.md
 
   - name: disks that take no new claims, on one node and then on all
     interval: 15s
@@ -141,7 +146,8 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, instance: a}
             exp_annotations:
               summary: "the disk of a takes no new claims: other nodes lead its shards"
-              action: "See /readyz: make room, or look at why the disk stands still, before another node is in the same state."
+              action: "See /readyz: free space, or find out why the disk has stalled, before another node is in the same state."
+              runbook: docs/runbooks/disk-full.md
       - {alertname: HapaxNoNodeTakesClaims, eval_time: 4m, exp_alerts: []}
       - alertname: HapaxNoNodeTakesClaims
         eval_time: 8m
@@ -149,9 +155,10 @@ tests:
           - exp_labels: {severity: page, job: hapax}
             exp_annotations:
               summary: "no node's disk takes new claims: they are refused"
-              action: "Make room on the nodes. What is running can still be completed, for a while."
+              action: "Free space on the nodes. What is running can still be completed, for a while."
+              runbook: docs/runbooks/disk-full.md
 
-  - name: a change that goes from node to node is normal, one that stops halfway is told
+  - name: a change that goes from node to node is normal, one that stops halfway alerts
     interval: 1m
     input_series:
       - {series: 'hapax_settings_differ{job="hapax", instance="a", setting="timing"}', values: "0x2 1x10 0x28"}
@@ -165,9 +172,10 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, setting: policies}
             exp_annotations:
               summary: "nodes have different policies: which one counts changes with the leaders"
-              action: "Compare `hapax server --dump-config` of the nodes, and finish the change or take it back."
+              action: "Compare `hapax server --dump-config` of the nodes, and finish the change or undo it."
+              runbook: docs/runbooks/settings-differ.md
 
-  - name: claims in doubt are told after five minutes, and paged after an hour
+  - name: claims in doubt alert after five minutes, and page after an hour
     interval: 1m
     input_series:
       - {series: 'hapax_claims_in_doubt{job="hapax", instance="a", shard="1"}', values: "0 2x90"}
@@ -186,6 +194,7 @@ tests:
             exp_annotations:
               summary: "3 claims may have happened, and wait to be resolved"
               action: "`hapax list --state in_doubt --tenant TENANT` (with all tenants below it), find out what happened, `hapax resolve`."
+              runbook: docs/runbooks/claim-in-doubt.md
       - {alertname: HapaxClaimInDoubtForLong, eval_time: 50m, exp_alerts: []}
       - alertname: HapaxClaimInDoubtForLong
         # Not on the minute: whether an alert sees a recording rule's value of the same moment depends
@@ -195,7 +204,8 @@ tests:
           - exp_labels: {severity: page, job: hapax}
             exp_annotations:
               summary: "a claim is in doubt for 1h 2m 0s"
-              action: "Whoever waits for it gets no answer until it is resolved."
+              action: "Its caller gets no result until it is resolved: find out what happened, then `hapax resolve`."
+              runbook: docs/runbooks/claim-in-doubt.md
 
   - name: slow syncs, damaged logs and stopped replicas
     interval: 15s
@@ -224,13 +234,15 @@ tests:
             exp_annotations:
               summary: "one sync in a hundred on a takes 242.5ms"
               action: "Every acknowledged write waits for a sync: look at the disk and at what shares it."
+              runbook: docs/runbooks/disk-slow.md
       - alertname: HapaxReplicaQuarantined
         eval_time: 5m
         exp_alerts:
           - exp_labels: {severity: page, job: hapax, instance: a}
             exp_annotations:
               summary: "the log of a is damaged: 2 replicas take no part"
-              action: "Replace the node under a new id; check its disk first. Never copy the directory back."
+              action: "Check its disk. The cluster replaces these replicas after a minute. Never copy a directory over this one."
+              runbook: docs/runbooks/replica-quarantined.md
       - {alertname: HapaxReplicaStopped, eval_time: 3m, exp_alerts: []}
       - alertname: HapaxReplicaStopped
         eval_time: 6m
@@ -239,8 +251,9 @@ tests:
             exp_annotations:
               summary: "1 replicas on a do not run"
               action: "See /readyz and the log of the node for the reason of each."
+              runbook: docs/runbooks/replica-stopped.md
 
-  - name: a disk that fills is told before writes are refused
+  - name: a disk that fills alerts before writes are refused
     interval: 15s
     input_series:
       - {series: 'hapax_disk_free_bytes{job="hapax", instance="a"}', values: "2147483648x8 536870912x12"}
@@ -257,7 +270,8 @@ tests:
           - exp_labels: {severity: page, job: hapax, instance: a}
             exp_annotations:
               summary: "512MiB are free on a"
-              action: "Below hapax_disk_reserve_bytes + hapax_disk_merge_bytes it takes no new claims and leads nothing: make room."
+              action: "Below hapax_disk_reserve_bytes + hapax_disk_merge_bytes it takes no new claims and leads nothing: free space."
+              runbook: docs/runbooks/disk-full.md
 
   - name: anomalies and nodes that are away
     interval: 15s
@@ -274,13 +288,15 @@ tests:
             exp_annotations:
               summary: "the share of mismatch on a is unlike its own history"
               action: "mismatch: a client reuses keys. takeover: workers die or leases are too short. fenced: holders outlive their leases."
+              runbook: docs/runbooks/anomaly-active.md
       - alertname: HapaxNodeDown
         eval_time: 4m
         exp_alerts:
           - exp_labels: {severity: ticket, job: hapax, instance: a}
             exp_annotations:
               summary: "a does not answer"
-              action: "One node of three may be away; start it again, or replace it before another one fails."
+              action: "One node of three may be down; start it again, or replace it before another one fails."
+              runbook: docs/runbooks/node-down.md
       - {alertname: HapaxShouldNotHappen, eval_time: 1m, exp_alerts: []}
       - alertname: HapaxShouldNotHappen
         eval_time: 4m
@@ -289,8 +305,9 @@ tests:
             exp_annotations:
               summary: "jump_held on a"
               action: "See the node's log for the shard and the reason."
+              runbook: docs/runbooks/internal-fault.md
 
-  - name: a gateway that protects nothing, or has no cluster, is told
+  - name: a gateway that protects nothing, or has no cluster, alerts
     interval: 15s
     input_series:
       - series: 'hapax_gateway_requests_total{job="gateway", instance="a", outcome="unmatched"}'
@@ -309,6 +326,7 @@ tests:
             exp_annotations:
               summary: "40 requests with a key ran unprotected in ten minutes (unmatched)"
               action: "Their retries run again. unmatched: no route of the gateway has their path, see its log. unprotected: the cluster did not answer."
+              runbook: docs/runbooks/gateway-unprotected.md
       - alertname: HapaxGatewayWithoutCluster
         eval_time: 12m
         exp_alerts:
@@ -316,6 +334,7 @@ tests:
             exp_annotations:
               summary: "the gateway a reaches no node: requests with a key are refused"
               action: "See `hapax status`, the network between them, and `cluster` in the gateway's configuration."
+              runbook: docs/runbooks/gateway-without-cluster.md
 
   - name: a second cluster, and a gateway that is not scraped
     interval: 1m
@@ -333,14 +352,16 @@ tests:
           - exp_labels: {severity: page, job: hapax, instance: a}
             exp_annotations:
               summary: "a belongs to a second cluster, which has stopped: its keys may have run twice"
-              action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it. See Two clusters in docs/operating/cluster.md."
+              action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it."
+              runbook: docs/runbooks/two-clusters.md
       - alertname: HapaxTwoClustersServe
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: page, job: hapax, instance: b}
             exp_annotations:
               summary: "b has met another cluster with its cluster.id that has not stopped: keys can run twice"
-              action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`. See Two clusters in docs/operating/cluster.md."
+              action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`."
+              runbook: docs/runbooks/two-clusters.md
       - alertname: HapaxGatewayDown
         eval_time: 3m
         exp_alerts:
@@ -348,6 +369,7 @@ tests:
             exp_annotations:
               summary: "the gateway g does not answer"
               action: "Start it again, or set `metrics` in its configuration to an address that Prometheus reaches."
+              runbook: docs/runbooks/gateway-down.md
 
   - name: certificates, grants and the audit log
     interval: 1m
@@ -365,7 +387,8 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, instance: a, certificate: own}
             exp_annotations:
               summary: "a certificate (own) on a ends in 29d 23h 56m 0s"
-              action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart. See docs/operating/security.md."
+              action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart."
+              runbook: docs/runbooks/certificate-expires.md
       - {alertname: HapaxSecurityNotReloaded, eval_time: 6m, exp_alerts: []}
       - alertname: HapaxSecurityNotReloaded
         eval_time: 8m
@@ -373,7 +396,8 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, instance: a}
             exp_annotations:
               summary: "a cannot use its security directory as it is: earlier certificates and grants are in force"
-              action: "See its log for the file at fault. Until it is fixed, nobody who was removed is locked out there."
+              action: "See its log for the file at fault. Until it is fixed, removed clients still have access there."
+              runbook: docs/runbooks/security-reload-failed.md
       - alertname: HapaxAuditFails
         eval_time: 6m
         exp_alerts:
@@ -381,13 +405,15 @@ tests:
             exp_annotations:
               summary: "a cannot write its audit log: resolve, forget and list are refused there"
               action: "Free space in audit.dir, or replace its disk. The node goes on by itself within 10 s."
+              runbook: docs/runbooks/audit-log-fails.md
       - alertname: HapaxOpen
         eval_time: 65m
         exp_alerts:
           - exp_labels: {severity: ticket, job: hapax, instance: a}
             exp_annotations:
               summary: "anyone who can reach a port of a may read and change everything"
-              action: "security.open is set. Switch certificates on: docs/operating/security.md."
+              action: "security.open is set. Turn on certificates."
+              runbook: docs/runbooks/security-open.md
 
   - name: missing replicas, moves and a pause are alerted only if they last, whichever node leads
     interval: 30s
@@ -411,6 +437,7 @@ tests:
             exp_annotations:
               summary: "shard 3 has had too few replicas for 20 minutes"
               action: "See `hapax shard list`. Start the missing node or add one; `hapax cluster show` says whether repairs are paused."
+              runbook: docs/runbooks/replicas-missing.md
       - {alertname: HapaxMoveStuck, eval_time: 29m, exp_alerts: []}
       - alertname: HapaxMoveStuck
         eval_time: 31m
@@ -418,7 +445,8 @@ tests:
           - exp_labels: {severity: ticket, job: hapax, shard: "3"}
             exp_annotations:
               summary: "a move of shard 3 has not finished in 30 minutes"
-              action: "`hapax shard list` shows what the new replica lacks: see docs/operating/cluster.md."
+              action: "`hapax shard list` shows what the new replica lacks."
+              runbook: docs/runbooks/move-stuck.md
       - {alertname: HapaxPlannerPaused, eval_time: 119m, exp_alerts: []}
       - alertname: HapaxPlannerPaused
         eval_time: 121m
@@ -427,3 +455,4 @@ tests:
             exp_annotations:
               summary: "the cluster is paused: lost and damaged replicas are not replaced"
               action: "Run `hapax cluster set --paused false` when the maintenance is over."
+              runbook: docs/runbooks/cluster-paused.md
