@@ -1,37 +1,40 @@
 //! A node: starts its replicas, the router and the background tasks, and stops them again.
 
-use crate::call::{Call, Caller};
-use crate::config::NodeConfig;
-use crate::context::Context;
-use crate::env::Env;
-use crate::founding::watch as founding_watch;
-pub use crate::health::readiness::Readiness;
-use crate::health::{Health, readiness, watch as health_watch};
-use crate::lives::exchange;
-use crate::log_time::{clock_file, clock_file::ClockFile, poll};
-use crate::map::current::CurrentMap;
-use crate::map::edit::{EditError, edit, read_newest};
-use crate::map::{Change, Map, follow, join, moves, planner, repair, sites};
-use crate::observe::Observer;
-use crate::peer::acceptor::PeerAcceptor;
-use crate::peer::links::Links;
-use crate::placement::Placement;
-use crate::replica::halts::Halts;
-use crate::replica::{compare, followers, hand_over, heartbeats, quotas, scrub};
-use crate::replicas::Replicas;
+use crate::base::call::{Call, Caller};
+use crate::base::config::NodeConfig;
+use crate::base::current_map::CurrentMap;
+use crate::base::observe::Observer;
+use crate::base::placement::Placement;
+use crate::base::read_permits::ReadPermits;
+use crate::cluster::founding::watch as founding_watch;
+use crate::cluster::map_edit::{EditError, edit, read_newest};
+use crate::cluster::{join, map_follow, moves, planner, repair, sites, status};
+use crate::inbound::acceptor::PeerAcceptor;
+use crate::log_time::clock_file::{self, ClockFile};
 use crate::router::Router;
-use crate::serve::group_commit::GroupCommit;
-use crate::serve::payloads::Payloads;
-use crate::serve::read_permits::ReadPermits;
-use crate::status;
-use crate::stop::StopFlag;
+use crate::shard::consensus::halts::Halts;
+use crate::shard::context::Context;
+use crate::shard::health::Health;
+use crate::shard::replica::hand_over;
+use crate::shard::replica::replicas::Replicas;
+use crate::shard::serve::group_commit::GroupCommit;
+use crate::shard::serve::payloads::Payloads;
+pub use crate::shard::tasks::readiness::Readiness;
+use crate::shard::tasks::{
+    boot_exchange, clock_poll, compare_digests, count_quotas, followers, health_watch, heartbeats, readiness,
+    scrub,
+};
+use crate::transport::links::Links;
 use futures_util::future::join_all;
 use hapax_core::Access;
+use hapax_host::env::Env;
+use hapax_host::stop::StopFlag;
 use hapax_store::disk::Disk;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use hapax_wire::client::ShardTable;
 use hapax_wire::founding::Stage;
+use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::path::Path;
@@ -46,7 +49,7 @@ use tokio::time::{Instant, timeout};
 pub enum StartError {
     /// The policies break their rules.
     #[error(transparent)]
-    Policy(crate::map::MapError),
+    Policy(hapax_wire::map::MapError),
     /// The disk cannot read at the moment which replicas must not serve.
     #[error("cannot read which replicas were stopped: {0}")]
     Halts(std::io::Error),
@@ -126,11 +129,17 @@ impl Node {
         health_watch::look_at_disk(node.context(), Instant::now());
         node.acceptor.host().attach(&node.router);
         let map = node.map();
-        follow::start(node.replicas(), &map);
+        map_follow::start(node.replicas(), &map);
         node.context().founding.follow(&map, Stage::Running);
         node.start_tasks(map);
         let (context, host) = (Arc::clone(node.context()), Arc::clone(node.acceptor.host()));
-        crate::task::spawn(founding_watch::run(context, host, disk, dir.to_owned(), node.stop.subscribe()));
+        hapax_host::task::spawn(founding_watch::run(
+            context,
+            host,
+            disk,
+            dir.to_owned(),
+            node.stop.subscribe(),
+        ));
         Ok(node)
     }
 
@@ -138,25 +147,25 @@ impl Node {
     fn start_tasks(&self, map: Arc<Map>) {
         let (context, replicas, stop) = (self.context(), self.replicas(), || self.stop.subscribe());
         let (clocks, clock) = (Arc::clone(&context.clocks), Arc::clone(&context.env.clock));
-        crate::task::spawn(clock_file::run(clocks, clock, stop()));
+        hapax_host::task::spawn(clock_file::run(clocks, clock, stop()));
         let host = Arc::clone(self.acceptor.host());
-        crate::task::spawn(follow::run(Arc::clone(replicas), Arc::clone(&host), map, stop()));
-        crate::task::spawn(follow::ask_peers(Arc::clone(context), host, stop()));
-        crate::task::spawn(join::announce(Arc::clone(&self.router), stop()));
-        crate::task::spawn(moves::run(Arc::clone(&self.router), stop()));
-        crate::task::spawn(planner::run(Arc::clone(&self.router), stop()));
-        crate::task::spawn(repair::run(Arc::clone(&self.router), stop()));
-        crate::task::spawn(poll::run(Arc::clone(replicas), stop()));
-        crate::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));
-        crate::task::spawn(followers::confirm_idle(Arc::clone(replicas), stop()));
-        crate::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
-        crate::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
-        crate::task::spawn(exchange::run(Arc::clone(context), stop()));
-        crate::task::spawn(quotas::run(Arc::clone(replicas), stop()));
-        crate::task::spawn(scrub::run(Arc::clone(replicas), stop()));
-        crate::task::spawn(sites::run(Arc::clone(context), stop()));
+        hapax_host::task::spawn(map_follow::run(Arc::clone(replicas), Arc::clone(&host), map, stop()));
+        hapax_host::task::spawn(map_follow::ask_peers(Arc::clone(context), host, stop()));
+        hapax_host::task::spawn(join::announce(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(moves::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(planner::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(repair::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(clock_poll::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(followers::confirm_idle(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
+        hapax_host::task::spawn(boot_exchange::run(Arc::clone(context), stop()));
+        hapax_host::task::spawn(count_quotas::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(scrub::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(sites::run(Arc::clone(context), stop()));
         let every = Duration::from_millis(context.config.timing.maintain_ms);
-        crate::task::spawn(compare::run(Arc::clone(replicas), every, stop()));
+        hapax_host::task::spawn(compare_digests::run(Arc::clone(replicas), every, stop()));
     }
 
     /// Submits a client's calls; never blocks.
@@ -270,7 +279,7 @@ impl Node {
         self.stop.raise();
         self.replicas().stop_all().await;
         self.context().clocks.save(self.context().env.clock.as_ref());
-        exchange::last_round(self.context()).await;
+        boot_exchange::last_round(self.context()).await;
         self.acceptor.stop();
     }
 }

@@ -65,10 +65,12 @@ impl Authority {
     /// # Errors
     /// [`AuthorityError::Content`] if the certificate was not created by [`Authority::new`].
     pub fn open(certificate: &str, key: &str) -> Result<Self, AuthorityError> {
-        let foreign = || CredentialsError::Content {
+        let foreign = || {
+            CredentialsError::Content {
             file: "ca.crt",
             why: "was not made by hapax cert init; let your own authority sign the names in docs/operating/security.md"
                 .to_owned(),
+        }
         };
         let found = certificates("ca.crt", certificate.as_bytes())?;
         let parsed =

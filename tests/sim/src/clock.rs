@@ -4,7 +4,7 @@
 //! each loss of power; the wall clock drifts with it, is stepped, and may stand still. Timers do not
 //! drift: they are the simulation's own.
 
-use hapax_raft::env::{BootId, Clock};
+use hapax_host::env::{BootId, Clock};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 

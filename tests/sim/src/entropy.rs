@@ -6,7 +6,7 @@
 //! what libraries keep per thread begins again with it.
 
 use crate::random::Random;
-use hapax_raft::env::Entropy;
+use hapax_host::env::Entropy;
 use parking_lot::Mutex;
 use std::cell::RefCell;
 

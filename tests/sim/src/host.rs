@@ -4,8 +4,8 @@ use crate::machine::{End, Machine};
 use crate::plan::Plan;
 use crate::site::RESERVE_BYTES;
 use hapax_core::PolicyTable;
-use hapax_raft::config::Timing;
-use hapax_raft::map::Change;
+use hapax_raft::base::config::Timing;
+use hapax_wire::map::Change;
 use hapax_raft::node::Node;
 use hapax_server::config::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,

@@ -7,10 +7,10 @@
 //!
 //! What comes and goes between two looks is not seen.
 
-use hapax_raft::ids::ReplicaId;
-use hapax_raft::map::Map;
+use hapax_wire::ids::ReplicaId;
+use hapax_wire::map::Map;
 use hapax_raft::node::Node;
-use hapax_raft::replica::voters::Voters;
+use hapax_raft::shard::consensus::voters::Voters;
 use hapax_store::log::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -123,7 +123,7 @@ impl Invariants {
             // The log of a node that is down cannot be read; it is checked when the node is back.
             let Some(replica) = nodes.iter().find_map(|node| {
                 let replica = node.replicas().by_id(shard, id.replica)?;
-                Some(hapax_raft::status::group_stats(node.context(), &replica).status)
+                Some(hapax_raft::cluster::status::group_stats(node.context(), &replica).status)
             }) else {
                 continue;
             };

@@ -26,7 +26,7 @@ const ENDED: [&str; 3] = [
 ];
 /// What it logs when its data directory turns out to be old: none of its replicas runs from then on. Its last line says
 /// the same, without a time.
-const REFUSED: &str = "hapax_raft::lives: this data directory is older than what node";
+const REFUSED: &str = "hapax_raft::boot_record: this data directory is older than what node";
 /// What may lie between the clock of the history and that of the logs, and between what happens and its line.
 const SLACK_US: i64 = 1_000_000;
 /// A longer jump is that of a shard that never had an entry.
@@ -258,18 +258,18 @@ mod tests {
     #[test]
     fn the_lines_of_a_node_are_read() {
         let began = SystemTime::UNIX_EPOCH + Duration::from_secs(1_795_530_318);
-        let jumped = "2026-11-24T14:25:18.363655Z  INFO hapax_raft::replica::lead: log time goes on after a cold \
+        let jumped = "2026-11-24T14:25:18.363655Z  INFO hapax_raft::shard::replica::lead: log time goes on after a cold \
                       start shard=3 by_ms=1108 index=77";
         let jump = jump(jumped, began).unwrap();
         assert_eq!((jump.at_us, jump.shard, jump.by_ms, jump.index), (363_655, 3, 1108, 77));
-        let runs = "2026-11-24T14:25:17.900000Z  INFO hapax_raft::replica::state: the replica knows the log time shard=2";
+        let runs = "2026-11-24T14:25:17.900000Z  INFO hapax_raft::shard::consensus::state: the replica knows the log time shard=2";
         let runs = turn(runs, 1, began).unwrap().unwrap();
         assert_eq!((runs.at_us, runs.node, runs.shard, runs.runs), (-100_000, 1, Some(2), true));
-        let failed = "2026-11-24T14:25:19.000000Z ERROR hapax_raft::replica::supervisor: the replica failed and is restarted \
+        let failed = "2026-11-24T14:25:19.000000Z ERROR hapax_raft::shard::replica::supervisor: the replica failed and is restarted \
                       shard=2 why=\"the records are damaged\"";
         let failed = turn(failed, 1, began).unwrap().unwrap();
         assert_eq!((failed.at_us, failed.shard, failed.runs), (SECOND, Some(2), false));
-        let old = "2026-11-24T14:25:20.000000Z ERROR hapax_raft::lives: this data directory is older than what node 7 has \
+        let old = "2026-11-24T14:25:20.000000Z ERROR hapax_raft::boot_record: this data directory is older than what node 7 has \
                    acknowledged";
         let old = turn(old, 2, began).unwrap().unwrap();
         assert_eq!((old.at_us, old.node, old.shard, old.runs), (2 * SECOND, 2, None, false));

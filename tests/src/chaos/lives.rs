@@ -1,11 +1,11 @@
-//! What a node has heard of the lives of others, asked for as a peer would: see `hapax_raft::lives`.
+//! What a node has heard of the lives of others, asked for as a peer would: see `hapax_raft::boot_record`.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::BytesMut;
-use hapax_raft::ids::NodeId;
-use hapax_raft::peer::connection::{Introduction, dial, next_frame};
-use hapax_raft::security::Security;
+use hapax_raft::base::security::Security;
+use hapax_raft::transport::connection::{Introduction, dial, next_frame};
 use hapax_wire::ClusterId;
+use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Channel, Life, Lives, LivesAsk, PeerBody, PeerFrame};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;

@@ -1,7 +1,7 @@
 //! A wall clock that is wrong as ordered. The boot clock is the machine's: no kernel steps it.
 
 use super::faults::Faults;
-use hapax_raft::env::{BootId, Clock};
+use hapax_host::env::{BootId, Clock};
 use std::sync::Arc;
 use std::time::Instant;
 

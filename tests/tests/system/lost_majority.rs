@@ -2,7 +2,7 @@
 
 use crate::charges::{charge, granted};
 use anyhow::{Context as _, Result, ensure};
-use hapax_raft::replica::halts::{Halted, Halts};
+use hapax_raft::shard::consensus::halts::{Halted, Halts};
 use hapax_store::disk::RealDisk;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::load::{Caller, Load};

@@ -395,8 +395,8 @@ async fn http(cluster: &TestCluster, token: &str) -> Result<()> {
 
 /// The ports between nodes: a client's certificate opens none, and a node speaks for itself alone.
 async fn peers(cluster: &TestCluster) -> Result<()> {
-    use hapax_raft::peer::connection::{Introduction, dial};
-    use hapax_raft::security::{NoDenials, Security};
+    use hapax_raft::base::security::{NoDenials, Security};
+    use hapax_raft::transport::connection::{Introduction, dial};
     use hapax_wire::peer::Channel;
     let made = cluster.certificates()?;
     let id = u128::from_str_radix(cluster.id(), 16)?.to_be_bytes();
@@ -410,7 +410,7 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
     ] {
         let side = std::sync::Arc::new(tls(&made.of(own))?);
         let security = Security::new(side, hapax_core::Access::open(), std::sync::Arc::new(NoDenials));
-        let (cluster_id, node) = (hapax_wire::ClusterId(id), hapax_raft::ids::NodeId::from_u64(node));
+        let (cluster_id, node) = (hapax_wire::ClusterId(id), hapax_wire::ids::NodeId::from_u64(node));
         let me = Introduction {
             cluster: cluster_id,
             node,

@@ -5,8 +5,8 @@
 //! log held at its start. Once one replica has proved that, so has every replica that was started after it. A replica
 //! that can prove neither may have been running all the time behind a network partition, and counts as if it had.
 
-use crate::ids::ReplicaId;
 use hapax_store::log::LogPosition;
+use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::Begun;
 
 /// The replicas that were certainly started after the entry at `last`. Their uptimes were read within `read_ms`; boot

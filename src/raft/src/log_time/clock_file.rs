@@ -7,12 +7,12 @@
 //! not fail if it cannot be written. A write that does not end shows that the disk is stalled, even without calls
 //! ([`ClockFile::writes_for`]).
 
-use crate::atomic_file::Kind;
-use crate::env::{BootId, Clock, Env, blocking};
+use crate::base::atomic_file::Kind;
 use crate::log_time::stamp::{Anchor, ShardClock};
-use crate::stop::Stopping;
 use bincode::{Decode, Encode};
 use hapax_core::LogTime;
+use hapax_host::env::{BootId, Clock, Env, blocking};
+use hapax_host::stop::Stopping;
 use hapax_store::disk::Disk;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -184,7 +184,7 @@ pub async fn run(file: Arc<ClockFile>, clock: Arc<dyn Clock>, mut stop: Stopping
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::Entropy;
+    use hapax_host::env::Entropy;
     use hapax_store::disk::SimDisk;
     use std::sync::atomic::{AtomicU64, Ordering};
 

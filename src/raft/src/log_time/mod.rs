@@ -2,6 +2,5 @@
 
 pub mod begun;
 pub mod clock_file;
-pub mod poll;
 pub mod readings;
 pub mod stamp;

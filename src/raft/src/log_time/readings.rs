@@ -5,7 +5,7 @@
 //! fresh readings of a shard's voters. With a majority of correct clocks, it lies between two correct ones or below
 //! them. A clock that runs ahead never pulls it forward, which would expire records early.
 
-use crate::ids::NodeId;
+use hapax_wire::ids::NodeId;
 use std::collections::HashMap;
 
 /// How long a reading is valid, ms of boot time.

@@ -9,13 +9,13 @@
 //! A redirected call is not sent on if later calls on its address are still in flight or have gone on to another
 //! leader: it would arrive after them.
 
-use crate::call::{Call, Caller};
-use crate::ids::NodeId;
-use crate::peer::link::{ForwardNumber, ForwardStream};
-use crate::peer::link_error::LinkError;
+use crate::base::call::{Call, Caller};
 use crate::router::{Router, no_leader};
-use crate::serve::payloads::{self, Share};
+use crate::shard::serve::payloads::{self, Share};
+use crate::transport::link::{ForwardNumber, ForwardStream};
+use crate::transport::link_error::LinkError;
 use hapax_core::{Answer, ErrorCode, Refusal, Reply, Request};
+use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Forward, Forwarded};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -107,7 +107,7 @@ fn start(router: &Arc<Router>, to: NodeId, mut out: HashMap<u64, Out>, caller: &
     };
     match sent {
         Ok(replies) => {
-            drop(crate::task::spawn(pass_on(Arc::clone(router), to, out, Arc::clone(caller), replies)))
+            drop(hapax_host::task::spawn(pass_on(Arc::clone(router), to, out, Arc::clone(caller), replies)))
         }
         Err(error) => {
             forget(router, to, &out);

@@ -5,21 +5,21 @@
 
 pub(crate) mod forward;
 
-use crate::call::{Call, Caller};
-use crate::context::Context;
-use crate::health::watch as health_watch;
-use crate::ids::{NodeId, ReplicaId};
-use crate::replica::Replica;
-use crate::replicas::Replicas;
-use crate::serve::call::{QueuedCall, Work};
-use crate::serve::outbox::Outbox;
-use crate::serve::scheduler::refusals;
-use crate::serve::stale::{self, Stale};
+use crate::base::call::{Call, Caller};
+use crate::shard::context::Context;
+use crate::shard::replica::Replica;
+use crate::shard::replica::replicas::Replicas;
+use crate::shard::serve::call::{QueuedCall, Work};
+use crate::shard::serve::outbox::Outbox;
+use crate::shard::serve::scheduler::refusals;
+use crate::shard::serve::stale::{self, Stale};
+use crate::shard::tasks::health_watch;
 use hapax_core::{
     Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply,
     prepare_request,
 };
 use hapax_store::address_map::AddressSet;
+use hapax_wire::ids::{NodeId, ReplicaId};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
@@ -31,7 +31,7 @@ use tokio::time::Instant;
 
 /// The most exports that a node runs at once.
 const EXPORTS: usize = 16;
-/// The refusal of a cluster that has stopped for another one: see [`crate::founding`].
+/// The refusal of a cluster that has stopped for another one: see [`crate::founding_record`].
 const SECOND_CLUSTER: &str =
     "this is a second cluster with this cluster.id, and has stopped: see `hapax status`";
 
@@ -225,7 +225,9 @@ impl Router {
             Stale::OnDisk(permit) => {
                 let read = stale::read(Arc::clone(replica.state()), ask.clone(), reads, permit);
                 let (node, caller, rules) = (Arc::clone(self), Arc::clone(caller), rules.clone());
-                crate::task::spawn(async move { node.finish_stale(shard, call, caller, rules, read).await });
+                hapax_host::task::spawn(
+                    async move { node.finish_stale(shard, call, caller, rules, read).await },
+                );
             }
         }
         None

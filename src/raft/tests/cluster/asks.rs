@@ -6,7 +6,7 @@ use hapax_core::{
     Address, Answer, Ask, ErrorCode, Fingerprint, Key, Metadata, Nonce, Operation, Outcome, OutcomeClass,
     Principal, Refusal, Reply, Request, Tenant, Token,
 };
-use hapax_raft::call::{Call, Caller, ReplySink};
+use hapax_raft::base::call::{Call, Caller, ReplySink};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;

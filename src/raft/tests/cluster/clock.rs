@@ -1,6 +1,6 @@
 //! A node's clocks, which a test sets wrong.
 
-use hapax_raft::env::{BootId, Clock, Entropy, Env};
+use hapax_host::env::{BootId, Clock, Entropy, Env};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 

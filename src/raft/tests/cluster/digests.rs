@@ -3,10 +3,10 @@
 use crate::asks::{ask_node, claim, refusal_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::Reply;
+use hapax_raft::base::observe::Anomaly;
 use hapax_raft::node::Readiness;
-use hapax_raft::observe::Anomaly;
-use hapax_raft::replica::digests::EVERY;
-use hapax_raft::replica::halts::Halted;
+use hapax_raft::shard::consensus::digests::EVERY;
+use hapax_raft::shard::consensus::halts::Halted;
 use hapax_wire::status::{ShardRole, ShardStatus};
 
 /// As if a bit of applied state had flipped.

@@ -4,7 +4,7 @@ use crate::asks::{claim, complete, key_in, token_of};
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
 use hapax_core::{Policy, PolicyTable, Reply};
-use hapax_raft::config::Timing;
+use hapax_raft::base::config::Timing;
 use hapax_store::records::engine::RecordEngine;
 use hapax_wire::status::ShardStatus;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! A node looks for other clusters with its id.
 
 use crate::harness::Cluster;
-use hapax_raft::ids::NodeId;
-use hapax_raft::map::{Map, Site};
-use hapax_raft::peer::connection::{dial, write_out};
+use hapax_raft::transport::connection::{dial, write_out};
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::{Map, Site};
 use hapax_wire::peer::{Channel, MapReply, PeerFrame};
 use std::time::Duration;
 

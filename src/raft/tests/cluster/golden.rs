@@ -1,15 +1,15 @@
 //! The bytes that this crate keeps on disk are frozen: payloads, votes, memberships, the layout.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test says what went wrong by failing")]
 
-use hapax_raft::codec::{
+use hapax_raft::base::codec::{
     decode_membership, decode_payload, decode_vote, encode_membership, encode_payload, encode_vote,
 };
-use hapax_raft::ids::NodeId;
-use hapax_raft::layout::{Layout, LayoutError};
-use hapax_raft::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
+use hapax_raft::base::layout::{Layout, LayoutError};
+use hapax_raft::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_store::disk::{Disk, DiskFile, OpenMode, SimDisk, write_all_at};
 use hapax_store::log::LogPosition;
 use hapax_wire::ClusterId;
+use hapax_wire::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::io::IoSlice;

@@ -5,12 +5,11 @@ use crate::harness::{Cluster, Setup};
 use crate::node::CLUSTER;
 use bytes::BytesMut;
 use hapax_core::ErrorCode;
-use hapax_raft::env::Env;
-use hapax_raft::env::net::Stream;
-use hapax_raft::ids::NodeId;
-use hapax_raft::peer::connection::{HandshakeError, Introduction, dial, next_frame};
-use hapax_raft::security::Security;
+use hapax_host::env::Env;
+use hapax_raft::base::security::{Security, Stream};
+use hapax_raft::transport::connection::{HandshakeError, Introduction, dial, next_frame};
 use hapax_wire::client::Error;
+use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{
     Append, AppendOutcome, AppendReply, Ballot, Beat, Beats, Channel, Digests, DigestsAsk, DigestsOf, Entry,
     PeerBody, PeerFrame, PeerHello, Position, Refused, SnapshotChunk, Transfer, TransferReply, Vote,

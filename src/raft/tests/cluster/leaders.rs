@@ -4,7 +4,7 @@ use crate::asks::{ask_node, claim, key_in};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
-use hapax_raft::health::TIMING_SETTING;
+use hapax_raft::shard::health::TIMING_SETTING;
 use hapax_store::disk::{DiskOp, SimDisk};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

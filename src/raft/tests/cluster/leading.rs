@@ -3,7 +3,7 @@
 use crate::asks::{ask_node, claim, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{Payload, Reply, StateKind};
-use hapax_raft::config::Timing;
+use hapax_raft::base::config::Timing;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -7,10 +7,11 @@ use crate::node::{Home, Storage, TestNode};
 use crate::planning::set;
 use futures_util::FutureExt as _;
 use hapax_core::{META_SHARD, Reply};
-use hapax_raft::config::Timing;
-use hapax_raft::lives::{Standing, exchange};
-use hapax_raft::map::{Change, SettingsUpdate};
+use hapax_raft::base::config::Timing;
+use hapax_raft::boot_record::Standing;
 use hapax_raft::node::Readiness;
+use hapax_raft::shard::tasks::boot_exchange;
+use hapax_wire::map::{Change, SettingsUpdate};
 use hapax_wire::peer::Life;
 use std::pin::pin;
 use std::sync::Arc;
@@ -220,9 +221,9 @@ async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
     let newest = start_copy_alone(&mut cluster).await;
     // Growth is counted by the half second: this is more than twice what the node has written since the copy.
     let began = Instant::now();
-    for n in (0..).take_while(|_| began.elapsed() < 20 * exchange::EVERY) {
+    for n in (0..).take_while(|_| began.elapsed() < 20 * boot_exchange::EVERY) {
         cluster.insist(0, claim(&format!("alone-{n}"), 1, 0)).await;
-        sleep(exchange::EVERY / 4).await;
+        sleep(boot_exchange::EVERY / 4).await;
     }
     cluster.start(1).await;
     cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0)).await;

@@ -3,10 +3,10 @@
 use crate::asks::{claim, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{META_SHARD, Reply, StateKind};
-use hapax_raft::ids::{NodeId, ReplicaId};
-use hapax_raft::map::{Change, SettingsUpdate};
 use hapax_raft::node::Readiness;
 use hapax_store::log::GroupId;
+use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::map::{Change, SettingsUpdate};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -2,11 +2,12 @@
 
 use crate::asks::{claim, token_of};
 use crate::harness::{Cluster, Setup};
-use hapax_raft::ids::ReplicaId;
-use hapax_raft::map::moves::Decision;
-use hapax_raft::map::{Change, Map, Row, join};
-use hapax_raft::replica::Replica;
-use hapax_raft::replica::mover::{Step, Waiting};
+use hapax_raft::cluster::join;
+use hapax_raft::cluster::mover::{Step, Waiting};
+use hapax_raft::cluster::moves::Decision;
+use hapax_raft::shard::replica::Replica;
+use hapax_wire::ids::ReplicaId;
+use hapax_wire::map::{Change, Map, Row};
 use hapax_wire::peer::{JoinAsk, PeerBody};
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,19 +2,19 @@
 
 use crate::clock::TestClock;
 use hapax_core::{Answer, Event, PolicyTable};
-use hapax_raft::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
-use hapax_raft::env::net::TcpListener;
-use hapax_raft::formation;
-use hapax_raft::ids::NodeId;
-use hapax_raft::layout::Layout;
-use hapax_raft::lives::Lives;
+use hapax_host::net::TcpListener;
+use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
+use hapax_raft::base::layout::Layout;
+use hapax_raft::base::observe::{Anomaly, Observer};
+use hapax_raft::boot_record::Lives;
+use hapax_raft::cluster::formation;
+use hapax_raft::inbound::acceptor::PeerAcceptor;
 use hapax_raft::node::{Node, Stored};
-use hapax_raft::observe::{Anomaly, Observer};
-use hapax_raft::peer::acceptor::PeerAcceptor;
 use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{Log, LogConfig};
 use hapax_store::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
 use hapax_wire::ClusterId;
+use hapax_wire::ids::NodeId;
 use hapax_wire::peer::Setting;
 use parking_lot::Mutex;
 use std::path::PathBuf;
@@ -179,7 +179,7 @@ async fn open(
         engine: "test",
         policies: plan.policies,
         settings: plan.settings,
-        security: hapax_raft::security::Security::open(),
+        security: hapax_raft::base::security::Security::open(),
         timing: plan.timing,
         limits: plan.limits,
     };
@@ -204,7 +204,7 @@ async fn open(
     };
     let (records, record_writer) =
         RecordStore::open(Arc::clone(&disk), &dir.join("records"), record_config).unwrap();
-    let real = hapax_raft::env::Env::real();
+    let real = hapax_host::env::Env::real();
     let threads = vec![
         std::thread::spawn(move || writer.run_blocking()),
         // It ends with an error where a test made the disk fail; what follows from that is the test.

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test says what went wrong by failing")]
 
 use bytes::Bytes;
-use hapax_raft::replica::open::drop_overtaken;
+use hapax_raft::shard::replica::open::drop_overtaken;
 use hapax_store::disk::{Disk, SimDisk};
 use hapax_store::log::{GroupId, GroupLog, Log, LogConfig, LogEntry, LogPosition};
 use std::path::Path;

@@ -2,11 +2,11 @@
 
 use crate::asks::{claim, complete, key_in, token_of};
 use crate::harness::{Cluster, Setup};
-use hapax_raft::config::{NodeLimits, Timing};
-use hapax_raft::map::{Change, Row, SettingsUpdate};
+use hapax_raft::base::config::{NodeLimits, Timing};
+use hapax_raft::cluster::status::{SNAPSHOT_RECEIVED, missing_replicas};
 use hapax_raft::node::Readiness;
-use hapax_raft::replica::digests::EVERY;
-use hapax_raft::status::{SNAPSHOT_RECEIVED, missing_replicas};
+use hapax_raft::shard::consensus::digests::EVERY;
+use hapax_wire::map::{Change, Row, SettingsUpdate};
 use std::time::Duration;
 use tokio::time::Instant;
 

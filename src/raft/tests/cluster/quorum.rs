@@ -5,7 +5,7 @@ use crate::asks::{
 };
 use crate::harness::{Cluster, Setup};
 use hapax_core::{ErrorCode, Payload, Reply, StateKind, Token};
-use hapax_raft::config::NodeLimits;
+use hapax_raft::base::config::NodeLimits;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -8,7 +8,7 @@ use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
 use hapax_core::request::{ClaimAsk, RenewAsk};
 use hapax_core::{Address, Ask, ErrorCode, Key, Operation, Policy, PolicyTable, Reply, Tenant, Token};
-use hapax_raft::config::NodeLimits;
+use hapax_raft::base::config::NodeLimits;
 use hapax_store::records::MemoryEngine;
 use hapax_wire::map::{Change, PackedPolicies};
 use std::sync::Arc;

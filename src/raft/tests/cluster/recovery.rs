@@ -3,10 +3,10 @@
 use crate::asks::{ask_node, claim, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{LogTime, Reply, StateKind};
-use hapax_raft::map::edit::prove;
-use hapax_raft::map::moves::Decision;
-use hapax_raft::map::{Change, Map};
-use hapax_raft::recovery::{inventory, recover_meta};
+use hapax_raft::backup::recovery::{inventory, recover_meta};
+use hapax_raft::cluster::map_edit::prove;
+use hapax_raft::cluster::moves::Decision;
+use hapax_wire::map::{Change, Map};
 use std::time::Duration;
 
 /// The order to recover shard 0 from the replica of node `i`.

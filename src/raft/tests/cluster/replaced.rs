@@ -3,7 +3,7 @@
 use crate::asks::{Connection, answer, ask_node, claim, complete, get, refusal_of, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{Reply, StateKind};
-use hapax_raft::config::Timing;
+use hapax_raft::base::config::Timing;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -17,16 +17,16 @@ use hapax_core::{
     Address, Answer, Ask, Command, ErrorCode, LeaderHint, LogTime, Prepared, Principal, ReadRights, Record,
     Records, Refusal, Reply, Request, ShardState, Token, apply_batch, prepare_request,
 };
-use hapax_raft::call::{Caller, ReplySink};
-use hapax_raft::replica::leadership::Unconfirmed;
-use hapax_raft::serve::call::{QueuedCall, Work};
-use hapax_raft::serve::group_commit::{Backlog, GroupCommit};
-use hapax_raft::serve::scheduler::decide::Seen;
-use hapax_raft::serve::scheduler::waiting::CallId;
-use hapax_raft::serve::scheduler::{
+use hapax_raft::base::call::{Caller, ReplySink};
+use hapax_raft::base::types::{Applied, Proposal};
+use hapax_raft::shard::consensus::leadership::Unconfirmed;
+use hapax_raft::shard::serve::call::{QueuedCall, Work};
+use hapax_raft::shard::serve::group_commit::{Backlog, GroupCommit};
+use hapax_raft::shard::serve::scheduler::decide::Seen;
+use hapax_raft::shard::serve::scheduler::waiting::CallId;
+use hapax_raft::shard::serve::scheduler::{
     Action, AppliedEntry, EntryError, Event, Limits, Now, ReplicaView, Scheduler,
 };
-use hapax_raft::types::{Applied, Proposal};
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::Purpose;
 use parking_lot::Mutex;

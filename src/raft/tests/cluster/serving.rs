@@ -243,7 +243,7 @@ async fn a_listing_ends_where_each_entry_takes_over_a_second() {
     let cluster = Cluster::form_with(setup).await;
     token_of(&cluster.ask(0, claim("k", 1, 0)).await);
     let Storage::Simulated(disk, _) = &cluster.homes[0].storage else { panic!("a simulated disk") };
-    let clock = hapax_raft::env::Env::real().clock;
+    let clock = hapax_host::env::Env::real().clock;
     disk.stall_with(move |_| {
         // The clock moves by whole milliseconds, and by at least one during each entry.
         let began = clock.boot_ms();

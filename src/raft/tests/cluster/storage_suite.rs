@@ -3,18 +3,18 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test says what went wrong by failing")]
 
 use hapax_core::{Answer, Event, ShardState};
-use hapax_raft::codec::decode_membership;
-use hapax_raft::env::Env;
-use hapax_raft::ids::NodeId;
-use hapax_raft::observe::{Anomaly, Observer};
-use hapax_raft::replica::log_store::LogStore;
-use hapax_raft::replica::state::{AppliedState, ReplicaState};
-use hapax_raft::replica::state_machine::StateMachine;
-use hapax_raft::stop::StopFlag;
-use hapax_raft::types::{Entry, Payload, Proposal, Types, log_id};
+use hapax_host::env::Env;
+use hapax_host::stop::StopFlag;
+use hapax_raft::base::codec::decode_membership;
+use hapax_raft::base::observe::{Anomaly, Observer};
+use hapax_raft::base::types::{Entry, Payload, Proposal, Types, log_id};
+use hapax_raft::shard::consensus::log_store::LogStore;
+use hapax_raft::shard::consensus::state::{AppliedState, ReplicaState};
+use hapax_raft::shard::consensus::state_machine::StateMachine;
 use hapax_store::disk::{Disk, RealDisk};
 use hapax_store::log::{GroupId, GroupLog, Log, LogConfig, LogEntry, LogError, LogPosition};
 use hapax_store::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
+use hapax_wire::ids::NodeId;
 use openraft::StorageError;
 use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -140,10 +140,10 @@ fn shard(records: &RecordStore) -> ReplicaState {
         installing: tokio::sync::Mutex::default(),
         held: Arc::default(),
         dispute: Arc::default(),
-        appends: hapax_raft::replica::appends::Appends::default(),
+        appends: hapax_raft::shard::consensus::appends::Appends::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
-        disk_reads: hapax_raft::serve::read_permits::ReadPermits::new(1).of_shard(0),
+        disk_reads: hapax_raft::base::read_permits::ReadPermits::new(1).of_shard(0),
         uncounted: Arc::default(),
         observer: Arc::new(Silent),
     }

@@ -1,8 +1,8 @@
 //! To whom a stopping leader hands over.
 
 use crate::harness::{Cluster, Setup};
-use hapax_raft::config::Timing;
-use hapax_raft::replica::hand_over::{before_stop, is_caught_up};
+use hapax_raft::base::config::Timing;
+use hapax_raft::shard::replica::hand_over::{before_stop, is_caught_up};
 use std::time::Duration;
 
 /// A group's first request for votes is lost if a peer has not opened its replica yet. This repeats it, in place of the

@@ -3,8 +3,8 @@
 use crate::asks::{Connection, answer, claim, claim_for, complete, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{LogTime, Reply};
-use hapax_raft::config::{NodeLimits, Timing};
-use hapax_raft::observe::Anomaly;
+use hapax_raft::base::config::{NodeLimits, Timing};
+use hapax_raft::base::observe::Anomaly;
 use hapax_wire::status::ShardRole;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

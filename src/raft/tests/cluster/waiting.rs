@@ -6,8 +6,8 @@ use crate::asks::{
 };
 use crate::harness::{Cluster, Setup};
 use hapax_core::{ErrorCode, Payload, Reply, StateKind};
-use hapax_raft::config::NodeLimits;
-use hapax_raft::serve::call::{QueuedCall, Work};
+use hapax_raft::base::config::NodeLimits;
+use hapax_raft::shard::serve::call::{QueuedCall, Work};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

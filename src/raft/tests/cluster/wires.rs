@@ -8,7 +8,7 @@
 use bytes::BytesMut;
 use hapax_core::request::RenewAsk;
 use hapax_core::{Ask, Token};
-use hapax_raft::env::net::{TcpListener, TcpStream};
+use hapax_host::net::{TcpListener, TcpStream};
 use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerHello, SnapshotEnd};
 use hapax_wire::version::format_of;
 use hapax_wire::{Decoder, Message, limits};

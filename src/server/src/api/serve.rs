@@ -13,11 +13,11 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use hapax_core::{ErrorCode, Refusal};
-use hapax_raft::arrivals::{Arrival, Arrivals, PortLimits};
-use hapax_raft::env::Env;
-use hapax_raft::env::net::{Stream, TcpListener, TcpStream};
-use hapax_raft::greetings::Greetings;
-use hapax_raft::security::Security;
+use hapax_host::arrivals::{Arrival, Arrivals, PortLimits};
+use hapax_host::env::Env;
+use hapax_host::net::{TcpListener, TcpStream};
+use hapax_raft::base::security::{Security, Stream};
+use hapax_raft::transport::handshake_limit::Greetings;
 use hapax_tls::Port as Secured;
 use hapax_wire::limits;
 use hyper::body::Incoming;
@@ -71,7 +71,7 @@ impl Port {
     /// Like [`Port::start`], with the state of its requests given.
     pub(super) fn serving(listener: TcpListener, api: Arc<Api>, limits: PortLimits) -> Self {
         let (stop, stopped) = watch::channel(false);
-        Self { stop, task: hapax_raft::task::spawn(accept(listener, api, limits, stopped)) }
+        Self { stop, task: hapax_host::task::spawn(accept(listener, api, limits, stopped)) }
     }
 
     /// Accepts no new connections or requests; running requests are completed.

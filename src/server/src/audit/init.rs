@@ -3,7 +3,7 @@
 use super::Audit;
 use super::entry::Entry;
 use hapax_core::Refusal;
-use hapax_raft::call::Caller;
+use hapax_raft::base::call::Caller;
 use hapax_wire::client::init::InitRequest;
 
 impl Audit {

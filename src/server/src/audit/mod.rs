@@ -24,8 +24,8 @@ use crate::times;
 use file::{AuditFile, Bounds};
 use floods::{Decision, Floods};
 use hapax_core::{ErrorCode, Refusal};
-use hapax_raft::env::{self, Clock, Env};
-use hapax_raft::security::{Denials, Denied};
+use hapax_host::env::{self, Clock, Env};
+use hapax_raft::base::security::{Denials, Denied};
 use hapax_store::disk::Disk;
 use parking_lot::Mutex;
 use std::path::PathBuf;
@@ -100,7 +100,7 @@ impl Audit {
         let (queue, queued) = mpsc::channel(QUEUE);
         let set_aside = file.set_aside();
         let (has_failed, left_out) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        hapax_raft::task::spawn(write(file, queued, (Arc::clone(&has_failed), Arc::clone(&left_out))));
+        hapax_host::task::spawn(write(file, queued, (Arc::clone(&has_failed), Arc::clone(&left_out))));
         let audit = Arc::new(Self {
             node: node.to_owned(),
             clock: Arc::clone(&env.clock),
@@ -115,7 +115,7 @@ impl Audit {
             entry.count = Some(set_aside);
             audit.note(entry);
         }
-        hapax_raft::task::spawn(count_left_out(Arc::downgrade(&audit)));
+        hapax_host::task::spawn(count_left_out(Arc::downgrade(&audit)));
         Ok(audit)
     }
 

@@ -8,11 +8,11 @@ use super::entry::Entry;
 use crate::config::policies::differences;
 use crate::listen::{MapChange, Service};
 use hapax_core::{Answer, Ask, ErrorCode, Grants, Principal, Refusal, Role};
-use hapax_raft::call::{Call, Caller, ReplySink};
-use hapax_raft::export::Export;
-use hapax_raft::map::edit::{EditError, check_at_leader};
+use hapax_raft::backup::export::Export;
+use hapax_raft::backup::recovery;
+use hapax_raft::base::call::{Call, Caller, ReplySink};
+use hapax_raft::cluster::map_edit::{EditError, check_at_leader};
 use hapax_raft::node::Node;
-use hapax_raft::recovery;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::{Change, Map};
@@ -113,7 +113,7 @@ impl Service for Audited {
         }
         // The whole frame waits, because its calls on one address take effect in order.
         let (node, audit) = (Arc::clone(&self.node), Arc::clone(audit));
-        hapax_raft::task::spawn(async move {
+        hapax_host::task::spawn(async move {
             let began = Instant::now();
             let written = audit.first(first).await;
             let waited_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);

@@ -6,7 +6,7 @@ use crate::config;
 use crate::pki;
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use hapax_raft::env::Env;
+use hapax_host::env::Env;
 use hapax_tls::{ANY_NODE, Credentials, Directory, Kind};
 use std::path::PathBuf;
 

@@ -8,7 +8,7 @@ use super::session::{Session, client_config};
 use clap::Args;
 use comfy_table::{CellAlignment, Table};
 use hapax_client::{Error, ErrorCode, NodeReport};
-use hapax_raft::status::{CAN_LEAD, DIFFER};
+use hapax_raft::cluster::status::{CAN_LEAD, DIFFER};
 use hapax_wire::client::ShardTable;
 use hapax_wire::status::{NodeStatus, ShardRole, ShardStatus};
 use serde_json::{Value, json};

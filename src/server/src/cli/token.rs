@@ -9,7 +9,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clap::{Args, Subcommand};
 use hapax_core::Access;
 use hapax_core::access::{AccessTable, TOKENS_MAX};
-use hapax_raft::env::Env;
+use hapax_host::env::Env;
 use std::path::{Path, PathBuf};
 use toml_edit::{Array, DocumentMut, value};
 

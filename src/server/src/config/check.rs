@@ -3,10 +3,9 @@
 use super::error::FieldError;
 use super::schema::{Config, Engine};
 use crate::values::hex;
-use hapax_core::PolicyTable;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
-use hapax_core::{Tenant, limits};
-use hapax_raft::config::FJALL_REPLICAS_MAX;
+use hapax_core::{PolicyTable, Tenant, limits};
+use hapax_raft::base::config::FJALL_REPLICAS_MAX;
 use hapax_wire::version::{VERSION, VERSION_OF_MAPS};
 use std::collections::HashSet;
 use std::fmt::Display;

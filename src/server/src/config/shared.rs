@@ -16,8 +16,8 @@ impl Config {
     #[must_use]
     pub fn shared_settings(&self) -> Vec<Setting> {
         let sections = [
-            (hapax_raft::map::policies::SETTING, self.policies()),
-            (hapax_raft::health::TIMING_SETTING, self.timing()),
+            (hapax_raft::base::policies::SETTING, self.policies()),
+            (hapax_raft::shard::health::TIMING_SETTING, self.timing()),
         ];
         let setting = |(name, text): (&str, String)| {
             let fingerprint = fingerprint::bytes(text.as_bytes()).digest;

@@ -5,7 +5,7 @@ use super::plan::USER;
 use crate::pki;
 use anyhow::{Context as _, bail};
 use hapax_core::access::ClientTable;
-use hapax_raft::env::Env;
+use hapax_host::env::Env;
 use hapax_tls::Kind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -18,7 +18,7 @@ pub use plan::Plan;
 use crate::init::Init;
 use anyhow::Context as _;
 use hapax_client::{Client, ClientConfig};
-use hapax_raft::env::Env;
+use hapax_host::env::Env;
 use hapax_tls::{Directory, Tls};
 use std::time::Duration;
 use supervise::Cluster;

@@ -7,7 +7,7 @@ use super::{Plan, READY_WITHIN, files};
 use anyhow::{Context as _, ensure};
 use hapax_client::map::{Change, Map, MapNode, Row, SettingsUpdate, Standing};
 use hapax_client::{Client, ClientConfig};
-use hapax_raft::map::plan::{self, Seen};
+use hapax_raft::cluster::plan::{self, Seen};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

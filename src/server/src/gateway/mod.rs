@@ -27,7 +27,7 @@ use crate::server::{affordable, on_signals, start_log};
 use anyhow::Context as _;
 use front::Front;
 use hapax_client::{Client, ClientConfig, fingerprint};
-use hapax_raft::env::net::TcpListener;
+use hapax_host::net::TcpListener;
 use metrics::{GatewayHealth, GatewayMetrics};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -101,15 +101,15 @@ impl Gateway {
         let serving = http::serve(
             figures,
             METRICS_LIMITS,
-            hapax_raft::security::Security::open(),
+            hapax_raft::base::security::Security::open(),
             Arc::clone(&metrics),
             Arc::clone(&health),
             std::future::pending(),
         );
         let tasks = [
-            hapax_raft::task::spawn(serve::accept(port, front, Arc::clone(&places), stopped)),
-            hapax_raft::task::spawn(serving),
-            hapax_raft::task::spawn(watch_cluster(Arc::clone(&health))),
+            hapax_host::task::spawn(serve::accept(port, front, Arc::clone(&places), stopped)),
+            hapax_host::task::spawn(serving),
+            hapax_host::task::spawn(watch_cluster(Arc::clone(&health))),
         ];
         tracing::info!(listen = config.listen, backend = config.backend, "serving");
         Ok(Self { client, health, stop, places, connections, tasks })

@@ -63,7 +63,7 @@ impl Proxy {
         let mut answer = self.send(request, wishes.upgrade.is_some()).await;
         answer.headers_mut().remove(OUTCOME);
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            hapax_raft::task::spawn(tunnel(client_side, hyper::upgrade::on(&mut answer), place));
+            hapax_host::task::spawn(tunnel(client_side, hyper::upgrade::on(&mut answer), place));
         }
         answer
     }

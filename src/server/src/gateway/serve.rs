@@ -69,7 +69,7 @@ pub(super) async fn accept(
                 let open = front.metrics.connections("client");
                 open.inc();
                 let place = Arc::new(Place { open, _permit: permit });
-                hapax_raft::task::spawn(serve(stream, Arc::clone(&front), place, stopped.clone()));
+                hapax_host::task::spawn(serve(stream, Arc::clone(&front), place, stopped.clone()));
             }
             Some(Err(error)) => {
                 tracing::warn!(%error, "a connection could not be accepted");

@@ -9,8 +9,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, header};
 use hapax_core::{Principal, Refusal};
-use hapax_raft::env::net::{TcpListener, TcpStream};
-use hapax_raft::security::{Denied, Security};
+use hapax_host::net::{TcpListener, TcpStream};
+use hapax_raft::base::security::{Denied, Security};
 use hapax_tls::{Peer, Port};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -65,7 +65,7 @@ pub(super) async fn serve(
         };
         let (place, needed) = places.take().await;
         let (security, router, open) = (Arc::clone(&security), router.clone(), open.clone());
-        hapax_raft::task::spawn(async move {
+        hapax_host::task::spawn(async move {
             open.inc();
             tokio::select! {
                 _ = timeout(limits.connection, connection((stream, from), security, router)) => {}

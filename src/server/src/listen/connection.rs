@@ -6,12 +6,12 @@ use super::service::Service;
 use super::{Phase, Shared, writer};
 use crate::security::{Identified, OVER_RATE};
 use hapax_core::{Answer, ErrorCode, Refusal};
-use hapax_raft::arrivals::Arrival;
-use hapax_raft::call::{Call, Caller, Origin};
-use hapax_raft::env::net::{Stream, TcpStream};
-use hapax_raft::export::Export;
-use hapax_raft::security::{Denied, Security};
-use hapax_raft::usage::{Usage, Used};
+use hapax_host::arrivals::Arrival;
+use hapax_host::net::TcpStream;
+use hapax_raft::backup::export::Export;
+use hapax_raft::base::call::{Call, Caller, Origin};
+use hapax_raft::base::security::{Denied, Security, Stream};
+use hapax_raft::base::usage::{Usage, Used};
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
@@ -369,7 +369,7 @@ impl<S: Service> Reader<'_, S> {
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
-        hapax_raft::task::spawn(async move {
+        hapax_host::task::spawn(async move {
             let deadline = Instant::now() + PART_TIMEOUT;
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
                 if Instant::now() >= deadline {
@@ -411,7 +411,7 @@ impl<S: Service> Reader<'_, S> {
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let outbox = Arc::clone(&self.outbox);
-        hapax_raft::task::spawn(async move {
+        hapax_host::task::spawn(async move {
             let reply = service.init(request, &caller).await;
             drop(turn);
             outbox.put(match reply {
@@ -428,7 +428,7 @@ impl<S: Service> Reader<'_, S> {
         };
         let changed = self.shared.service.map(ask.changes, &self.caller);
         let outbox = Arc::clone(&self.outbox);
-        hapax_raft::task::spawn(async move {
+        hapax_host::task::spawn(async move {
             let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),

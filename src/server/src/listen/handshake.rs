@@ -4,7 +4,7 @@ use super::Settings;
 use crate::security::{Identified, identify};
 use bytes::BytesMut;
 use hapax_core::{Blob, ErrorCode, Refusal};
-use hapax_raft::peer::connection::write_out;
+use hapax_raft::transport::connection::write_out;
 use hapax_tls::Peer;
 use hapax_wire::client::{Error, Hello, Limits, Welcome};
 use hapax_wire::version::Versions;

@@ -19,10 +19,10 @@ pub use service::{MapChange, Service};
 
 use crate::metrics::Metrics;
 
-use hapax_raft::arrivals::{Arrival, Arrivals};
-use hapax_raft::env::net::{TcpListener, TcpStream};
-use hapax_raft::greetings::Greetings;
-use hapax_raft::security::Security;
+use hapax_host::arrivals::{Arrival, Arrivals};
+use hapax_host::net::{TcpListener, TcpStream};
+use hapax_raft::base::security::Security;
+use hapax_raft::transport::handshake_limit::Greetings;
 use hapax_wire::ClusterId;
 use outbox::Waiting;
 use std::net::SocketAddr;
@@ -106,7 +106,7 @@ impl<S: Service> Port<S> {
             greetings: Greetings::new(),
             places,
         });
-        hapax_raft::task::spawn(accept(listener, Arc::clone(&shared), phases));
+        hapax_host::task::spawn(accept(listener, Arc::clone(&shared), phases));
         Self { shared, phase }
     }
 
@@ -162,7 +162,7 @@ async fn accept<S: Service>(
             }
         };
         let (shared, phases) = (Arc::clone(&shared), phases.clone());
-        hapax_raft::task::spawn(serve((stream, from, arrivals.take().await), shared, phases));
+        hapax_host::task::spawn(serve((stream, from, arrivals.take().await), shared, phases));
     }
 }
 

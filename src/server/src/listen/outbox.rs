@@ -1,8 +1,8 @@
 //! The queue of replies for a connection's writer.
 
 use hapax_core::{Answer, Blob, Refusal, Reply};
-use hapax_raft::call::ReplySink;
-use hapax_raft::usage::{Usage, Used};
+use hapax_raft::base::call::ReplySink;
+use hapax_raft::base::usage::{Usage, Used};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
 use hapax_wire::client::init::InitReply;
 use hapax_wire::status::NodeStatus;

@@ -1,8 +1,8 @@
 //! The interface between the client port and the node.
 
 use hapax_core::{ErrorCode, Refusal};
-use hapax_raft::call::{Call, Caller};
-use hapax_raft::export::Export;
+use hapax_raft::backup::export::Export;
+use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::init::{Identity, InitReply, InitRequest};

@@ -5,7 +5,7 @@ use super::outbox::{End, Item, Next, Outbox};
 use super::service::Service;
 use bytes::BytesMut;
 use hapax_core::Reply;
-use hapax_raft::peer::connection::write_out;
+use hapax_raft::transport::connection::write_out;
 use hapax_wire::Message as _;
 use hapax_wire::client::{AdminAnswer, Answer, InitAnswer, MapIs, Pong, Status, Table};
 use std::time::Duration;

@@ -18,7 +18,7 @@ pub use operations::Operations;
 
 use crate::anomaly::{Counts, Finding, Signal};
 use hapax_core::ErrorCode;
-use hapax_raft::observe::Anomaly;
+use hapax_raft::base::observe::Anomaly;
 use prometheus::core::Collector;
 use prometheus::{
     Encoder as _, Gauge, GaugeVec, IntCounter, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,

@@ -2,10 +2,10 @@
 
 use super::{Families, Kind};
 use hapax_core::shard_name;
-use hapax_raft::founding::keeper::Keeper;
-use hapax_raft::health::Health;
+use hapax_raft::cluster::status::{GroupStats, group_stats, missing_replicas};
+use hapax_raft::founding_record::keeper::Keeper;
 use hapax_raft::node::{self, Node};
-use hapax_raft::status::{GroupStats, group_stats, missing_replicas};
+use hapax_raft::shard::health::Health;
 use hapax_store::log::LogStats;
 use hapax_wire::status::ShardRole;
 use std::time::Duration;
@@ -35,8 +35,7 @@ pub fn of_node(node: &Node) -> Families {
     let waiters = float(node::waiters(node) as u64);
     families.single(Kind::Gauge, "hapax_waiters", "Callers waiting for another caller's run to end", waiters);
     let format = float(node.context().links.format().into());
-    let help =
-        "The newest command format that all nodes are known to support; see docs/operating/deploy.md on upgrades";
+    let help = "The newest command format that all nodes are known to support; see docs/operating/deploy.md on upgrades";
     families.single(Kind::Gauge, "hapax_command_format", help, format);
     let changes = float(*node.table_changes().borrow());
     let help = "Leader changes seen by this node's replicas";

@@ -1,8 +1,8 @@
 //! Identifies callers by certificate or token, and monitors whether they are still accepted.
 
 use hapax_core::{Access, ErrorCode, Principal, Refusal};
-use hapax_raft::call::Origin;
-use hapax_raft::security::Security;
+use hapax_raft::base::call::Origin;
+use hapax_raft::base::security::Security;
 use hapax_tls::Peer;
 use sha2::{Digest as _, Sha256};
 use std::net::SocketAddr;

@@ -4,7 +4,7 @@ use super::Tuning;
 use super::budget::{self, Budget, Sockets};
 use crate::config::Config;
 use anyhow::{Context as _, ensure};
-use hapax_raft::arrivals::PortLimits;
+use hapax_host::arrivals::PortLimits;
 use rustix::fs::{Access, Mode, access};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 use std::path::Path;

@@ -3,11 +3,11 @@
 use super::world::Tuning;
 use crate::config::{Config, Engine, Founding};
 use crate::placement::{Site, place};
-use hapax_raft::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
-use hapax_raft::ids::NodeId;
-use hapax_raft::layout::Layout;
-use hapax_raft::security::Security;
+use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
+use hapax_raft::base::layout::Layout;
+use hapax_raft::base::security::Security;
 use hapax_wire::ClusterId;
+use hapax_wire::ids::NodeId;
 use hapax_wire::version::VERSION;
 use std::sync::Arc;
 

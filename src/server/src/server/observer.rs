@@ -2,7 +2,7 @@
 
 use crate::metrics::Metrics;
 use hapax_core::{Answer, Event};
-use hapax_raft::observe::{Anomaly, Observer};
+use hapax_raft::base::observe::{Anomaly, Observer};
 
 impl Observer for Metrics {
     fn answered(&self, _shard: u32, verb: &'static str, answer: &Answer, latency_us: u64) {

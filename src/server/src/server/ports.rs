@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use anyhow::Context as _;
-use hapax_raft::env::net::TcpListener;
+use hapax_host::net::TcpListener;
 
 /// Every port of a node, bound.
 pub struct Ports {

@@ -8,8 +8,8 @@ use super::storage::fold;
 use crate::config::{Config, Engine};
 use crate::security::SecurityDir;
 use anyhow::{Context as _, bail};
-use hapax_raft::env::Env;
-use hapax_raft::env::net::TcpListener;
+use hapax_host::env::Env;
+use hapax_host::net::TcpListener;
 use hapax_store::disk::{Disk as _, RealDisk};
 use hapax_store::identity::{self, IdentityError};
 use std::io::ErrorKind;
@@ -68,7 +68,7 @@ fn data_dir(config: &Config) -> anyhow::Result<()> {
         return Ok(());
     }
     // A node that has not met its cluster yet has no map.
-    hapax_raft::verify::map(&RealDisk, dir).map_or(Ok(()), |map| check_map(config, &map))
+    hapax_raft::backup::verify::map(&RealDisk, dir).map_or(Ok(()), |map| check_map(config, &map))
 }
 
 /// A warning if the records are those of the other engine. The node then starts only if it can rebuild them.

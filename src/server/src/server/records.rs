@@ -12,16 +12,16 @@ use super::layout::node_config;
 use super::world::World;
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, bail};
-use hapax_raft::config::{NodeConfig, PeerConfig};
-use hapax_raft::env::blocking;
-use hapax_raft::ids::NodeId;
-use hapax_raft::map::current;
-use hapax_raft::replica::sources;
-use hapax_raft::security::Security;
+use hapax_host::env::blocking;
+use hapax_raft::base::config::{NodeConfig, PeerConfig};
+use hapax_raft::base::current_map;
+use hapax_raft::base::security::Security;
+use hapax_raft::shard::replica::rebuild_sources;
 use hapax_store::log::{GroupId, Log, LogPosition};
 use hapax_store::records::{
     EngineKind, OnFatal, RecordConfig, RecordStore, RecordWriter, SetAside, StoreError, Unreadable,
 };
+use hapax_wire::ids::NodeId;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +96,7 @@ fn others(
     security: &Arc<Security>,
 ) -> anyhow::Result<(NodeConfig, bool)> {
     let mut settings = node_config(config, &world.tuning, node, security);
-    let map = current::load(world.disk.as_ref(), &config.node.data_dir, settings.cluster);
+    let map = current_map::load(world.disk.as_ref(), &config.node.data_dir, settings.cluster);
     let Some(map) = map.context("node.data_dir")? else { return Ok((settings, config.replication() == 1)) };
     settings.peers = map.nodes.iter().filter_map(|node| PeerConfig::of(node, &settings.peers)).collect();
     let is_only_copy = map.replicas_on(node).any(|(row, own)| {
@@ -221,7 +221,7 @@ impl<'a> Place<'a> {
 /// Whether other running nodes have every replica of this one.
 async fn is_had_elsewhere(peers: &NodeConfig, log: &Log) -> bool {
     let all = RecordStore::used_replicas(log);
-    !all.is_empty() && sources::find(peers, &all).await.is_ok()
+    !all.is_empty() && rebuild_sources::find(peers, &all).await.is_ok()
 }
 
 /// Returns once other nodes can supply everything that only the damaged store has.
@@ -234,7 +234,7 @@ async fn until_replaceable(
 ) {
     let dir = place.dir.display();
     let mut logged: Option<(String, Instant)> = None;
-    while let Err(missing) = sources::find(peers, wanted).await {
+    while let Err(missing) = rebuild_sources::find(peers, wanted).await {
         let text =
             format!("{error}. {dir} is left unchanged until other nodes can supply its data; {missing}");
         if logged.as_ref().is_none_or(|(last, at)| *last != text || at.elapsed() >= LOG_EVERY) {

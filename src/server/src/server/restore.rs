@@ -11,13 +11,14 @@ use crate::backup::{Backup, Manifest, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::{LogTime, META_SHARD, shard_name};
-use hapax_raft::config::FJALL_REPLICAS_MAX;
-use hapax_raft::founding::record::Record;
-use hapax_raft::map::{Map, MapNode, Row, Site, Standing, current};
-use hapax_raft::security::Security;
-use hapax_raft::seed::SeedWriter;
-use hapax_raft::stop::StopFlag;
+use hapax_host::stop::StopFlag;
+use hapax_raft::base::config::FJALL_REPLICAS_MAX;
+use hapax_raft::base::current_map;
+use hapax_raft::base::security::Security;
+use hapax_raft::founding_record::record::Record;
+use hapax_raft::shard::replica::seed::SeedWriter;
 use hapax_wire::ClusterId;
+use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
 use std::sync::Arc;
 
 /// A backup that is to be restored.
@@ -66,7 +67,7 @@ impl Restore<'_> {
         }
         let record = Record::restored(id, self.now.0);
         record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
-        current::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
+        current_map::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
         storage.close().await?;
         Ok(running)
     }

@@ -14,19 +14,20 @@ use crate::listen::{Port, Settings};
 use crate::metrics::Metrics;
 use crate::security::SecurityDir;
 use anyhow::{Context as _, bail};
-use hapax_raft::config::NodeConfig;
-use hapax_raft::context::Context;
-use hapax_raft::env::net::TcpListener;
-use hapax_raft::formation::{self, Progress};
-use hapax_raft::ids::NodeId;
-use hapax_raft::lives::Lives;
-use hapax_raft::map::{Map, follow};
+use hapax_host::net::TcpListener;
+use hapax_host::stop::StopFlag;
+use hapax_raft::base::config::NodeConfig;
+use hapax_raft::base::observe::{Anomaly, Observer};
+use hapax_raft::base::security::Security;
+use hapax_raft::boot_record::Lives;
+use hapax_raft::cluster::formation::{self, Progress};
+use hapax_raft::cluster::map_follow;
+use hapax_raft::inbound::acceptor::PeerAcceptor;
 use hapax_raft::node::{Node, Stored};
-use hapax_raft::observe::{Anomaly, Observer};
-use hapax_raft::peer::acceptor::PeerAcceptor;
-use hapax_raft::security::Security;
-use hapax_raft::stop::StopFlag;
+use hapax_raft::shard::context::Context;
 use hapax_store::disk::Disk;
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -71,7 +72,7 @@ impl Running {
         }
         let doing = "opening the data directory";
         let health = NodeHealth::new(doing, Arc::clone(&world.disk), &config, certificates.clone());
-        let http = hapax_raft::task::spawn(serve_http(&config, ports.http, &security, &metrics, &health));
+        let http = hapax_host::task::spawn(serve_http(&config, ports.http, &security, &metrics, &health));
         let (backend, env) = (Arc::<NodeHealth>::clone(&health), world.env.clone());
         let api_port = (ports.api, world.tuning.sockets.api);
         let api = api::Port::start(api_port, backend, Arc::clone(&metrics), env, Arc::clone(&security));
@@ -104,19 +105,19 @@ impl Running {
         };
         health.running(Arc::clone(&node));
         service.open(Arc::clone(&node));
-        let watch = hapax_raft::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
-        let replacing = hapax_raft::task::spawn(super::records::remove_set_aside(
+        let watch = hapax_host::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
+        let replacing = hapax_host::task::spawn(super::records::remove_set_aside(
             storage.records.clone(),
             storage.log.clone(),
         ));
         tracing::info!(node = %storage.node(), clients = config.node.client_listen, "serving");
-        let refused = hapax_raft::task::spawn(stop_once_refused(Arc::clone(node.context()), stop));
+        let refused = hapax_host::task::spawn(stop_once_refused(Arc::clone(node.context()), stop));
         let mut tasks = vec![http, watch, replacing, refused];
         if let Some(audit) = &audit {
             let mut digests = vec![("config_sha256", crate::security::sha256(config.to_toml().as_bytes()))];
             digests.extend(certificates.iter().flat_map(|it| it.digests()));
             audit.changed(Change::Started, &digests);
-            tasks.extend(certificates.map(|it| hapax_raft::task::spawn(it.watch(Arc::clone(audit)))));
+            tasks.extend(certificates.map(|it| hapax_host::task::spawn(it.watch(Arc::clone(audit)))));
         }
         Ok(Some(Self { config, health, storage, node, port, api, audit, tasks }))
     }
@@ -261,7 +262,7 @@ async fn form(
     let formed =
         formation::form(acceptor.host(), told, disk, dir, recalled.clone(), &place, &progress).await?;
     if let Some(before) = &recalled {
-        follow::create_logs(&storage.log, told.node, &formed, before);
+        map_follow::create_logs(&storage.log, told.node, &formed, before);
     }
     Ok(formed)
 }

@@ -1,6 +1,6 @@
 //! Stop requests.
 
-use hapax_raft::stop::StopFlag;
+use hapax_host::stop::StopFlag;
 use std::io::Read as _;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -10,13 +10,13 @@ pub(crate) fn on_signals(end_with_stdin: bool) -> anyhow::Result<StopFlag> {
     let stop = StopFlag::new();
     let (mut terms, mut interrupts) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let mut hangups = signal(SignalKind::hangup())?;
-    hapax_raft::task::spawn(async move {
+    hapax_host::task::spawn(async move {
         while hangups.recv().await.is_some() {
             tracing::info!("ignored SIGHUP: the configuration is read only at start");
         }
     });
     let requested = stop.clone();
-    hapax_raft::task::spawn(async move {
+    hapax_host::task::spawn(async move {
         for first in [true, false] {
             tokio::select! {
                 _ = terms.recv() => {}

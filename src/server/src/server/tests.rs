@@ -8,10 +8,10 @@ use crate::config::{
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply};
 use hapax_core::request::CompleteAsk;
 use hapax_core::{Outcome, OutcomeClass, Payload, PolicyTable};
-use hapax_raft::ids::NodeId;
-use hapax_raft::map::edit::EditError;
-use hapax_raft::map::{Change, SettingsUpdate};
-use hapax_raft::stop::StopFlag;
+use hapax_host::stop::StopFlag;
+use hapax_raft::cluster::map_edit::EditError;
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::{Change, SettingsUpdate};
 use hapax_wire::peer::{KnownLife, Life, Lives};
 use std::path::Path;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use super::panic;
 use anyhow::Context as _;
-use hapax_raft::config::{NodeLimits, Timing};
-use hapax_raft::env::Env;
+use hapax_host::env::Env;
+use hapax_raft::base::config::{NodeLimits, Timing};
 use hapax_store::disk::{Disk, RealDisk};
 use hapax_store::log::{LogConfig, LogWriter, MonotonicClock};
 use hapax_store::records::{EngineKind, RecordConfig, RecordWriter};
@@ -46,7 +46,7 @@ pub struct Tuning {
 /// Everything outside the node; cheap to clone.
 #[derive(Clone)]
 pub struct World {
-    /// Clocks and randomness. (Sockets come from [`hapax_raft::env::net`], timers from tokio.)
+    /// Clocks and randomness. (Sockets come from [`hapax_host::net`], timers from tokio.)
     pub env: Env,
     /// Files.
     pub disk: Arc<dyn Disk>,

@@ -5,17 +5,17 @@
 
 use super::samples::ID;
 use bytes::Bytes;
-use hapax_raft::codec::{
+use hapax_raft::base::codec::{
     decode_membership, decode_payload, decode_vote, encode_membership, encode_payload, encode_vote,
 };
-use hapax_raft::ids::{NodeId, ReplicaId};
-use hapax_raft::layout::{Layout, LayoutError};
-use hapax_raft::types::{Membership, Payload, StoredMembership, Vote, log_id};
+use hapax_raft::base::layout::{Layout, LayoutError};
+use hapax_raft::base::types::{Membership, Payload, StoredMembership, Vote, log_id};
 use hapax_store::disk::{Disk, OpenMode, SimDisk};
 use hapax_store::identity::{self, IdentityError};
 use hapax_store::log::LogPosition;
 use hapax_store::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore, StoreError};
 use hapax_wire::ClusterId;
+use hapax_wire::ids::{NodeId, ReplicaId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;

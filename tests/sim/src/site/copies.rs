@@ -8,8 +8,8 @@ use super::operator::Use;
 use crate::event::Event;
 use crate::host::Role;
 use crate::machine::{End, Storage};
-use hapax_raft::ids::NodeId;
-use hapax_raft::map::Map;
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
 
 /// By how much a node's count of writes must have risen at its peers. They hear of it late, and save it later.
 const AGE: u64 = 6;

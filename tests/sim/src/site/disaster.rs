@@ -5,8 +5,8 @@
 
 use super::Site;
 use hapax_core::META_SHARD;
-use hapax_raft::ids::{NodeId, ReplicaId};
-use hapax_raft::map::{Change, Map, Row};
+use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::map::{Change, Map, Row};
 use hapax_wire::status::{ShardRole, ShardStatus};
 
 impl Site<'_> {

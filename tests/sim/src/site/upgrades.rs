@@ -5,7 +5,7 @@
 //! not simulated (`rolling-upgrade` runs it). A node that the cluster has left behind is upgraded soon, and all are when the faults end.
 
 use super::Site;
-use hapax_raft::map::Map;
+use hapax_wire::map::Map;
 
 impl Site<'_> {
     /// Restarts a running node with the other version; none if it has that already, or the map has changed since an upgrade.

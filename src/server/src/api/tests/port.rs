@@ -4,8 +4,8 @@ use super::*;
 use crate::listen::MapChange;
 use crate::metrics::Families;
 use hapax_core::{Answer, Reply};
-use hapax_raft::call::{Call, Caller};
-use hapax_raft::export::Export;
+use hapax_raft::backup::export::Export;
+use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::Change;
@@ -116,7 +116,7 @@ async fn start_with(fake: Option<Arc<Fake>>, places: usize) -> (Port, SocketAddr
         greetings: Greetings::new(),
         is_local: true,
     };
-    (Port::serving(listener, Arc::new(api), hapax_raft::arrivals::PortLimits::of(places)), address)
+    (Port::serving(listener, Arc::new(api), hapax_host::arrivals::PortLimits::of(places)), address)
 }
 
 /// Sends bytes and reads until the other side closes.

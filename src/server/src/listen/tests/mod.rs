@@ -30,7 +30,7 @@ struct Rig {
 
 fn settings() -> Settings {
     Settings {
-        security: hapax_raft::security::Security::open(),
+        security: hapax_raft::base::security::Security::open(),
         cluster: CLUSTER,
         node: 1 << 16,
         node_name: "node-1".to_owned(),

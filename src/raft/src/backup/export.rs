@@ -1,0 +1,84 @@
+//! Exports a shard for a backup.
+//!
+//! Contract: an export has everything that was acknowledged before it began. Its leader applies an entry before it
+//! acknowledges it, and a quorum confirms that there is no later leader; then the records are flushed and one view of them is
+//! read. An export holds one chunk in memory, and releases its view when the reader is gone or idle.
+
+use crate::router::Router;
+use crate::shard::consensus::state::ReplicaState;
+use crate::shard::serve::scheduler::refusals::not_leader;
+use hapax_core::{ErrorCode, Refusal};
+use hapax_host::env::aside;
+use hapax_store::records::{SnapshotChunks, StoreError};
+use hapax_wire::client::admin::{AdminReply, PART_BYTES};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// How long an export waits for its reader. Its view keeps the engine from freeing space.
+const IDLE: Duration = Duration::from_secs(60);
+
+/// An export in progress; dropping it ends it.
+pub struct Export(mpsc::Receiver<Result<AdminReply, Refusal>>);
+
+impl Export {
+    /// Begins to export a shard that this node leads.
+    ///
+    /// # Errors
+    /// `not_leader`; `overloaded` if the node runs 16 already; `unavailable` if the records cannot be read.
+    pub async fn begin(router: &Router, shard: u32) -> Result<Self, Refusal> {
+        let elsewhere = || not_leader(router.leader_hint(shard));
+        let replica = router.replicas().of(shard).ok_or_else(elsewhere)?;
+        let state = Arc::clone(replica.state());
+        let lead = state.lead().ok_or_else(elsewhere)?;
+        let full = |_| Refusal::definite(ErrorCode::Overloaded, "the node runs too many exports");
+        let place = Arc::clone(&router.exports).try_acquire_owned().map_err(full)?;
+        replica.leadership().confirm(lead.term).await.map_err(|_| elsewhere())?;
+        state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
+        let chunks = state.records.view().map_err(|error| unreadable(&state, &error))?.chunks();
+        let (parts, export) = mpsc::channel(1);
+        hapax_host::task::spawn(async move {
+            send(state, chunks, parts).await;
+            drop(place);
+        });
+        Ok(Self(export))
+    }
+
+    /// The next part, or the end.
+    ///
+    /// # Errors
+    /// `unavailable`: the export must begin again.
+    pub async fn next(&mut self) -> Result<AdminReply, Refusal> {
+        let ended = || Err(Refusal::definite(ErrorCode::Unavailable, "the export has ended or timed out"));
+        self.0.recv().await.unwrap_or_else(ended)
+    }
+}
+
+async fn send(
+    state: Arc<ReplicaState>,
+    mut chunks: SnapshotChunks,
+    to: mpsc::Sender<Result<AdminReply, Refusal>>,
+) -> Option<()> {
+    let last = loop {
+        let next;
+        (next, chunks) = aside(move || (chunks.next(), chunks)).await?;
+        let chunk = match next {
+            Some(Ok(chunk)) => chunk,
+            Some(Err(error)) => break Err(unreadable(&state, &error)),
+            None => break Ok(AdminReply::End),
+        };
+        let framed = [&u32::try_from(chunk.len()).ok()?.to_le_bytes(), chunk.as_ref()].concat();
+        for part in framed.chunks(PART_BYTES) {
+            to.send_timeout(Ok(AdminReply::Part(part.to_vec().into())), IDLE).await.ok()?;
+        }
+    };
+    to.send_timeout(last, IDLE).await.ok()
+}
+
+fn unreadable(state: &ReplicaState, error: &StoreError) -> Refusal {
+    // The replica is rebuilt, and the next attempt finds another leader.
+    if error.is_damage() {
+        state.damaged.raise();
+    }
+    Refusal::definite(ErrorCode::Unavailable, format!("the records could not be read: {error}"))
+}

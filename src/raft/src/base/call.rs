@@ -1,0 +1,185 @@
+//! A client's call, and the connection that waits for its reply.
+
+use crate::base::usage::Usage;
+use hapax_core::{Answer, Principal, Request};
+use std::collections::HashSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::watch;
+
+/// Cancelled calls remembered for one connection: more than may be in flight on it.
+const CANCELLED_MAX: usize = 2 * hapax_wire::limits::IN_FLIGHT;
+
+/// A call as its caller sent it.
+#[derive(Debug)]
+pub struct Call {
+    /// The caller's id for it, unique on its connection.
+    pub id: u64,
+    /// The time until the caller stops waiting, ms, as of the call's arrival.
+    pub deadline_ms: u32,
+    /// The frame that it came in, among those submitted together. Calls of one frame on one address take effect in its
+    /// order, so those that go to one node are never separated.
+    pub frame: u64,
+    /// The verb.
+    pub request: Request,
+}
+
+/// Receives replies. Implementations are bounded and never block: a connection that does not read its replies is
+/// closed.
+pub trait ReplySink: Send + Sync + 'static {
+    /// Delivers replies; called once per call id, in any order.
+    fn deliver(&self, answers: Vec<(u64, Answer)>);
+}
+
+/// The origin of a caller's connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// The other end of the connection.
+    pub from: Option<SocketAddr>,
+    /// The SHA-256 of its certificate.
+    pub certificate: Option<[u8; 32]>,
+}
+
+/// A connection with an identity, shared by all calls that arrived on it.
+pub struct Caller {
+    principal: Principal,
+    origin: Origin,
+    /// The resources that its client uses on this node; absent if clients are not identified.
+    usage: Option<Arc<Usage>>,
+    sink: Box<dyn ReplySink>,
+    /// Whether the sink receives answers even after the connection is gone.
+    outlives_connection: bool,
+    open: Arc<AtomicBool>,
+    given_up: Arc<parking_lot::Mutex<GivenUp>>,
+}
+
+/// The calls of a connection that were given up.
+#[derive(Default)]
+struct GivenUp {
+    calls: HashSet<u64>,
+    is_all: bool,
+    /// Notifies when a caller gives up. Created for the first subscriber, since most calls end before there is one.
+    changes: Option<watch::Sender<()>>,
+}
+
+impl GivenUp {
+    fn notify(&self) {
+        if let Some(changes) = &self.changes {
+            changes.send_replace(());
+        }
+    }
+}
+
+impl Caller {
+    /// For a connection of `principal`, which is empty in a cluster without security.
+    #[must_use]
+    pub fn new(principal: Principal, sink: Box<dyn ReplySink>) -> Arc<Self> {
+        Self::known(principal, (Origin::default(), None), sink, Arc::new(AtomicBool::new(true)))
+    }
+
+    /// One of several callers that are gone together, once `open` is false; with its origin and its client's usage.
+    #[must_use]
+    pub fn known(
+        principal: Principal,
+        (origin, usage): (Origin, Option<Arc<Usage>>),
+        sink: Box<dyn ReplySink>,
+        open: Arc<AtomicBool>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            principal,
+            origin,
+            usage,
+            sink,
+            outlives_connection: false,
+            open,
+            given_up: Arc::default(),
+        })
+    }
+
+    /// The same caller with another sink, which receives answers even after the connection is gone. Calls that are
+    /// given up are given up for both.
+    #[must_use]
+    pub fn with_sink(&self, sink: Box<dyn ReplySink>) -> Arc<Self> {
+        Arc::new(Self {
+            principal: self.principal.clone(),
+            origin: self.origin,
+            usage: self.usage.clone(),
+            sink,
+            outlives_connection: true,
+            open: Arc::clone(&self.open),
+            given_up: Arc::clone(&self.given_up),
+        })
+    }
+
+    /// The resources that its client uses on this node; absent if clients are not identified.
+    #[must_use]
+    pub fn usage(&self) -> Option<&Arc<Usage>> {
+        self.usage.as_ref()
+    }
+
+    /// The origin of its connection.
+    #[must_use]
+    pub fn origin(&self) -> &Origin {
+        &self.origin
+    }
+
+    /// Its identity.
+    #[must_use]
+    pub fn principal(&self) -> &Principal {
+        &self.principal
+    }
+
+    /// Marks the connection as gone: its waiting calls are never granted.
+    pub fn close(&self) {
+        // Before taking the lock: a later subscriber sees it at its first check.
+        self.open.store(false, Ordering::Release);
+        self.given_up.lock().notify();
+    }
+
+    /// Marks a call as given up by its caller. The call's answer removes the mark. A mark that comes after the answer
+    /// stays, so all marks are cleared when there are too many.
+    pub fn cancel(&self, id: u64) {
+        let mut given_up = self.given_up.lock();
+        if given_up.calls.len() >= CANCELLED_MAX {
+            given_up.calls.clear();
+        }
+        given_up.calls.insert(id);
+        given_up.notify();
+    }
+
+    /// Marks all of its calls as given up. Unlike after [`Caller::close`], they are still answered.
+    pub fn cancel_all(&self) {
+        let mut given_up = self.given_up.lock();
+        given_up.is_all = true;
+        given_up.notify();
+    }
+
+    /// Notifies whenever [`Caller::wants`] may have changed for a call.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.given_up.lock().changes.get_or_insert_with(|| watch::Sender::new(())).subscribe()
+    }
+
+    /// Whether the caller still waits for the reply to this call.
+    #[must_use]
+    pub fn wants(&self, id: u64) -> bool {
+        let given_up = self.given_up.lock();
+        self.open.load(Ordering::Acquire) && !given_up.is_all && !given_up.calls.contains(&id)
+    }
+
+    /// Delivers replies, and removes the marks of their calls.
+    pub fn deliver(&self, answers: Vec<(u64, Answer)>) {
+        {
+            let calls = &mut self.given_up.lock().calls;
+            if !calls.is_empty() {
+                for (id, _) in &answers {
+                    calls.remove(id);
+                }
+            }
+        }
+        if self.outlives_connection || self.open.load(Ordering::Acquire) {
+            self.sink.deliver(answers);
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! What all other folders of this crate share: types, configuration, calls, access rights, events and the current map.
+
+pub mod atomic_file;
+pub mod call;
+pub mod codec;
+pub mod config;
+pub mod current_map;
+pub mod layout;
+pub mod observe;
+pub mod placement;
+pub mod policies;
+pub mod read_permits;
+pub mod security;
+pub mod types;
+pub mod usage;

@@ -1,0 +1,189 @@
+//! Asks peers which clusters they belong to, and answers them.
+//!
+//! Contract: both ends of an exchange learn from it. A peer that does not answer is reported as silent, never as empty.
+
+use crate::base::config::{NodeConfig, PeerConfig};
+use crate::base::security::Stream;
+use crate::cluster::peer_state::Host;
+use crate::router::Router;
+use crate::shard::tasks::health_watch::of_group;
+use crate::transport::connection::{dial, request};
+use futures_util::future::join_all;
+use hapax_core::{ErrorCode, Refusal};
+use hapax_wire::Decoder;
+use hapax_wire::founding::{NodeState, Rank, Side, Stage, VERSION_OF_FOUNDINGS};
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
+use hapax_wire::peer::{
+    Channel, FoundingAsk, FoundingReply, MapAsk, PeerBody, PeerFrame, PeerStatusAsk, PeerWelcome, Refused,
+    Roster, RosterAsk,
+};
+use hapax_wire::version::VERSION_OF_MAPS;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a peer may take to answer.
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Why a node reports no state yet.
+const OPENING: &str = "the node has not read its data directory yet";
+
+/// This node's state; `None` before the data directory has been read.
+#[must_use]
+pub fn state(host: &Host) -> Option<NodeState> {
+    let mut state = host.founding().state()?;
+    if let (Some(side), Some(router)) = (&mut state.side, host.router()) {
+        side.has_quorum = has_quorum(&router);
+    }
+    Some(state)
+}
+
+fn has_quorum(router: &Router) -> bool {
+    let context = router.context();
+    // A leader without a quorum still sends heartbeats, so a follower must also reach a majority.
+    let reaches_a_majority = context.links.reach_a_majority();
+    !context.lives.may_be_copy()
+        && router.replicas().running().iter().any(|replica| {
+            let leader = of_group(context, replica).leader;
+            leader.is_some_and(|leader| leader == replica.placement().replica || reaches_a_majority)
+        })
+}
+
+/// Answers a peer that has proved to be the node that it reports on.
+pub(crate) fn answer(host: &Host, ask: &FoundingAsk) -> PeerBody {
+    host.founding().note_caller(&ask.state);
+    host.founding().observe(&ask.state);
+    match state(host) {
+        Some(state) => FoundingReply { state: Box::new(state) }.into(),
+        None => Refused { refusal: Refusal::definite(ErrorCode::Unavailable, OPENING) }.into(),
+    }
+}
+
+/// The peer addresses at which this node looks for clusters: those of its configuration, of peers that have dialled it, and
+/// of the nodes of `map`.
+#[must_use]
+pub fn addresses(host: &Host, config: &NodeConfig, map: Option<&Map>) -> BTreeSet<String> {
+    let mapped = map.iter().flat_map(|map| &map.nodes).filter_map(|node| PeerConfig::of(node, &config.peers));
+    let others = mapped.chain(config.peers.iter().cloned()).filter(|peer| peer.name != config.name);
+    let mut addrs = host.founding().contacts();
+    addrs.extend(others.map(|peer| peer.peer_addr).chain(config.join.iter().cloned()));
+    addrs
+}
+
+/// Asks all these addresses at once; an error says why there is no answer.
+pub async fn ask_all(
+    host: &Host,
+    addrs: BTreeSet<String>,
+    within: Duration,
+) -> Vec<(String, Result<NodeState, String>)> {
+    let ask = async |addr: String| {
+        let answer = timeout(within, ask(host, &addr, within)).await;
+        (addr, answer.unwrap_or_else(|_| Err("it does not answer".to_owned())))
+    };
+    join_all(addrs.into_iter().map(ask)).await
+}
+
+/// A connection that carries one request at a time.
+struct Connection(Stream, Decoder);
+
+impl Connection {
+    async fn ask(&mut self, body: impl Into<PeerBody>) -> Result<PeerBody, String> {
+        request(&mut self.0, &mut self.1, PeerFrame { rpc: 1, body: body.into() }).await
+    }
+
+    async fn roster(&mut self, host: &Host) -> Result<Option<Roster>, String> {
+        let (node, name) = (host.me().node.as_u64(), host.me().name.clone());
+        match self.ask(RosterAsk { node, name, roster: None }).await? {
+            PeerBody::RosterReply(reply) => Ok(reply.roster),
+            other => Err(unexpected(other)),
+        }
+    }
+}
+
+async fn connect(host: &Host, addr: &str, within: Duration) -> Result<(Connection, PeerWelcome), String> {
+    let dialled = dial(addr, host.me(), Channel::Control, within).await;
+    dialled.map(|(stream, decoder, it)| (Connection(stream, decoder), it)).map_err(|error| error.to_string())
+}
+
+/// The roster of the node at `addr`, if it has one.
+pub(crate) async fn roster(host: &Host, addr: &str) -> Result<Option<Roster>, String> {
+    let ask = async { connect(host, addr, ANSWER_TIMEOUT).await?.0.roster(host).await };
+    timeout(ANSWER_TIMEOUT, ask).await.unwrap_or_else(|_| Err("it does not answer".to_owned()))
+}
+
+async fn ask(host: &Host, addr: &str, within: Duration) -> Result<NodeState, String> {
+    let (mut connection, welcome) = connect(host, addr, within).await?;
+    let own = state(host).ok_or(OPENING)?;
+    // A node that is held at an earlier version knows the request. One that runs that version logs a warning, which the
+    // nodes of its own cluster spare it during an upgrade, unless they have something to tell.
+    let is_spared = |side: &Side| {
+        welcome.version < VERSION_OF_FOUNDINGS
+            && host.me().versions.max >= VERSION_OF_FOUNDINGS
+            && side.members.contains(&NodeId::from_u64(welcome.node))
+            && (side.rank.kept_ms, &side.yielded_to) == (0, &None)
+    };
+    let peer = if own.side.as_ref().is_some_and(is_spared) {
+        ask_earlier_version(host, &mut connection, &welcome, addr).await?
+    } else {
+        match connection.ask(FoundingAsk { state: Box::new(own) }).await? {
+            PeerBody::FoundingReply(reply) if reply.state.node.as_u64() == welcome.node => *reply.state,
+            PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => {
+                ask_earlier_version(host, &mut connection, &welcome, addr).await?
+            }
+            other => return Err(unexpected(other)),
+        }
+    };
+    host.founding().observe(&peer);
+    Ok(peer)
+}
+
+/// Puts the state of a peer together from the requests that it knows.
+async fn ask_earlier_version(
+    host: &Host,
+    connection: &mut Connection,
+    welcome: &PeerWelcome,
+    addr: &str,
+) -> Result<NodeState, String> {
+    let node = NodeId::from_u64(welcome.node);
+    let mut state = NodeState {
+        node,
+        name: welcome.name.clone(),
+        peer_addr: addr.to_owned(),
+        client_addr: String::new(),
+        stage: Stage::Empty,
+        listed: Vec::new(),
+        joins: false,
+        permit: Vec::new(),
+        side: None,
+    };
+    let Some(roster) = connection.roster(host).await? else { return Ok(state) };
+    let mut side = Side {
+        node,
+        rank: Rank::default(),
+        members: roster.nodes.iter().map(|node| NodeId::from_u64(node.id)).collect(),
+        recoveries: Vec::new(),
+        recovered_ms: 0,
+        has_quorum: false,
+        yielded_to: None,
+    };
+    if roster.version > 1 && welcome.version >= VERSION_OF_MAPS {
+        let bytes = match connection.ask(MapAsk { version: 1 }).await? {
+            PeerBody::MapReply(reply) => reply.map.ok_or("it withholds its map")?,
+            other => return Err(unexpected(other)),
+        };
+        side = Side::new(node, &Map::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())?);
+    }
+    state.stage = Stage::Starting;
+    if let PeerBody::PeerStatus(reply) = connection.ask(PeerStatusAsk).await? {
+        state.stage = Stage::Running;
+        side.has_quorum = reply.status.shards.iter().any(|shard| shard.leader.is_some());
+    }
+    Ok(NodeState { side: Some(side), ..state })
+}
+
+fn unexpected(reply: PeerBody) -> String {
+    match reply {
+        PeerBody::Refused(refused) => refused.refusal.text,
+        _ => "the reply does not match the request".to_owned(),
+    }
+}

@@ -1,0 +1,11 @@
+//! Compares this node's founding with those of other nodes; [`crate::founding_record`] has the contract.
+//!
+//! | module | does |
+//! |---|---|
+//! | [`exchange`] | asks and answers peers |
+//! | [`watch`] | keeps asking while the node runs |
+//! | [`advice`] | finds what is wrong with the configured lists of nodes |
+
+pub mod advice;
+pub mod exchange;
+pub mod watch;

@@ -1,0 +1,100 @@
+//! Plans changes of the map ([`super::plan`]) on the node that leads the meta shard.
+//!
+//! Contract: a plan changes the map that it was made from, or none. The planner sends no questions of its own: it uses what
+//! every node knows about its peers.
+
+use super::map_edit::edit_version;
+use super::plan::{Seen, plan};
+use crate::base::config::FJALL_REPLICAS_MAX;
+use crate::router::Router;
+use crate::shard::context::Context;
+use hapax_core::META_SHARD;
+use hapax_host::stop::Stopping;
+use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How often the map and the nodes are checked for changes, such as a finished move that makes way for the next.
+const EVERY: Duration = Duration::from_millis(250);
+/// The backoff after an edit that failed.
+const BACKOFF: Duration = Duration::from_secs(2);
+
+/// Plans until `stop`.
+pub async fn run(router: Arc<Router>, mut stop: Stopping) {
+    tokio::select! {
+        () = keep_planning(&router) => {}
+        () = stop.wait() => {}
+    }
+}
+
+async fn keep_planning(router: &Arc<Router>) {
+    let mut silent_since = BTreeMap::new();
+    // The inputs of the last empty plan.
+    let mut settled: Option<(u64, Seen)> = None;
+    loop {
+        sleep(EVERY).await;
+        let (context, leads) = (router.context(), router.leads(META_SHARD));
+        // Every node listens, so that a new planner goes on with the repairs of the last one. While a node is cut off
+        // itself, the silence of others means nothing.
+        if !leads && !context.links.reach_a_majority() {
+            silent_since.clear();
+        }
+        let map = context.map.now();
+        let mut seen = look(context, &map);
+        find_lost(context, &map, &mut seen, &mut silent_since);
+        if !leads {
+            continue;
+        }
+        if settled.as_ref().is_some_and(|(version, before)| *version == map.version && *before == seen) {
+            continue;
+        }
+        let changes = plan(&map, &seen);
+        if changes.is_empty() {
+            settled = Some((map.version, seen));
+            continue;
+        }
+        match edit_version(router, &map, &changes).await {
+            Ok(true) => {
+                changes.iter().for_each(|change| tracing::info!(%change, "the planner changed the map"))
+            }
+            Ok(false) => {}
+            Err(error) => {
+                tracing::warn!(%error, "the planner could not change the map");
+                sleep(BACKOFF).await;
+            }
+        }
+    }
+}
+
+/// The state of the nodes at this moment; none counts as lost.
+pub(super) fn look(context: &Context, map: &Map) -> Seen {
+    let (me, health) = (context.config.node, &context.health);
+    let nodes = || map.nodes.iter().map(|node| node.id);
+    let can_write = |node: NodeId| if node == me { health.can_lead() } else { health.peer_can_lead(node) };
+    // Peers are taken to have this node's engine.
+    let is_limited = context.engine == "fjall" && u64::from(map.shards()) > FJALL_REPLICAS_MAX;
+    let is_at_limit = |node| is_limited && map.replicas_on(node).count() as u64 >= FJALL_REPLICAS_MAX;
+    Seen {
+        silent: nodes().filter(|node| *node != me && !context.links.is_up(*node)).collect(),
+        full: nodes().filter(|node| !can_write(*node) || is_at_limit(*node)).collect(),
+        zones: nodes().filter_map(|node| Some((node, context.links.config_of(node)?.zone))).collect(),
+        ..Seen::default()
+    }
+}
+
+/// Adds the nodes that have been silent for too long to `seen`.
+fn find_lost(context: &Context, map: &Map, seen: &mut Seen, since: &mut BTreeMap<NodeId, Instant>) {
+    since.retain(|node, _| seen.silent.contains(node));
+    for node in map.nodes.iter().filter(|node| seen.silent.contains(&node.id)) {
+        let mut limit_ms = map.settings.lost_after_ms;
+        if map.nodes.iter().any(|other| other.name == node.name && !seen.silent.contains(&other.id)) {
+            limit_ms = limit_ms.min(context.config.timing.replaced_ms);
+        }
+        if since.entry(node.id).or_insert_with(Instant::now).elapsed() >= Duration::from_millis(limit_ms) {
+            seen.lost.insert(node.id);
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! The peer port: accepts the connections of peers, and serves their requests.
+
+pub mod acceptor;
+pub mod append_worker;
+mod beats;
+pub mod replies;
+pub mod service;
+pub mod snapshot_in;

@@ -1,0 +1,19 @@
+//! One Raft member: its applied state, and openraft's storage and network over the store and the links.
+
+pub mod appends;
+pub mod choose_leader;
+pub mod convert;
+pub mod digests;
+pub mod dispute;
+pub mod election;
+pub mod halts;
+pub mod leadership;
+pub mod log_store;
+pub mod network;
+mod pipeline;
+pub mod retained_log;
+pub mod snapshot;
+pub mod snapshot_out;
+pub mod state;
+pub mod state_machine;
+pub mod voters;

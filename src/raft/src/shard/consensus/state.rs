@@ -1,0 +1,221 @@
+//! State shared by all parts of one replica: its applied state, its clock, and whether it leads.
+//!
+//! **Lock order**: `applied` before `clock`. Neither is held across an await.
+
+use crate::base::observe::Observer;
+use crate::base::read_permits::ShardReadPermits;
+use crate::base::types::StoredMembership;
+use crate::log_time::readings::Readings;
+use crate::log_time::stamp::ShardClock;
+use crate::shard::consensus::appends::Appends;
+use crate::shard::consensus::digests::DigestRing;
+use crate::shard::consensus::dispute::Dispute;
+use crate::shard::consensus::retained_log::HeldLog;
+use hapax_core::prevented::{CountedPairs, Event, event};
+use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, State, Verb};
+use hapax_host::env::Env;
+use hapax_host::stop::StopFlag;
+use hapax_store::log::LogPosition;
+use hapax_store::records::{ShardRecords, StoreError};
+use hapax_wire::ids::{NodeId, ReplicaId};
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+
+/// The state after the last applied entry.
+pub struct AppliedState {
+    /// Log time, index and digest.
+    pub state: ShardState,
+    /// The last applied entry.
+    pub position: Option<LogPosition>,
+    /// The membership as of that entry.
+    pub membership: StoredMembership,
+    /// The newest command format applied so far.
+    pub format: u8,
+    /// Set when the replica has stopped. Entries that are still in its apply worker must then not be applied: the
+    /// replica that replaces it applies them.
+    pub is_retired: bool,
+    /// Recent digests, to compare with those of the peers.
+    pub digests: DigestRing,
+    /// Quota usage by tenant and operation; `None` if no policy has a quota.
+    pub quotas: Option<Quotas>,
+}
+
+/// Leadership of this replica, ready to stamp and propose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lead {
+    /// The leader's term.
+    pub term: u64,
+}
+
+/// The shared state of one replica.
+pub struct ReplicaState {
+    /// The shard.
+    pub shard: u32,
+    /// The id of this replica.
+    pub replica: ReplicaId,
+    /// Clocks and randomness.
+    pub env: Env,
+    /// The records, overlay and engine.
+    pub records: Arc<ShardRecords>,
+    /// The applied state; locked for one entry at a time.
+    pub applied: Mutex<AppliedState>,
+    /// Log time as this node knows it. It outlives the replica.
+    pub clock: Arc<Mutex<ShardClock>>,
+    /// The wall clocks of all nodes.
+    pub readings: Arc<Mutex<Readings>>,
+    /// Set while this replica leads and may propose.
+    pub lead: watch::Sender<Option<Lead>>,
+    /// When this follower last received something from its leader.
+    pub leader_contact: Mutex<Option<Instant>>,
+    /// Whether there has been no sign of the leader for too long. Updated regularly, for the router.
+    pub is_orphaned: AtomicBool,
+    /// Raised when stored data was found damaged: the replica must stop and be rebuilt.
+    pub damaged: StopFlag,
+    /// Held while a received snapshot is being installed.
+    pub installing: tokio::sync::Mutex<()>,
+    /// The log that followers need after their snapshots.
+    pub held: Arc<HeldLog>,
+    /// Raised when the peers' digests show that this replica is or may be wrong: it must stop.
+    pub differs: StopFlag,
+    /// Open while it is undecided whether this replica is wrong: it must give no snapshot.
+    pub dispute: Arc<Dispute>,
+    /// How far the log is appended and synced.
+    pub appends: Appends,
+    /// The calls whose prevented value was counted recently.
+    pub counted: Mutex<CountedPairs>,
+    /// Limits this shard's reads from the engine.
+    pub disk_reads: ShardReadPermits,
+    /// Notified when the records of a replica of this node must be counted for quotas.
+    pub uncounted: Arc<Notify>,
+    /// Metrics.
+    pub observer: Arc<dyn Observer>,
+}
+
+impl ReplicaState {
+    /// The lower median of the voters' wall clocks, if a quorum of them is fresh. While the last applied membership is joint,
+    /// the lower of both sets' medians.
+    #[must_use]
+    pub fn median_wall_ms(&self) -> Option<u64> {
+        let nodes = |set: &BTreeSet<u64>| set.iter().map(|id| ReplicaId::from_u64(*id).node()).collect();
+        let sets: Vec<Vec<NodeId>> =
+            self.applied.lock().membership.membership().get_joint_config().iter().map(nodes).collect();
+        let (boot_ms, wall_ms) = (self.env.clock.boot_ms(), self.env.clock.wall_ms());
+        let readings = self.readings.lock();
+        // A set without a median is the minimum.
+        sets.iter().map(|set| readings.lower_median(self.replica.node(), wall_ms, set, boot_ms)).min()?
+    }
+
+    /// A leader's stamp now; absent until its clock is set.
+    #[must_use]
+    pub fn stamp(&self) -> Option<LogTime> {
+        let median = self.median_wall_ms();
+        self.clock.lock().stamp(self.env.clock.boot_ms(), median)
+    }
+
+    /// Updates the clock with a time from a leader, and logs when it is the first one.
+    pub fn update_clock(&self, take: impl FnOnce(&mut ShardClock)) {
+        let is_first = {
+            let mut clock = self.clock.lock();
+            let is_first = clock.anchor().is_none();
+            take(&mut clock);
+            is_first && clock.anchor().is_some()
+        };
+        if is_first {
+            tracing::info!(shard = self.shard, "the replica knows the log time");
+        }
+    }
+
+    /// Notes that this follower received something from its leader.
+    pub fn note_leader_contact(&self) {
+        *self.leader_contact.lock() = Some(Instant::now());
+    }
+
+    /// This replica's leadership, if it leads and may propose.
+    #[must_use]
+    pub fn lead(&self) -> Option<Lead> {
+        *self.lead.borrow()
+    }
+
+    /// Whether enough of the quota usage is known. Until then a leader refuses new keys under a quota.
+    #[must_use]
+    pub fn has_counted(&self) -> bool {
+        self.applied.lock().quotas.as_ref().is_none_or(Quotas::is_ready)
+    }
+
+    /// Counts what a reply prevented or revealed.
+    pub fn report(&self, found: Option<&Record>, command: &Command, reply: &Reply, now: LogTime) {
+        log_release(self.shard, found, command, reply);
+        let Some(event) = event(found, command, reply, now) else { return };
+        if event == Event::Corrected {
+            log_correction(self.shard, command);
+        }
+        self.count(&event);
+    }
+
+    /// Counts the event of an answer.
+    pub fn count(&self, event: &Event) {
+        let first = match event {
+            Event::DuplicateInFlight(prevented)
+            | Event::Replay(prevented)
+            | Event::BlockedInDoubt(prevented) => self.counted.lock().count(prevented),
+            _ => false,
+        };
+        self.observer.event(self.shard, event, first);
+    }
+
+    /// The stored record of an address. Damage stops the replica.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub fn record(&self, address: &Address) -> Result<Option<Arc<Record>>, StoreError> {
+        self.records.get(address).inspect_err(|error| {
+            tracing::error!(shard = self.shard, %error, "a record could not be read");
+            self.note(error);
+        })
+    }
+
+    /// Stops the replica if an error of the record store means damage.
+    pub fn note(&self, error: &StoreError) {
+        if error.is_damage() {
+            self.damaged.raise();
+        }
+    }
+}
+
+/// Logs a correction on the leader's node, in addition to what the record keeps: replays before and after it differ,
+/// which nothing else may cause.
+fn log_correction(shard: u32, command: &Command) {
+    let Verb::Resolve(resolve) = &command.verb else { return };
+    tracing::warn!(
+        shard,
+        tenant = command.address.tenant(),
+        operation = command.address.operation(),
+        token = %resolve.token,
+        principal = %command.principal,
+        reason = resolve.reason.as_str(),
+        "the outcome of an earlier resolve was replaced"
+    );
+}
+
+/// Logs the reason of a release that ends a running claim.
+fn log_release(shard: u32, found: Option<&Record>, command: &Command, reply: &Reply) {
+    let (Verb::Release(release) | Verb::ReleaseUnknown(release), Reply::Released) = (&command.verb, reply)
+    else {
+        return;
+    };
+    let is_running = found.is_some_and(|record| matches!(record.state, State::Claimed(_)));
+    let Some(reason) = release.reason.as_ref().filter(|_| is_running) else { return };
+    tracing::info!(
+        shard,
+        tenant = command.address.tenant(),
+        operation = command.address.operation(),
+        token = %release.token,
+        in_doubt = matches!(command.verb, Verb::ReleaseUnknown(_)),
+        reason = reason.as_str(),
+        "a claim was released"
+    );
+}

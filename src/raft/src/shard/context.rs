@@ -1,0 +1,73 @@
+//! State shared by all replicas of a node.
+
+use crate::base::config::NodeConfig;
+use crate::base::current_map::CurrentMap;
+use crate::base::observe::Observer;
+use crate::base::read_permits::ReadPermits;
+use crate::boot_record::Lives;
+use crate::founding_record::keeper::Keeper;
+use crate::log_time::clock_file::ClockFile;
+use crate::log_time::readings::Readings;
+use crate::shard::consensus::halts::Halts;
+use crate::shard::health::Health;
+use crate::shard::serve::LeaderHints;
+use crate::shard::serve::group_commit::GroupCommit;
+use crate::shard::serve::payloads::Payloads;
+use crate::transport::links::Links;
+use hapax_host::env::Env;
+use hapax_store::log::Log;
+use hapax_store::records::RecordStore;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use tokio::sync::{Notify, watch};
+
+/// State shared by all replicas of a node.
+pub struct Context {
+    /// The configuration.
+    pub config: NodeConfig,
+    /// Clocks and randomness.
+    pub env: Env,
+    /// The log of all groups.
+    pub log: Log,
+    /// The records of all groups.
+    pub records: RecordStore,
+    /// The name of the engine that keeps them.
+    pub engine: &'static str,
+    /// The links to the peers.
+    pub links: Arc<Links>,
+    /// The health of this node and its peers.
+    pub health: Health,
+    /// Detects data directories that are not the newest.
+    pub lives: Arc<Lives>,
+    /// The founding of the cluster, and whether it has stopped for another one.
+    pub founding: Arc<Keeper>,
+    /// Replicas that stay stopped because their digests differ.
+    pub halts: Halts,
+    /// The peers' wall clocks.
+    pub readings: Arc<Mutex<Readings>>,
+    /// The shards' log times, which outlive replicas and the process.
+    pub clocks: Arc<ClockFile>,
+    /// Calls of this node that wait for another caller's claim to end.
+    pub waiters: Arc<AtomicUsize>,
+    /// Decides when the shards that this node leads propose their entries.
+    pub group_commit: Arc<Mutex<GroupCommit>>,
+    /// Changes when a wait of the group commit ends.
+    pub waves: watch::Sender<()>,
+    /// Limits the memory for what callers send.
+    pub payloads: Arc<Payloads>,
+    /// Limits this node's reads from its engine.
+    pub disk_reads: ReadPermits,
+    /// Notified when the records of a replica must be counted for quotas.
+    pub uncounted: Arc<Notify>,
+    /// The leaders of the shards, as far as this node knows.
+    pub hints: LeaderHints,
+    /// Counts the leader changes that this node has seen.
+    pub leader_changes: watch::Sender<u64>,
+    /// Metrics.
+    pub observer: Arc<dyn Observer>,
+    /// The newest map of the cluster that this node has.
+    pub map: CurrentMap,
+    /// How many data shards the cluster has.
+    pub shards: u32,
+}

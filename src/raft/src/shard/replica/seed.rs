@@ -1,0 +1,230 @@
+//! Writes a seed: the first replica of a new group, made from a backup or from what is left of an old group.
+//!
+//! Contract:
+//! - Its tokens are above all that the old group can have granted: it has the next epoch. Its log begins at an index that
+//!   follows the clock, so two seeds from the same backup do not repeat each other's tokens either.
+//! - A claim that runs in the saved records may have been completed since. It gets the no-return mark, so that it ends in
+//!   doubt instead of running again.
+//! - The source is only read. The vote is saved last: a seed without one has never run, and is written again.
+
+use crate::base::codec;
+use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
+use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
+use hapax_host::env::blocking;
+use hapax_store::codec::batch::decode_batch;
+use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
+use hapax_store::records::{AppliedMeta, RecordStore, ShardRecords, StoreError};
+use hapax_wire::map::Seed;
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+/// No shard makes this many entries a millisecond for long.
+const ENTRIES_PER_MS: u64 = 4;
+/// Indexes that a seed must have left: eight years at that rate.
+const INDEXES_LEFT: u64 = 1 << 40;
+/// Bytes of the old log that are applied between two flushes.
+const READ_BYTES: usize = 4 << 20;
+
+/// The reason why a seed was not written.
+#[derive(Debug, thiserror::Error)]
+pub enum SeedError {
+    /// The log failed.
+    #[error(transparent)]
+    Log(#[from] LogError),
+    /// The records cannot be read or written.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The source cannot be read.
+    #[error(transparent)]
+    Source(#[from] io::Error),
+    /// The time of the seed leaves no room for tokens.
+    #[error("the clock is far in the future: the shard's token space would be exhausted")]
+    Clock,
+}
+
+/// A seed that is being written.
+pub struct SeedWriter {
+    seed: Seed,
+    log: GroupLog,
+    records: Arc<ShardRecords>,
+    /// The addresses that may have a running claim.
+    claimed: BTreeSet<Address>,
+}
+
+impl SeedWriter {
+    /// Begins a seed without records; `None` if it is complete already.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub fn begin(log: &Log, store: &RecordStore, shard: u32, seed: Seed) -> Result<Option<Self>, SeedError> {
+        let log = log.group(GroupId { shard, replica: seed.replica.as_u64() });
+        if log.state()?.vote.is_some() {
+            return Ok(None);
+        }
+        let records = store.shard_from(log.id(), None)?;
+        Ok(Some(Self { seed, log, records, claimed: BTreeSet::new() }))
+    }
+
+    /// Replaces its records with those of a snapshot.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn copy<C: AsRef<[u8]>, E: Into<SeedError>>(
+        &mut self,
+        mut chunks: impl Iterator<Item = Result<C, E>>,
+    ) -> Result<(), SeedError> {
+        let mut sink = self.records.install()?;
+        while let Some(chunk) = blocking(|| chunks.next()).transpose().map_err(Into::into)? {
+            let note = |address: &Address, record: &Record| {
+                if matches!(record.state, State::Claimed(_)) {
+                    self.claimed.insert(address.clone());
+                }
+            };
+            blocking(|| sink.write_with(chunk.as_ref(), note))?;
+            // A node that is stopped does not wait for the whole shard.
+            tokio::task::yield_now().await;
+        }
+        blocking(|| sink.finish())?;
+        Ok(())
+    }
+
+    /// Applies the entries of an old log that follow the records, whether they are known to be committed or not: the lost
+    /// leader may have acknowledged them.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn replay(&mut self, old: &GroupLog) -> Result<(), SeedError> {
+        let end = old.state()?.last.map_or(0, |last| last.index + 1);
+        loop {
+            let applied = self.records.applied().position;
+            let next = applied.map_or(0, |applied| applied.index + 1);
+            let entries = if next < end { blocking(|| old.read(next, end, READ_BYTES))? } else { Vec::new() };
+            // Entries of an earlier term than the records were replaced by a later leader.
+            if entries.first().is_none_or(|first| Some(first.position()) < applied) {
+                return Ok(());
+            }
+            blocking(|| entries.iter().try_for_each(|entry| self.apply(entry)))?;
+            self.records.flush().await?;
+        }
+    }
+
+    fn apply(&mut self, entry: &LogEntry) -> io::Result<()> {
+        let (mut meta, mut changes) = (self.records.applied(), self.records.begin());
+        if let Payload::Normal(proposal) = codec::decode_payload(&entry.payload)? {
+            let batch = decode_batch(&proposal.0).map_err(io::Error::other)?;
+            // In the old epoch: holders have the tokens that the old group made of these entries.
+            let mut state = ShardState {
+                time: meta.time,
+                digest: meta.digest,
+                ..ShardState::new(self.log.id().shard, meta.epoch)
+            };
+            hapax_core::apply_batch(&mut state, &batch, entry.index, &mut changes)
+                .map_err(|error| io::Error::other(error.to_string()))?;
+            (meta.time, meta.digest) = (state.time, state.digest);
+            for command in batch.commands {
+                meta.format = meta.format.max(command.format);
+                if matches!(command.verb, Verb::Claim(_)) {
+                    self.claimed.insert(command.address);
+                }
+            }
+        }
+        changes.commit(AppliedMeta { position: Some(entry.position()), ..meta });
+        Ok(())
+    }
+
+    /// Makes it a group of its own, durably. Its first entry advances log time to `time`, if there is one. Returns the number
+    /// of running claims.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn finish(self, time: Option<LogTime>) -> Result<usize, SeedError> {
+        let (meta, me) = (self.records.applied(), self.seed.replica.as_u64());
+        let start = start_of(meta.position, self.seed.at)?;
+        let running = blocking(|| self.rebase(start))?;
+        self.records.flush().await?;
+        // An earlier attempt may have left its first entry.
+        self.log.truncate_after(None).await?;
+        self.log.purge_to(start).await?;
+        // A cold start needs a stamped entry in the log.
+        let tick = Payload::Normal(Proposal::tick(meta.time.max(time.unwrap_or_default())));
+        let first =
+            LogEntry { term: start.term, index: start.index + 1, payload: codec::encode_payload(&tick) };
+        self.log.append_into_reserve(vec![first], Box::new(drop)).await?;
+        self.log.save_vote(codec::encode_vote(&Vote::new(start.term, me))).await?;
+        Ok(running)
+    }
+
+    /// Moves the records to their new position, epoch and membership, and marks the running claims.
+    fn rebase(&self, start: LogPosition) -> Result<usize, StoreError> {
+        let (meta, mut changes, mut running) = (self.records.applied(), self.records.begin(), 0);
+        for address in &self.claimed {
+            let found = changes.get(address)?;
+            let Some(mut record) = found.as_deref().and_then(|record| record.settle(meta.time)) else {
+                continue;
+            };
+            if let State::Claimed(claimed) = &mut record.to_mut().state {
+                claimed.marked = true;
+                running += 1;
+                changes.put(address, Some(Arc::new(record.into_owned())))?;
+            }
+        }
+        let me = self.seed.replica.as_u64();
+        let alone = Membership::new_with_defaults(vec![BTreeSet::from([me])], [me]);
+        let membership = codec::encode_membership(&StoredMembership::new(Some(log_id(start)), alone)).into();
+        let epoch = self.seed.epoch.max(meta.epoch);
+        changes.commit(AppliedMeta { position: Some(start), epoch, membership, ..meta });
+        Ok(running)
+    }
+}
+
+/// The position after which the log of a seed begins.
+fn start_of(last: Option<LogPosition>, at: LogTime) -> Result<LogPosition, SeedError> {
+    let last = last.unwrap_or(LogPosition { term: 1, index: 0 });
+    let index = last.index.saturating_add(1).max(at.0.saturating_mul(ENTRIES_PER_MS));
+    if index > Token::INDEX_MAX - INDEXES_LEFT {
+        return Err(SeedError::Clock);
+    }
+    Ok(LogPosition { term: last.term, index })
+}
+
+/// The records of an old replica that a seed can be made from, and its log unless that is damaged.
+///
+/// # Errors
+/// [`SeedError`] if the node does not have them, or they are damaged.
+pub fn source(
+    log: &Log,
+    store: &RecordStore,
+    id: GroupId,
+) -> Result<(Arc<ShardRecords>, Option<GroupLog>), SeedError> {
+    // Opening records that are not there would create empty ones.
+    if !store.replicas().contains(&id) {
+        return Err(io::Error::other("the node has no records of the old replica").into());
+    }
+    let log = log.group(id);
+    match store.needed(&log) {
+        Ok(needed) => Ok((store.shard_from(id, needed)?, Some(log))),
+        Err(LogError::Quarantined { .. }) => Ok((store.shard_from(id, None)?, None)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Writes the seed of a recovery, unless it is complete already. Its source must be stopped.
+///
+/// # Errors
+/// [`SeedError`].
+pub async fn recover(log: &Log, store: &RecordStore, shard: u32, seed: Seed) -> Result<(), SeedError> {
+    let Some(mut writer) = SeedWriter::begin(log, store, shard, seed)? else { return Ok(()) };
+    tracing::warn!(shard, replica = %seed.replica, "recovering the shard: writing its first replica");
+    if let Some(from) = seed.from {
+        let (records, old) = source(log, store, GroupId { shard, replica: from.as_u64() })?;
+        records.flush().await?;
+        writer.copy(records.view()?.chunks()).await?;
+        if let Some(old) = old {
+            writer.replay(&old).await?;
+        }
+    }
+    let running = writer.finish(None).await?;
+    tracing::warn!(shard, epoch = seed.epoch, running, "recovered the shard");
+    Ok(())
+}

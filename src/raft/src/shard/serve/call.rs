@@ -1,0 +1,107 @@
+//! A call that waits for its answer from the shard's leader.
+
+use crate::base::call::Caller;
+use crate::shard::serve::payloads::Share;
+use hapax_core::quota::QuotaLimits;
+use hapax_core::request::ListAsk;
+use hapax_core::{Address, Command, Fingerprint, ReadRights, Verb};
+use hapax_store::log::Purpose;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// The work that a call asks for, prepared under its policy.
+#[derive(Debug)]
+pub enum Work {
+    /// A verb that may change its record.
+    Command {
+        /// The command to propose.
+        command: Box<Command>,
+        /// The quotas that a grant is checked against.
+        quota: QuotaLimits,
+    },
+    /// A read of one record.
+    Get {
+        /// The record.
+        address: Address,
+        /// Opens the record's detail when it is the same.
+        fingerprint: Option<Fingerprint>,
+        /// How much of the record the caller may see.
+        reads: ReadRights,
+    },
+    /// A read of a range.
+    List(Box<ListAsk>),
+}
+
+/// An unanswered call; it is answered exactly once.
+pub struct QueuedCall {
+    /// The connection that waits for the answer.
+    pub caller: Arc<Caller>,
+    /// The caller's id for this call.
+    pub id: u64,
+    /// The verb's stable name.
+    pub verb: &'static str,
+    /// When it arrived at this node.
+    pub arrived: Instant,
+    /// When its caller stops waiting for an answer.
+    pub deadline: Instant,
+    /// How long it may wait for another caller's claim to end; `None` if it may not.
+    pub wait_until: Option<Instant>,
+    /// Its share of the memory for large payloads, held until it is answered.
+    pub share: Option<Share>,
+    /// The work to do.
+    pub work: Work,
+}
+
+impl QueuedCall {
+    /// The address of its record; `None` for a listing.
+    #[must_use]
+    pub fn address(&self) -> Option<&Address> {
+        match &self.work {
+            Work::Command { command, .. } => Some(&command.address),
+            Work::Get { address, .. } => Some(address),
+            Work::List(_) => None,
+        }
+    }
+
+    /// The first segment of its tenant path; empty for a listing.
+    #[must_use]
+    pub fn tenant(&self) -> &[u8] {
+        self.address().map_or(&[], Address::tenant_root)
+    }
+
+    /// How long a queue with the limit `queued_max` may be for it: a quarter more if it ends or extends a claim.
+    #[must_use]
+    pub fn queue_limit(&self, queued_max: usize) -> usize {
+        if self.purpose() == Purpose::Begin { queued_max } else { queued_max + queued_max / 4 }
+    }
+
+    /// Whether it claims its key.
+    #[must_use]
+    pub fn is_claim(&self) -> bool {
+        matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Claim(_)))
+    }
+
+    /// The class that decides whether it is refused when the disk or a queue is short of space. Reads are refused like
+    /// claims.
+    #[must_use]
+    pub fn purpose(&self) -> Purpose {
+        let Work::Command { command, .. } = &self.work else { return Purpose::Begin };
+        match &command.verb {
+            // The map must be able to change on full disks: that is how a node with free space joins.
+            Verb::Claim(_) if command.address.is_reserved() => Purpose::End,
+            Verb::Claim(_) => Purpose::Begin,
+            Verb::Renew(_)
+            | Verb::Complete(_)
+            | Verb::Release(_)
+            | Verb::ReleaseUnknown(_)
+            | Verb::Resolve(_) => Purpose::End,
+            Verb::Forget(_) => Purpose::Free,
+        }
+    }
+
+    /// Whether its caller still waits for the answer.
+    #[must_use]
+    pub fn is_wanted(&self) -> bool {
+        self.caller.wants(self.id)
+    }
+}

@@ -1,0 +1,99 @@
+//! Decides what a call needs, from the record that it finds.
+
+use super::waiting::Waiting;
+use crate::shard::serve::call::Work;
+use hapax_core::prevented::event;
+use hapax_core::{Event, LogTime, ReadAt, Record, Reply, State, StateKind, Token};
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// How far a listing's log time may lag behind the leader's, ms.
+const LIST_BEHIND_MS: u64 = 1000;
+
+/// A record, as of an applied entry.
+#[derive(Clone, Debug)]
+pub struct Seen {
+    /// The record.
+    pub found: Option<Arc<Record>>,
+    /// The entry's index.
+    pub index: u64,
+    /// Log time after that entry.
+    pub time: LogTime,
+}
+
+/// The caller whose claim is running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The token of its claim.
+    pub token: Token,
+    /// When its lease ends; a renewal changes that.
+    pub lapses_at: LogTime,
+}
+
+impl Holder {
+    /// The holder of this record's key, if its claim is running by both times.
+    #[must_use]
+    pub fn of(seen: &Seen, stamp: LogTime) -> Option<Self> {
+        let record = seen.found.as_deref()?;
+        let State::Claimed(claimed) = &record.state else { return None };
+        let is_over = claimed.deadline.has_passed_at(stamp.max(seen.time));
+        (!is_over).then_some(Self { token: record.token, lapses_at: claimed.deadline })
+    }
+}
+
+/// The decision on a call: what it needs.
+#[derive(Debug)]
+pub enum Decision {
+    /// Only this reply, once leadership is confirmed.
+    Reply(Reply, Option<Event>),
+    /// An entry, since it may change the record.
+    Propose,
+    /// The end of the holder's claim.
+    WaitForHolder(Holder),
+    /// Log time to advance first.
+    Tick,
+    /// A page of records from the disk.
+    Page,
+}
+
+/// Decides from the applied state and the leader's log time, `stamp`. Records from before `seeded` may be missing.
+#[must_use]
+pub fn decide(
+    waiting: &Waiting,
+    seen: &Seen,
+    stamp: LogTime,
+    now: Instant,
+    seeded: Option<LogTime>,
+) -> Decision {
+    let found = seen.found.as_deref();
+    let at = ReadAt { applied: seen.time, stamp };
+    let holder = || Holder::of(seen, stamp).filter(|_| waiting.may_wait(now));
+    match &waiting.call.work {
+        Work::Command { command, .. } => {
+            let lost = || hapax_core::read_lost(found, command, at, seeded?);
+            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(lost) else {
+                return Decision::Propose;
+            };
+            if let (Reply::InFlight(_), Some(holder)) = (&reply, holder()) {
+                return Decision::WaitForHolder(holder);
+            }
+            let event = event(found, command, &reply, stamp.max(seen.time));
+            Decision::Reply(reply, event)
+        }
+        Work::Get { fingerprint, reads, .. } => {
+            match hapax_core::read_get(found, fingerprint.as_ref(), *reads, at) {
+                None => Decision::Tick,
+                Some(reply) => match (&reply, holder()) {
+                    (Reply::State(view), Some(holder)) if view.state == StateKind::Claimed => {
+                        Decision::WaitForHolder(holder)
+                    }
+                    _ => Decision::Reply(reply, None),
+                },
+            }
+        }
+        // The log time of an idle shard stands still, but its listing must not. It is advanced once for each listing:
+        // an entry may take longer than the lag that a listing may have.
+        Work::List(_) if !waiting.is_ticked && seen.time.after(LIST_BEHIND_MS) < stamp => Decision::Tick,
+        Work::List(_) => Decision::Page,
+    }
+}

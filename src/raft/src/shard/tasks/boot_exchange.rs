@@ -1,0 +1,59 @@
+//! Exchanges lives between nodes regularly, so that each knows how much the others have written.
+
+use crate::boot_record::Lives;
+use crate::shard::context::Context;
+use crate::transport::link::PeerLink;
+use futures_util::future::join_all;
+use hapax_host::stop::Stopping;
+use hapax_wire::peer::{LivesAsk, PeerBody};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// How often nodes exchange lives.
+pub const EVERY: Duration = Duration::from_millis(500);
+
+/// Counts what is written, and exchanges lives with all peers until `stop`.
+pub async fn run(context: Arc<Context>, mut stop: Stopping) {
+    let mut entries = 0;
+    loop {
+        tokio::select! {
+            () = round(&context, &mut entries) => {}
+            () = stop.wait() => return,
+        }
+        tokio::select! {
+            () = sleep(EVERY) => {}
+            () = stop.wait() => return,
+        }
+    }
+}
+
+/// Reports to all peers how much was written by the end of an orderly shutdown.
+pub async fn last_round(context: &Context) {
+    // A peer that misses this has received nearly the same count before.
+    let _some_may_be_away = timeout(EVERY, round(context, &mut 0)).await;
+}
+
+async fn round(context: &Context, entries: &mut u64) {
+    let (lives, links) = (&context.lives, &context.links);
+    let written = context.log.stats().entries;
+    if *entries != written && lives.count_growth() {
+        *entries = written;
+    }
+    // Peers learn only what is durable, so that they never know more of this node than its next process will.
+    match lives.save().await {
+        Ok(()) => drop(join_all(links.all().iter().map(|link| exchange_with(lives, link))).await),
+        Err(error) => tracing::debug!(%error, "could not save what peers have reported of their lives"),
+    }
+}
+
+async fn exchange_with(lives: &Lives, link: &Arc<PeerLink>) {
+    let Ok(report) = lives.report().await else { return };
+    if !link.knows_lives() {
+        return;
+    }
+    let size = 64 + 32 * (report.own.len() + report.known.len());
+    if let Ok(PeerBody::LivesReply(reply)) = link.ask(LivesAsk { lives: report }, size, 2 * EVERY).await {
+        lives.receive(link.peer(), &reply.lives).await;
+    }
+}

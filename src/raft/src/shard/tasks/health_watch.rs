@@ -1,0 +1,178 @@
+//! Keeps this node's health up to date, and asks the peers for theirs.
+
+use crate::shard::context::Context;
+use crate::shard::health::disk::{Disk, Reading};
+use crate::shard::health::serving::{Facts, Serving, serving};
+use crate::shard::health::{load, patience};
+use crate::shard::replica::Replica;
+use crate::shard::replica::replicas::Replicas;
+use crate::transport::STARTING;
+use crate::transport::link::PeerLink;
+use crate::transport::link_error::LinkError;
+use futures_util::future::{join, join_all};
+use hapax_host::stop::Stopping;
+use hapax_store::log::Purpose;
+use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::peer::{HealthAsk, LoadAsk, PeerBody};
+use openraft::async_runtime::WatchReceiver;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How often this node checks itself.
+const LOOK: Duration = Duration::from_millis(250);
+/// How often each peer is asked.
+const ASK: Duration = Duration::from_secs(1);
+/// How long a peer that did not know the request is not asked again: it logs each one.
+const REFUSED: Duration = Duration::from_secs(15);
+/// After this time without a leader, any replica stands for election, whatever the state of its disk.
+const LEADERLESS: Duration = Duration::from_secs(2);
+
+/// Checks this node until `stop`.
+pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
+    let mut leaderless: HashMap<u32, Instant> = HashMap::new();
+    loop {
+        tokio::select! {
+            () = sleep(LOOK) => {}
+            () = stop.wait() => return,
+        }
+        let (context, now) = (replicas.context(), Instant::now());
+        look_at_disk(context, now);
+        let running = replicas.running();
+        look_at_load(context, running.iter().map(|replica| replica.queue().queued()).sum(), now);
+        for replica in &running {
+            look_at_shard(context, replica, &mut leaderless, now);
+        }
+    }
+}
+
+/// Takes a reading of the disk.
+pub(crate) fn look_at_disk(context: &Context, now: Instant) {
+    let stats = context.log.stats();
+    let reading = Reading {
+        is_short: context.log.check_room(Purpose::Begin).is_err(),
+        waits_for_room: stats.waits_for_room,
+        has_queued: stats.queued_bytes > 0,
+        writes: stats.writes,
+        writes_file_for: context.clocks.writes_for(now),
+    };
+    let (before, disk) = {
+        let mut watch = context.health.disk.lock();
+        let before = watch.disk();
+        watch.read(reading, now);
+        (before, watch.disk())
+    };
+    if disk == before {
+    } else if disk == Disk::Writes {
+        tracing::info!("the disk has recovered: this node may lead again");
+    } else {
+        tracing::error!("{disk}; leadership goes to replicas that can write, if there are any");
+    }
+}
+
+/// Takes a reading of the load.
+fn look_at_load(context: &Context, calls: usize, now: Instant) {
+    let (stats, before) = (context.log.stats(), context.health.load());
+    let reading = load::Reading { calls, syncs: stats.syncs, sync_total_ns: stats.sync_total_ns };
+    context.health.load.lock().read(reading, now);
+    let load = context.health.load();
+    match (before.has_slow_syncs, load.has_slow_syncs) {
+        (false, true) => tracing::warn!("syncs are slow: leadership goes to faster nodes, if there are any"),
+        (true, false) => tracing::info!("syncs are fast again"),
+        _ => {}
+    }
+    match (before.wants_spread, load.wants_spread) {
+        (false, true) => tracing::info!(calls, "this node is busy: leaders are spread over all nodes"),
+        (true, false) => tracing::info!("this node is no longer busy"),
+        _ => {}
+    }
+}
+
+/// Updates for the router whether the shard has a leader, and for the consensus whether to stand for election.
+fn look_at_shard(context: &Context, replica: &Replica, leaderless: &mut HashMap<u32, Instant>, now: Instant) {
+    let shard = replica.placement().shard;
+    let serving = of_group(context, replica);
+    let since = match serving.leader {
+        Some(_) => {
+            leaderless.remove(&shard);
+            now
+        }
+        None => *leaderless.entry(shard).or_insert(now),
+    };
+    replica.state().is_orphaned.store(serving.is_orphaned(), Ordering::Relaxed);
+    let has_counted = replica.state().has_counted();
+    let yields = context.health.yields(&replica.voters(), &context.links, None, has_counted);
+    let stands = now - since >= LEADERLESS || !yields;
+    replica.raft().runtime_config().elect(stands);
+}
+
+/// How a shard is served through its replica on this node.
+pub(crate) fn of_group(context: &Context, replica: &Replica) -> Serving {
+    let me = replica.placement().replica;
+    let leader = {
+        let metrics = replica.raft().server_metrics();
+        let metrics = metrics.borrow_watched();
+        let leader = metrics.current_leader.map(ReplicaId::from_u64);
+        // A leader that was restarted still has its own vote.
+        leader.filter(|leader| *leader != me || metrics.state.is_leader())
+    };
+    let last_sign = match leader {
+        // This replica's own vote is a quorum.
+        _ if replica.voters().is_quorum(|voter| voter == me) => Some(Duration::ZERO),
+        Some(leader) if leader == me => replica.leadership().last_confirmed().map(|at| at.elapsed()),
+        _ => replica.state().leader_contact.lock().map(|at| at.elapsed()),
+    };
+    let may_propose = replica.state().lead().is_some();
+    let facts = Facts { me, leader, last_sign, may_propose, disk: context.health.disk() };
+    serving(&facts, patience(&context.config.timing))
+}
+
+/// Asks the peers until `stop`.
+pub(crate) async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
+    // Separately: a peer of an earlier version may know only one of the requests.
+    let asking = join(keep_asking(&context, HealthAsk.into()), keep_asking(&context, LoadAsk.into()));
+    tokio::select! {
+        _ = asking => {}
+        () = stop.wait() => {}
+    }
+}
+
+async fn keep_asking(context: &Context, request: PeerBody) {
+    let mut left_alone: HashMap<NodeId, Instant> = HashMap::new();
+    loop {
+        {
+            let now = Instant::now();
+            context.health.follow(&context.map.now());
+            left_alone.retain(|_, until| *until > now);
+            let mut asked = context.links.all();
+            asked.retain(|link| !left_alone.contains_key(&link.peer()));
+            let refused = join_all(asked.iter().map(|link| ask(context, link, &request))).await;
+            left_alone.extend(refused.into_iter().flatten().map(|peer| (peer, now + REFUSED)));
+        }
+        sleep(ASK).await;
+    }
+}
+
+/// Asks one peer; returns it if it refuses.
+async fn ask(context: &Context, link: &PeerLink, request: &PeerBody) -> Option<NodeId> {
+    match link.ask(request.clone(), 16, ASK).await {
+        Ok(PeerBody::Health(report)) => {
+            let name = context.links.config_of(link.peer()).map(|peer| peer.name).unwrap_or_default();
+            context.health.update(link.peer(), &name, &report);
+            None
+        }
+        Ok(PeerBody::Load(load)) => {
+            context.health.peer_loads.lock().insert(link.peer(), load);
+            None
+        }
+        Err(LinkError::Refused(why)) if why != STARTING => {
+            // It may run an earlier version again: its reports from before that do not count.
+            context.health.forget(link.peer(), request);
+            Some(link.peer())
+        }
+        // Its last report still counts.
+        _ => None,
+    }
+}

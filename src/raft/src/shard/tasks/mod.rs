@@ -1,0 +1,11 @@
+//! Loops that run once for each node, over all of its replicas or all of its peers.
+
+pub mod boot_exchange;
+pub mod clock_poll;
+pub mod compare_digests;
+pub mod count_quotas;
+pub mod followers;
+pub(crate) mod health_watch;
+pub mod heartbeats;
+pub mod readiness;
+pub mod scrub;

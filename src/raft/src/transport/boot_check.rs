@@ -1,0 +1,131 @@
+//! Compares the lives of two nodes, which comes first on each connection.
+
+use crate::base::security::Stream;
+use crate::boot_record::{Lives, Standing};
+use crate::transport::connection::{next_frame, write_out};
+use bytes::BytesMut;
+use hapax_core::{ErrorCode, Refusal};
+use hapax_store::log::LogError;
+use hapax_wire::Decoder;
+use hapax_wire::ids::NodeId;
+use hapax_wire::peer::{Lives as Report, LivesAsk, LivesReply, PeerBody, PeerFrame, PeerHello, Refused};
+use std::io;
+
+/// The refusal of a peer that has to wait. Peers compare this text, so it must not change.
+const TAKEN: &str = "another process of this node is still connected: its data directory may be a copy";
+
+/// The reason why nothing may pass between two nodes yet.
+#[derive(Debug, thiserror::Error)]
+pub enum GreetError {
+    /// The socket failed.
+    #[error("the connection failed: {0}")]
+    Io(#[from] io::Error),
+    /// This node's life could not be made durable.
+    #[error(transparent)]
+    Log(#[from] LogError),
+    /// The peer refused, or sent something unexpected.
+    #[error("{0}")]
+    Refused(String),
+    /// The peer's data directory lacks something.
+    #[error("its data directory is older than what it has acknowledged")]
+    Lacks,
+    /// Another process of the peer is connected.
+    #[error("{TAKEN}")]
+    Taken,
+    /// Another process of this node is connected to the peer.
+    #[error("another process of this node is connected to the peer")]
+    Displaced,
+}
+
+/// Compares lives with the peer at the other end of a new connection. Returns the peer's life; none if its version does
+/// not support this.
+///
+/// # Errors
+/// [`GreetError`]: nothing else may be sent.
+pub async fn greet(
+    lives: &Lives,
+    peer: NodeId,
+    stream: &mut Stream,
+    decoder: &mut Decoder,
+) -> Result<Option<u64>, GreetError> {
+    let body = LivesAsk { lives: lives.report().await? };
+    let mut out = BytesMut::new();
+    let confused = |fault: &dyn std::fmt::Display| GreetError::Refused(fault.to_string());
+    (PeerFrame { rpc: 0, body: body.into() }).put(&mut out).map_err(|fault| confused(&fault))?;
+    write_out(stream, &out).await?;
+    let frame =
+        next_frame(stream, decoder).await?.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
+    match PeerFrame::take(&frame).map_err(|fault| confused(&fault))?.body {
+        PeerBody::LivesReply(reply) => match lives.receive(peer, &reply.lives).await {
+            Standing::Newest(life) => Ok(Some(life)),
+            Standing::Taken => Err(GreetError::Taken),
+            Standing::Lacks => Err(GreetError::Lacks),
+        },
+        PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => Ok(None),
+        PeerBody::Refused(refused) if refused.refusal.text == TAKEN => Err(GreetError::Displaced),
+        PeerBody::Refused(refused) => Err(GreetError::Refused(refused.refusal.text)),
+        _ => Err(GreetError::Refused("the reply does not match the request".to_owned())),
+    }
+}
+
+/// A node that has opened a connection to this one.
+#[derive(Debug)]
+pub struct Guest {
+    /// Its id.
+    pub node: NodeId,
+    name: String,
+    /// Its life, once it has reported it; a node of an earlier version never does.
+    life: Option<u64>,
+    lacks: bool,
+}
+
+impl Guest {
+    /// A node that has reported nothing yet.
+    #[must_use]
+    pub fn new(hello: PeerHello) -> Self {
+        Self { node: NodeId::from_u64(hello.node), name: hello.name, life: None, lacks: false }
+    }
+
+    /// Whether it has introduced itself, and proved itself where that is required, as this node.
+    #[must_use]
+    pub fn is(&self, node: u64, name: &str) -> bool {
+        self.node.as_u64() == node && self.name == name
+    }
+
+    /// Handles its report of lives, and returns the answer.
+    pub async fn receive(&mut self, lives: &Lives, report: &Report) -> PeerBody {
+        let standing = lives.receive(self.node, report).await;
+        self.lacks = standing == Standing::Lacks;
+        // A node whose record was damaged has yet to learn which life it is in.
+        self.life = report.own.first().filter(|own| own.start > 0).map(|own| own.id);
+        let refused = |code, text: String| Refused { refusal: Refusal::definite(code, text) }.into();
+        match (standing, lives.report().await) {
+            (Standing::Taken, _) => refused(ErrorCode::Unavailable, TAKEN.to_owned()),
+            // Also if it lacks something: it finds its own newest life in the reply.
+            (_, Ok(lives)) => LivesReply { lives }.into(),
+            (_, Err(error)) => refused(ErrorCode::Unavailable, error.to_string()),
+        }
+    }
+
+    /// Whether it may send this request. Requests that are not part of the consensus are always allowed.
+    #[must_use]
+    pub fn may_ask(&self, lives: &Lives, body: &PeerBody) -> bool {
+        let is_harmless = matches!(
+            body,
+            PeerBody::Forward(_)
+                | PeerBody::ForwardCancel(_)
+                | PeerBody::Clock(_)
+                | PeerBody::DigestsAsk(_)
+                | PeerBody::HealthAsk(_)
+                | PeerBody::LoadAsk(_)
+                | PeerBody::MapAsk(_)
+                | PeerBody::JoinAsk(_)
+                | PeerBody::PeerStatusAsk(_)
+        );
+        is_harmless || self.is_admitted(lives)
+    }
+
+    fn is_admitted(&self, lives: &Lives) -> bool {
+        !self.lacks && !lives.is_refused() && self.life.is_none_or(|life| lives.is_newest(self.node, life))
+    }
+}
