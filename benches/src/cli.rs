@@ -51,7 +51,7 @@ Examples:
     /// an answer was wrong, 2 when a peer could not be run.
     #[command(after_help = "\
 The drivers of the others are built with a feature that is off by default:
-  cargo build --profile dist -p hapax-server -p hapax-bench --features hapax-bench/peers
+  cargo build --profile dist -p hapax-cli -p hapax-bench --features hapax-bench/peers
   apt-get install redis-server postgresql etcd-server nats-server
 
 Examples:

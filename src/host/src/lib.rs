@@ -4,6 +4,7 @@
 
 pub mod arrivals;
 pub mod env;
+pub mod files;
 pub mod net;
 pub mod stop;
 pub mod task;

@@ -1,50 +1,32 @@
-//! The node and the `hapax` binary: configuration, command line, client port, metrics, placement, and the development
-//! cluster.
+//! A Hapax node and the gateway, as a library.
 //!
-//! | module | contains |
+//! A folder imports only those above it:
+//!
+//! | folder | holds |
 //! |---|---|
-//! | [`cli`] | the command line: one file for each command, stable output and exit statuses |
+//! | [`text`] | values, times and digests as text |
 //! | [`config`] | file, environment and flags as one validated configuration |
-//! | [`server`] | one node, from start to graceful shutdown |
-//! | [`listen`] | the client port |
-//! | [`http`] | metrics and health over HTTP |
-//! | [`api`] | the protocol over HTTP, for any language |
-//! | `security` | a node's certificates, its access table, and the identification of callers |
-//! | `pki` | creates certificates |
-//! | `printable` | makes text safe for a terminal |
-//! | `audit` | the log of privileged calls and refusals |
-//! | `backup` | the files of a backup |
-//! | [`metrics`] | counters and gauges |
-//! | [`anomaly`] | detection of unusual rates of operations |
-//! | [`placement`] | the assignment of shards to nodes |
-//! | `init` | founds a cluster, once |
-//! | [`dev`] | a whole cluster on one machine |
+//! | [`process`] | logging, panics, signals, the budget of open files |
+//! | [`telemetry`] | metrics and anomalies |
+//! | [`audit`] | the audit log, and which calls it records |
+//! | [`security`] | a node's certificates, its access table, and the identification of callers |
+//! | [`service`] | the one interface that the ports call |
+//! | [`ingress`] | the ports: monitoring, the native protocol, the HTTP API |
+//! | [`backup`] | the files of a backup |
+//! | [`node`] | one node: start, storage, stop |
 //! | [`gateway`] | the idempotency proxy for HTTP services |
 
-pub mod anomaly;
-pub mod api;
-pub(crate) mod audit;
-pub(crate) mod backup;
-pub mod cli;
+pub mod audit;
+pub mod backup;
 pub mod config;
-pub mod dev;
 pub mod gateway;
-pub mod http;
-pub(crate) mod init;
-pub mod listen;
-pub mod metrics;
-pub(crate) mod pki;
-pub mod placement;
-pub(crate) mod printable;
-pub(crate) mod security;
-pub mod server;
-pub(crate) mod times;
-pub(crate) mod values;
+pub mod ingress;
+pub mod node;
+pub mod process;
+pub mod security;
+pub mod service;
+pub mod telemetry;
+pub mod text;
 
-use std::process::ExitCode;
-
-/// The `hapax` program: runs the command line of this process.
-#[must_use]
-pub fn main() -> ExitCode {
-    cli::run(std::env::args_os()).into()
-}
+/// The version of this software.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");

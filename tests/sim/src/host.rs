@@ -11,7 +11,7 @@ use hapax_server::config::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
     LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
 };
-use hapax_server::server::{Ports, Running, Tuning};
+use hapax_server::node::{Ports, Running, Tuning};
 use hapax_store::log::LogConfig;
 use hapax_store::records::RecordConfig;
 use hapax_tests::workload::policy;

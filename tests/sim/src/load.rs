@@ -18,7 +18,7 @@ use hapax_client::env::Env;
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, ReleaseReply, omitted};
 use hapax_core::request::{CompleteAsk, ReleaseAsk, RenewAsk};
 use hapax_core::{Address, Blob, Metadata, Outcome, OutcomeClass, Token, Witness};
-use hapax_server::cli::recover_all;
+use hapax_cli::recover_all;
 use hapax_tests::workload::{Recorder, Settings, Targets, Workload, WorkloadWorld, final_scan};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;

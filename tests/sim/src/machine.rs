@@ -13,7 +13,7 @@ use hapax_host::env::Env;
 use hapax_wire::map::Change;
 use hapax_raft::node::Node;
 use hapax_host::stop::StopFlag;
-use hapax_server::server::{Ended, Tuning, World, Writers};
+use hapax_server::node::{Ended, Tuning, World, Writers};
 use hapax_store::disk::SimDisk;
 use hapax_store::log::LogWriter;
 use hapax_store::records::{EngineKind, MemoryEngine, RecordWriter};
@@ -281,7 +281,7 @@ impl Machine {
 /// Both writers as tasks, at the pace of the disk.
 struct Tasks {
     pace: Pace,
-    fatal: hapax_server::server::Fatal,
+    fatal: hapax_server::node::Fatal,
 }
 
 impl Writers for Tasks {

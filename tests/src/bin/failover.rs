@@ -39,7 +39,7 @@ struct Arguments {
 fn main() -> ExitCode {
     // A node is this program too, so that one build makes both.
     if std::env::args_os().nth(1).is_some_and(|first| first == "server") {
-        return hapax_server::cli::run(std::env::args_os()).into();
+        return hapax_cli::run(std::env::args_os()).into();
     }
     let arguments = Arguments::parse();
     match measure(&arguments) {

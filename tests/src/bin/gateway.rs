@@ -31,7 +31,7 @@ struct Arguments {
 fn main() -> ExitCode {
     // Nodes, gateway and backend are this program too, so that one build makes them all.
     match std::env::args().nth(1).as_deref() {
-        Some("server" | "gateway") => return hapax_server::cli::run(std::env::args_os()).into(),
+        Some("server" | "gateway") => return hapax_cli::run(std::env::args_os()).into(),
         Some("shop") => return backend::main(),
         _ => {}
     }

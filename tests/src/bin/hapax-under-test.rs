@@ -7,5 +7,5 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|first| first == "shop") {
         return hapax_tests::shop::backend::main();
     }
-    hapax_server::cli::run_in(std::env::args_os(), hapax_tests::inject::world).into()
+    hapax_cli::run_in(std::env::args_os(), hapax_tests::inject::world).into()
 }

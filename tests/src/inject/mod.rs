@@ -14,7 +14,7 @@ pub use hapax_nodes::desk::{Clock, Counts, Desk, Disk, Orders, VARIABLE};
 
 use clock::WrongClock;
 use disk::FaultyDisk;
-use hapax_server::server::World;
+use hapax_server::node::World;
 use std::path::PathBuf;
 use std::sync::Arc;
 

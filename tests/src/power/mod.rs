@@ -13,7 +13,7 @@ pub mod volume;
 
 pub use run::{Options, Report, run};
 
-use hapax_server::server::World;
+use hapax_server::node::World;
 
 /// The machine itself, with a record store that does in a second what it else does in a minute: batches are due every
 /// quarter of a second, and those of about forty records are large ones, which fjall takes as tables past its

@@ -178,12 +178,12 @@ impl CurrentMap {
     }
 
     /// Follows the peers that show that they have a newer map.
-    pub(super) fn peers_ahead(&self) -> watch::Receiver<Option<NodeId>> {
+    pub(crate) fn peers_ahead(&self) -> watch::Receiver<Option<NodeId>> {
         self.ahead.subscribe()
     }
 
     /// Waits for [`CurrentMap::spread`].
-    pub(super) async fn spreading(&self) {
+    pub(crate) async fn spreading(&self) {
         self.to_spread.notified().await;
     }
 }

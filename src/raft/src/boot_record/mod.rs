@@ -340,7 +340,7 @@ impl Lives {
     }
 
     /// Counts that the log has grown; returns false if that has to wait until a peer accepts this life again.
-    fn count_growth(&self) -> bool {
+    pub(crate) fn count_growth(&self) -> bool {
         let mut state = self.state.lock();
         let is_witnessed = std::mem::take(&mut state.is_witnessed);
         if is_witnessed {

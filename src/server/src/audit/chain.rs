@@ -5,7 +5,7 @@
 //! removing or moving a line therefore requires changing all later ones, and the last head is known elsewhere: it is
 //! written to the process log.
 
-use crate::values::show_hex;
+use crate::text::values::show_hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
@@ -17,11 +17,11 @@ const MEMBER: &str = ",\"chain\":\"";
 
 /// The last line of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Head {
+pub struct Head {
     /// Its number, from 1; 0 before the first.
-    pub(crate) seq: u64,
+    pub seq: u64,
     /// The chain of that line.
-    pub(crate) chain: String,
+    pub chain: String,
 }
 
 impl Default for Head {
@@ -60,10 +60,10 @@ fn split(line: &str) -> Option<(u64, String, &str)> {
 
 /// Verifies lines in order.
 #[derive(Debug, Default)]
-pub(crate) struct Checker {
+pub struct Checker {
     head: Option<Head>,
     /// The number of the first verified line.
-    pub(crate) first: u64,
+    pub first: u64,
 }
 
 impl Checker {
@@ -71,7 +71,7 @@ impl Checker {
     ///
     /// # Errors
     /// A description of the problem.
-    pub(crate) fn take(&mut self, line: &str) -> Result<(), String> {
+    pub fn take(&mut self, line: &str) -> Result<(), String> {
         let (seq, own, chain) = split(line).ok_or("it is not a line of an audit log, or was truncated")?;
         let before = match &self.head {
             Some(head) => head.clone(),
@@ -94,7 +94,7 @@ impl Checker {
     }
 
     /// The last line.
-    pub(crate) fn head(&self) -> Head {
+    pub fn head(&self) -> Head {
         self.head.clone().unwrap_or_default()
     }
 }

@@ -1,7 +1,7 @@
 //! One line of the audit log.
 
-use crate::security::sha256;
-use crate::values::show_hex;
+use crate::text::sha256;
+use crate::text::values::show_hex;
 use hapax_core::command::ForgetMode;
 use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token};
 use hapax_raft::base::call::Origin;
@@ -130,12 +130,12 @@ impl Entry {
     }
 
     /// A call that is about to run.
-    pub(super) fn asked(principal: &Principal, origin: &Origin, ask: &Ask) -> Self {
+    pub(crate) fn asked(principal: &Principal, origin: &Origin, ask: &Ask) -> Self {
         Self::asked_by(principal, origin).about(ask)
     }
 
     /// Changes of the cluster's map that are about to be made, with details of them.
-    pub(super) fn changes(
+    pub(crate) fn changes(
         principal: &Principal,
         origin: &Origin,
         changes: &[Change],
@@ -156,7 +156,7 @@ impl Entry {
     }
 
     /// What became of them.
-    pub(super) fn changed(asked: &Self, changed: Result<&Map, &Refusal>) -> Self {
+    pub(crate) fn changed(asked: &Self, changed: Result<&Map, &Refusal>) -> Self {
         let (reply, why, count) = match changed {
             Ok(map) => ("changed", None, Some(map.version)),
             Err(refusal) => (refusal.code.name(), Some(refusal.text.clone()), None),
@@ -165,18 +165,18 @@ impl Entry {
     }
 
     /// A step of a backup or a recovery.
-    pub(super) fn admin(principal: &Principal, origin: &Origin, request: impl std::fmt::Display) -> Self {
+    pub(crate) fn admin(principal: &Principal, origin: &Origin, request: impl std::fmt::Display) -> Self {
         Self { verb: Some("admin"), reason: Some(request.to_string()), ..Self::asked_by(principal, origin) }
     }
 
     /// Whether that step was accepted.
-    pub(super) fn accepted(asked: Self, refusal: Option<&Refusal>) -> Self {
+    pub(crate) fn accepted(asked: Self, refusal: Option<&Refusal>) -> Self {
         let reply = Some(refusal.map_or("accepted", |refusal| refusal.code.name()));
         Self { event: Event::Answered, reply, why: refusal.map(|refusal| refusal.text.clone()), ..asked }
     }
 
     /// The answer to a call.
-    pub(super) fn answered(asked: &Self, answer: &hapax_core::Answer) -> Self {
+    pub(crate) fn answered(asked: &Self, answer: &hapax_core::Answer) -> Self {
         let (shard, index) = answer.witness.as_ref().map(|witness| (witness.shard, witness.index)).unzip();
         let why = match &answer.reply {
             Reply::Error(refusal) => Some(refusal.text.clone()),

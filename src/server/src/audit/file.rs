@@ -13,7 +13,7 @@ use tokio::time::Instant;
 /// The suffix of a file name, after the number of its first line.
 const SUFFIX: &str = ".jsonl";
 /// The additional suffix of a file with data that did not belong to the log.
-pub(crate) const DAMAGED: &str = ".damaged";
+pub const DAMAGED: &str = ".damaged";
 /// The maximum size of a file: the limit plus one write.
 const FILE_BYTES_MAX: usize = 256 << 20;
 
@@ -129,7 +129,7 @@ impl AuditFile {
             entry.seq = head.seq;
             let line = serde_json::to_string(&entry).map_err(|error| error.to_string())?;
             // People also read these files with `cat` and `grep`.
-            let mut line = crate::printable::text(&line).into_owned();
+            let mut line = crate::text::printable::text(&line).into_owned();
             head.chain = chain::add(&head.chain, &mut line);
             text.push_str(&line);
             text.push('\n');

@@ -5,22 +5,22 @@
 //! with a limit per minute. Each line carries a hash of all lines before it, across all files; see [`chain`]. The node
 //! never deletes a file. No line contains a payload, a checkpoint or a fingerprint.
 
-pub(crate) mod chain;
+mod care;
+pub mod chain;
 mod entry;
 mod file;
 mod floods;
 mod init;
-mod service;
 #[cfg(test)]
 mod tests;
 mod witness;
 
+pub(crate) use care::Care;
 pub(crate) use entry::{Entry, Event};
-pub(crate) use file::DAMAGED;
-pub(crate) use service::Audited;
+pub use file::DAMAGED;
 
 use crate::config::{AuditSection, Config};
-use crate::times;
+use crate::text::times;
 use file::{AuditFile, Bounds};
 use floods::{Decision, Floods};
 use hapax_core::{ErrorCode, Refusal};
@@ -128,7 +128,7 @@ impl Audit {
     ///
     /// # Errors
     /// `unavailable`, definite.
-    async fn first(&self, entries: Vec<Entry>) -> Result<(), Refusal> {
+    pub(crate) async fn first(&self, entries: Vec<Entry>) -> Result<(), Refusal> {
         let unavailable =
             |why: &str| Refusal::definite(ErrorCode::Unavailable, format!("the audit log {why}"));
         let mut written = Vec::new();
@@ -150,7 +150,7 @@ impl Audit {
     }
 
     /// Writes an entry that no call waits for.
-    fn note(&self, entry: Entry) {
+    pub(crate) fn note(&self, entry: Entry) {
         let queued = Queued { entry: self.stamped(entry), written: None };
         if self.queue.try_send(queued).is_err() {
             self.left_out.fetch_add(1, Ordering::Relaxed);

@@ -2,7 +2,7 @@
 
 use super::error::FieldError;
 use super::schema::{Config, Engine};
-use crate::values::hex;
+use crate::text::values::hex;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
 use hapax_core::{PolicyTable, Tenant, limits};
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;

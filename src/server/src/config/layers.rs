@@ -63,7 +63,7 @@ pub fn load_with_warnings(layers: &Layers) -> Result<(Config, Vec<String>), Conf
 ///
 /// # Errors
 /// [`ConfigError::Read`] and [`ConfigError::Syntax`]; [`ConfigError::Fields`] for a malformed duration or size.
-pub(crate) fn read(path: &Path) -> Result<Table, ConfigError> {
+pub fn read(path: &Path) -> Result<Table, ConfigError> {
     let text =
         std::fs::read_to_string(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
     parse(&text, path)
@@ -73,12 +73,12 @@ pub(crate) fn read(path: &Path) -> Result<Table, ConfigError> {
 ///
 /// # Errors
 /// [`ConfigError`] names the invalid field.
-pub(crate) fn cluster_of(path: &Path) -> Result<(ClusterSection, [u8; 16]), ConfigError> {
+pub fn cluster_of(path: &Path) -> Result<(ClusterSection, [u8; 16]), ConfigError> {
     let mut table = read(path)?;
     fill_shards(&mut table);
     let cluster = table.remove("cluster").unwrap_or_else(|| Value::Table(Table::new()));
     let cluster: ClusterSection = cluster.try_into().map_err(|error: toml::de::Error| field_error(&error))?;
-    let id = crate::values::hex::<16>(&cluster.id)
+    let id = crate::text::values::hex::<16>(&cluster.id)
         .ok_or_else(|| ConfigError::field("cluster.id", "is not 32 hex digits (openssl rand -hex 16)"))?;
     Ok((cluster, id))
 }
@@ -162,7 +162,7 @@ fn fill_shards(table: &mut Table) {
 fn place_security(table: &mut Table, file: Option<&Path>) {
     if let Some(Value::Table(security)) = table.get_mut("security")
         && let Some(Value::String(dir)) = security.get_mut("dir")
-        && let Some(placed) = crate::security::beside(file, Path::new(dir)).to_str()
+        && let Some(placed) = beside(file, Path::new(dir)).to_str()
     {
         *dir = placed.to_owned();
     }
@@ -276,4 +276,28 @@ pub(crate) fn field_error(error: &toml::de::Error) -> ConfigError {
         (None, false) => "configuration".to_owned(),
     };
     ConfigError::field(field, message)
+}
+
+/// Resolves a directory relative to the configuration file.
+pub(crate) fn beside(file: Option<&Path>, dir: &Path) -> PathBuf {
+    match file.and_then(Path::parent) {
+        Some(parent) if dir.is_relative() => parent.join(dir),
+        _ => dir.to_owned(),
+    }
+}
+
+impl Config {
+    /// Variables with this product's prefix that set nothing: a spelling mistake, or another program's.
+    #[must_use]
+    pub fn unknown_variables() -> Vec<String> {
+        const OF_COMMANDS: [&str; 2] = ["HAPAX_CLUSTER", "HAPAX_TENANT"];
+        let known = Self::variables();
+        let mut unknown: Vec<String> = std::env::vars_os()
+            .filter_map(|(name, _)| name.into_string().ok())
+            .filter(|name| name.starts_with("HAPAX_"))
+            .filter(|name| !known.contains(name) && !OF_COMMANDS.contains(&name.as_str()))
+            .collect();
+        unknown.sort();
+        unknown
+    }
 }

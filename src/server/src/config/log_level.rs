@@ -18,7 +18,7 @@ impl LogSection {
     }
 
     /// One warning for each word that is no level. The filter takes it for the name of a module.
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<String> {
         let is_unknown = |word: &String| !word.contains('=') && word.parse::<LevelFilter>().is_err();
         let level = self.targets().ok().and_then(|it| it.default_level()).unwrap_or(LevelFilter::INFO);
         let warning = |word| {
@@ -73,7 +73,7 @@ mod tests {
             ("hapax_raft=debug", Level::INFO, 0),
             ("error, hapax_server = warning", Level::WARN, 0),
         ] {
-            assert_eq!(effect(text, "crate::server"), (Some(level), warnings), "{text:?}");
+            assert_eq!(effect(text, "crate::node"), (Some(level), warnings), "{text:?}");
         }
         assert_eq!(effect("off", "hapax_server"), (None, 0));
         assert_eq!(effect("hapax_raft", "hapax_raft::node"), (Some(Level::TRACE), 1));

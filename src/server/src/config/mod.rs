@@ -10,7 +10,7 @@ mod error;
 mod inherit;
 mod layers;
 mod log_level;
-pub(crate) mod policies;
+pub mod policies;
 mod schema;
 mod shared;
 #[cfg(test)]
@@ -19,9 +19,11 @@ mod units;
 
 pub(crate) use check::Errors;
 pub use error::{ConfigError, FieldError};
-pub(crate) use layers::cluster_of;
+pub(crate) use layers::beside;
+pub use layers::cluster_of;
+pub(crate) use layers::field_error;
+pub use layers::read;
 pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
-pub(crate) use layers::{field_error, read};
 pub use schema::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
     LimitsSection, LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use toml::{Table, Value};
 
 /// The section `policies` of a file, which may be a node's whole configuration, and warnings about its rules.
-pub(crate) fn from_toml(mut file: Table) -> anyhow::Result<(PolicyTable, Vec<String>)> {
+pub fn from_toml(mut file: Table) -> anyhow::Result<(PolicyTable, Vec<String>)> {
     // A misspelled section would silently drop its rules.
     let known = template();
     if let Some(section) = file.keys().find(|section| !known.contains_key(*section)) {
@@ -19,7 +19,7 @@ pub(crate) fn from_toml(mut file: Table) -> anyhow::Result<(PolicyTable, Vec<Str
 }
 
 /// A file with these policies: the default in full, and of each rule what it does not inherit.
-pub(crate) fn to_toml(table: &PolicyTable) -> String {
+pub fn to_toml(table: &PolicyTable) -> String {
     let default = fields(&table.default);
     let mut text = format!("[policies.default]\n{default}");
     for rule in &table.rules {
@@ -36,7 +36,7 @@ pub(crate) fn to_toml(table: &PolicyTable) -> String {
 
 /// One line for each rule that is added or removed, and for each value that changes for the default or under a rule. Values are
 /// compared as they apply, so a removed rule shows what takes its place.
-pub(crate) fn differences(old: &PolicyTable, new: &PolicyTable) -> Vec<String> {
+pub fn differences(old: &PolicyTable, new: &PolicyTable) -> Vec<String> {
     let (Ok(before), Ok(after)) = (Policies::new(old), Policies::new(new)) else {
         return vec!["the policies are invalid".to_owned()];
     };

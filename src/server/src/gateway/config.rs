@@ -217,7 +217,7 @@ pub fn load(
 ) -> Result<GatewayConfig, ConfigError> {
     let mut config = load_table(read(file)?, cluster, tenant)?;
     config.security = match config.security {
-        Some(dir) => Some(crate::security::beside(Some(file), &dir)),
+        Some(dir) => Some(crate::config::beside(Some(file), &dir)),
         None => security.map(Path::to_owned).filter(|_| !config.open),
     };
     Ok(config)

@@ -1,7 +1,7 @@
 //! The gateway's metrics and health.
 
-use crate::http::{Figures, Health};
-use crate::metrics::{Families, Kind, counter_vec, register, render};
+use crate::ingress::monitor::{Figures, Health};
+use crate::telemetry::metrics::{Families, Kind, counter_vec, register, render};
 use hapax_client::Client;
 use hapax_client::layer::{Handled, Report};
 use prometheus::{

@@ -5,12 +5,12 @@
 //! nothing, so a restart loses nothing, and requests that it aborts are in doubt in the cluster. A panic ends one
 //! request, not the process, because that would leave all running requests in doubt.
 
+mod body_timeout;
 mod caller;
 mod config;
 mod front;
 mod hops;
 mod metrics;
-mod moving;
 mod proxy;
 mod routes;
 mod serve;
@@ -22,8 +22,10 @@ mod tests;
 pub use caller::CallerConfig;
 pub use config::{GatewayConfig, GatewayLimits, KeyRule, RouteConfig, Unavailable, Unmatched, load};
 
-use crate::http::{self, HttpLimits};
-use crate::server::{affordable, on_signals, start_log};
+use crate::ingress::monitor::{self, HttpLimits};
+use crate::process::file_budget::affordable;
+use crate::process::logging;
+use crate::process::signals::on_signals;
 use anyhow::Context as _;
 use front::Front;
 use hapax_client::{Client, ClientConfig, fingerprint};
@@ -52,7 +54,7 @@ const KEYS_LOGGED: usize = 1000;
 /// # Errors
 /// The reason why it could not start, with the invalid field.
 pub fn run(config: &GatewayConfig, end_with_stdin: bool) -> anyhow::Result<()> {
-    let _flushed_at_the_end = start_log(&config.log)?;
+    let _flushed_at_the_end = logging::start(&config.log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("hapax").build();
     let runtime = runtime.context("cannot start the runtime")?;
     let ended = runtime.block_on(async {
@@ -98,7 +100,7 @@ impl Gateway {
         let places = Arc::new(Semaphore::new(usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS)));
         let (stop, stopped) = watch::channel(false);
         let front = Arc::new(Front::new(config, &client, &metrics)?);
-        let serving = http::serve(
+        let serving = monitor::serve(
             figures,
             METRICS_LIMITS,
             hapax_raft::base::security::Security::open(),
@@ -177,5 +179,5 @@ async fn watch_cluster(health: Arc<GatewayHealth>) {
 
 /// The first 16 digits of a key's SHA-256: enough to identify it without revealing it.
 fn hash(key: &[u8]) -> String {
-    crate::values::show_hex(&fingerprint::bytes(key).digest[..8])
+    crate::text::values::show_hex(&fingerprint::bytes(key).digest[..8])
 }

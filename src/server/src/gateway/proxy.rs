@@ -3,8 +3,8 @@
 //! Contract: it never fails. If the backend does not answer, it answers itself: 503 if nothing was sent, which releases
 //! the key of a protected request, and 502 if something was, which leaves the key in doubt. Nothing is sent twice.
 
+use super::body_timeout::Moving;
 use super::hops::{self, OUTCOME, TOKEN, Wishes};
-use super::moving::Moving;
 use super::serve::Place;
 use axum::http::header::{CONNECTION, EXPECT, UPGRADE};
 use axum::http::uri::{Authority, PathAndQuery, Scheme};

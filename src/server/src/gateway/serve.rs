@@ -6,7 +6,7 @@
 //! or requests are accepted; running requests continue.
 
 use super::front::Front;
-use crate::http::Figures as _;
+use crate::ingress::monitor::Figures as _;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};

@@ -1,7 +1,7 @@
 //! The files of a security directory, read at one moment.
 
-use super::sha256;
-use crate::values::show_hex;
+use crate::text::sha256;
+use crate::text::values::show_hex;
 use anyhow::Context as _;
 use hapax_core::{Access, AccessTable};
 use hapax_tls::{Directory, Files, Tls};

@@ -2,7 +2,7 @@
 //!
 //! Contract: the first report comes 30 days before the end. It is repeated each day, and each hour from the last day on.
 
-use crate::times::{span, utc};
+use crate::text::times::{span, utc};
 
 const HOUR_S: u64 = 3600;
 const DAY_S: u64 = 24 * HOUR_S;

@@ -12,8 +12,7 @@ pub(crate) use callers::{Identified, OVER_RATE, identify};
 
 use crate::audit::{Audit, Change};
 use crate::config::Config;
-use crate::metrics::{Families, Kind as MetricKind};
-use crate::values::show_hex;
+use crate::telemetry::metrics::{Families, Kind as MetricKind};
 use anyhow::{Context as _, bail};
 use contents::Contents;
 use expiry::Report;
@@ -21,7 +20,6 @@ use hapax_host::env::{self, Env};
 use hapax_raft::base::security::{Denials, Denied, Security};
 use hapax_tls::{CA_FILE, CERTIFICATE_FILE, Directory, Kind, TimeProvider, Tls};
 use parking_lot::Mutex;
-use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -65,7 +63,7 @@ impl Denials for Late {
 }
 
 /// The clock for the validity of certificates.
-pub(crate) fn wall_clock(env: &Env) -> Arc<dyn TimeProvider> {
+pub fn wall_clock(env: &Env) -> Arc<dyn TimeProvider> {
     let clock = Arc::clone(&env.clock);
     hapax_tls::wall_clock(move || clock.wall_ms())
 }
@@ -199,7 +197,7 @@ impl SecurityDir {
 ///
 /// # Errors
 /// Names the invalid file.
-pub(crate) fn check_client_dir(dir: &Path) -> anyhow::Result<Vec<String>> {
+pub fn check_client_dir(dir: &Path) -> anyhow::Result<Vec<String>> {
     let tls = Tls::new(&Directory::new(dir).read()?, wall_clock(&Env::real()))?;
     Ok(expiry_reports(&tls, dir).into_iter().map(|report| report.text).collect())
 }
@@ -251,17 +249,4 @@ fn check_identity(tls: &Tls, node: &str, cluster: [u8; 16]) -> anyhow::Result<()
 /// An error with its causes, on one line.
 fn chain(error: anyhow::Error) -> String {
     format!("{error:#}")
-}
-
-/// Resolves a directory relative to the configuration file.
-pub(crate) fn beside(file: Option<&Path>, dir: &Path) -> PathBuf {
-    match file.and_then(Path::parent) {
-        Some(parent) if dir.is_relative() => parent.join(dir),
-        _ => dir.to_owned(),
-    }
-}
-
-/// The SHA-256 of the bytes, as hex digits.
-pub(crate) fn sha256(bytes: &[u8]) -> String {
-    show_hex(&Sha256::digest(bytes))
 }

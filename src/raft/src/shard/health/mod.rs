@@ -38,12 +38,12 @@ pub const TIMING_SETTING: &str = "timing";
 /// The health of this node, and of its peers as far as it is known.
 pub struct Health {
     settings: Mutex<Vec<Setting>>,
-    disk: Mutex<DiskWatch>,
+    pub(crate) disk: Mutex<DiskWatch>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
     is_stopping: AtomicBool,
     spread_leaders: bool,
-    load: Mutex<LoadWatch>,
-    peer_loads: Mutex<BTreeMap<NodeId, Load>>,
+    pub(crate) load: Mutex<LoadWatch>,
+    pub(crate) peer_loads: Mutex<BTreeMap<NodeId, Load>>,
 }
 
 /// A peer's last report.
@@ -153,7 +153,7 @@ impl Health {
     }
 
     /// Stops comparing what the map has made irrelevant: removed nodes, and configured policies that no longer apply.
-    fn follow(&self, map: &Map) {
+    pub(crate) fn follow(&self, map: &Map) {
         self.peers.lock().retain(|peer, _| map.node(*peer).is_some());
         self.peer_loads.lock().retain(|peer, _| map.node(*peer).is_some());
         if map.policies.is_some() {
@@ -162,7 +162,7 @@ impl Health {
     }
 
     /// Forgets a peer's last reply to `request`.
-    fn forget(&self, peer: NodeId, request: &PeerBody) {
+    pub(crate) fn forget(&self, peer: NodeId, request: &PeerBody) {
         match request {
             PeerBody::LoadAsk(_) => drop(self.peer_loads.lock().remove(&peer)),
             _ => drop(self.peers.lock().remove(&peer)),
@@ -170,7 +170,7 @@ impl Health {
     }
 
     /// Handles a peer's report, and logs when its settings begin or cease to differ.
-    fn update(&self, peer: NodeId, name: &str, report: &Report) {
+    pub(crate) fn update(&self, peer: NodeId, name: &str, report: &Report) {
         let differing = differing(&self.settings.lock(), &report.settings);
         let reported = Peer { can_lead: report.can_lead, differing: differing.clone() };
         let before = self.peers.lock().insert(peer, reported);

@@ -1,0 +1,164 @@
+//! `hapax cert`: certificates for nodes and clients.
+
+use crate::exit::Exit;
+use crate::pki;
+use crate::render::{Screen, utc};
+use anyhow::ensure;
+use clap::{Args, Subcommand};
+use hapax_host::env::Env;
+use hapax_server::config;
+use hapax_tls::{ANY_NODE, Credentials, Directory, Kind};
+use std::path::PathBuf;
+
+/// Create the certificates of a cluster
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+A security directory contains ca.crt, own.crt and own.key (or tls.crt and tls.key); a node's also access.toml,
+which grants roles.
+
+Examples:
+  hapax cert init --config node-1.toml --out pki
+      an authority in pki/ca, a directory for each node of the file, and one for the first client, admin
+  hapax cert client payments --ca pki/ca --out payments
+  hapax cert node node-1 --config node-1.toml --ca pki/ca --out pki/node-1
+      renews the certificate there
+  hapax cert show payments
+
+Keep pki/ca away from the nodes: with ca.key one can act as any client or node.")]
+pub(super) struct CertArgs {
+    #[command(subcommand)]
+    command: CertCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum CertCommand {
+    /// Create a certificate authority, and certificates for all nodes of a configuration
+    Init {
+        /// The configuration of any node, for the names and addresses in its [cluster]
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// The output directory
+        #[arg(long, value_name = "DIR", default_value = "pki")]
+        out: PathBuf,
+        #[command(flatten)]
+        validity: Validity,
+    },
+    /// Create or renew a client's certificate
+    Client {
+        /// Its name, to which access.toml grants roles: 1 to 64 of a-z 0-9 . _ -
+        name: String,
+        #[command(flatten)]
+        by: By,
+    },
+    /// Create or renew a node's certificate
+    Node {
+        /// Its name in [cluster], or '*' for one certificate that serves every node
+        name: String,
+        /// The configuration of any node, for the addresses under which HTTP tools reach this one
+        #[arg(long, value_name = "FILE", required_unless_present = "host")]
+        config: Option<PathBuf>,
+        /// An additional name or address of this kind; may be repeated
+        #[arg(long, value_name = "HOST")]
+        host: Vec<String>,
+        #[command(flatten)]
+        by: By,
+    },
+    /// Show the holder and expiry of the certificate in a directory
+    Show {
+        /// The security directory
+        dir: PathBuf,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+struct Validity {
+    /// The validity of the certificates, in days
+    #[arg(long, value_name = "NUMBER", default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=3650))]
+    days: u64,
+}
+
+#[derive(Args, Clone, Debug)]
+struct By {
+    /// The authority's directory
+    #[arg(long, value_name = "DIR", default_value = "pki/ca")]
+    ca: PathBuf,
+    /// The output directory
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    #[command(flatten)]
+    validity: Validity,
+}
+
+impl CertArgs {
+    /// Runs the subcommand.
+    pub(super) fn run(&self, screen: Screen) -> anyhow::Result<Exit> {
+        let now_s = Env::real().clock.wall_ms() / 1000;
+        let issue = |by: &By, holder: (Kind, &str), hosts: &[String]| {
+            pki::issue(&pki::authority(&by.ca)?, holder, hosts, &by.out, (by.validity.days, now_s))
+        };
+        let text = match &self.command {
+            CertCommand::Init { config, out, validity } => {
+                let (cluster, id) = config::cluster_of(config)?;
+                pki::init((&cluster, id), &[(pki::ADMIN, pki::admin())], out, (validity.days, now_s))?;
+                let nodes: Vec<&str> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
+                let clients: Vec<&str> = cluster.nodes.iter().map(|node| node.client.as_str()).collect();
+                let dir = out.display();
+                format!(
+                    "created {dir}/ca, {dir}/admin and {dir}/NODE for {}\n\n\
+                     next:\n  \
+                     copy {dir}/NODE to that node as the directory security beside its configuration file, and add:\n    \
+                     [security]\n    dir = \"security\"\n  \
+                     start all nodes, then: hapax init --security-dir {dir}/admin --cluster {}\n  \
+                     keep {dir}/ca away from the nodes: with ca.key one can act as any client or node\n",
+                    nodes.join(", "),
+                    clients.join(",")
+                )
+            }
+            CertCommand::Client { name, by } => {
+                issue(by, (Kind::Client, name), &[])?;
+                format!(
+                    "created {}\n\nnext: grant it a role in access.toml on every node:\n  \
+                     [clients.{name}]\n  caller = [\"TENANT:OPERATION\"]\n",
+                    by.out.display()
+                )
+            }
+            CertCommand::Node { name, config, host, by } => {
+                let mut hosts = pki::hosts(name, "localhost", "localhost");
+                hosts.extend_from_slice(host);
+                if let Some(config) = config {
+                    let (cluster, _) = config::cluster_of(config)?;
+                    let nodes: Vec<_> =
+                        cluster.nodes.iter().filter(|node| node.name == *name || name == ANY_NODE).collect();
+                    ensure!(!nodes.is_empty(), "{} has no node {name}", config.display());
+                    hosts.extend(
+                        nodes.iter().flat_map(|node| pki::hosts(&node.name, &node.client, &node.peer)),
+                    );
+                }
+                hosts.retain(|host| host != ANY_NODE);
+                hosts.sort();
+                hosts.dedup();
+                issue(by, (Kind::Node, name), &hosts)?;
+                format!(
+                    "created {}\n\nnext: copy own.crt and own.key, and nothing else, to the security directory of {name}; \
+                     it takes them within 10 s\na new node also needs ca.crt, and the access.toml of the others\n",
+                    by.out.display()
+                )
+            }
+            CertCommand::Show { dir } => show(dir)?,
+        };
+        screen.out(text.as_bytes())?;
+        Ok(Exit::Ok)
+    }
+}
+
+fn show(dir: &std::path::Path) -> anyhow::Result<String> {
+    let files = Directory::new(dir).read()?;
+    let found = Credentials::read(&files)?;
+    Ok(format!(
+        "{}\n  valid until      {}\n  authority until  {}\n  sha256           {}\n",
+        found.identity,
+        utc(found.expires_s * 1000),
+        utc(found.ca_expires_s * 1000),
+        hapax_server::text::values::show_hex(&found.digest)
+    ))
+}

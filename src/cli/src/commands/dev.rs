@@ -1,0 +1,99 @@
+//! `hapax dev`: a whole cluster on this machine.
+
+use crate::args::Globals;
+use crate::dev::{self, Plan};
+use crate::exit::Exit;
+use crate::render::Screen;
+use clap::Args;
+use hapax_server::config::Engine;
+use std::path::PathBuf;
+
+/// Start a whole cluster on this machine, for development
+///
+/// Each node is a separate process with its own data directory. A node that exits is restarted, unless its
+/// directory was deleted. All nodes stop with this command.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Node i serves clients on port base+i, peers on base+10+i, HTTP (metrics, health) on base+20+i,
+the HTTP API on base+30+i.
+
+Examples:
+  hapax dev
+  hapax dev --nodes 5 --base-port 9400 --dir /tmp/five
+  hapax dev --nodes 5
+      while another `hapax dev` runs in the same --dir: adds, removes and replaces nodes, then returns
+  hapax dev --secure
+      with TLS, roles and an audit log; prints how to connect
+  hapax dev --reset
+      deletes the data of earlier runs")]
+pub(super) struct DevArgs {
+    /// The number of nodes: 1, 3, 5 or 7; an existing cluster grows or shrinks to it. Default: as before, or 3
+    #[arg(long, value_name = "NUMBER", value_parser = nodes)]
+    nodes: Option<u16>,
+    /// The directory for data, configuration and logs
+    #[arg(long, value_name = "DIR", default_value = "hapax-dev")]
+    dir: PathBuf,
+    /// The port from which all others are derived
+    #[arg(long, value_name = "PORT", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..=65_500))]
+    base_port: u16,
+    /// The number of shards; default: the number of nodes
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    shards: Option<u32>,
+    /// The record store's engine: fjall or sled
+    #[arg(long, value_name = "ENGINE", default_value = "fjall", value_parser = engine)]
+    engine: Engine,
+    /// With certificates and authentication, as in production
+    #[arg(long)]
+    secure: bool,
+    /// Start empty: delete the data of earlier runs
+    #[arg(long)]
+    reset: bool,
+}
+
+impl DevArgs {
+    /// Runs the cluster until the user stops it, or changes the one that is running.
+    pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
+        let dir = std::path::absolute(&self.dir)?;
+        let known = dev::plan_in(&dir).filter(|_| !self.reset);
+        let nodes = self.nodes.or(known.as_ref().map(|it| it.nodes)).unwrap_or(3);
+        let shards = self.shards.or(known.as_ref().map(|it| it.shards)).unwrap_or(u32::from(nodes));
+        let plan = Plan {
+            threads: Plan::share_of(cores, nodes),
+            nodes,
+            dir,
+            base_port: self.base_port,
+            shards,
+            engine: self.engine,
+            secure: self.secure,
+        };
+        let say = move |text: &str| {
+            // The cluster must keep running if the terminal is closed.
+            let _gone = screen.err(&format!("{text}\n"));
+        };
+        match known.filter(|known| self.nodes.is_some() && dev::is_running(&known.dir)) {
+            Some(running) => {
+                let is_same = shards == running.shards && (running.secure || !self.secure);
+                anyhow::ensure!(is_same, "only --nodes can change while the cluster runs");
+                dev::change(&Plan { nodes, threads: plan.threads, ..running }, globals.timeout, &say).await?;
+            }
+            None => dev::run(&plan, self.reset, globals.timeout, &say).await?,
+        }
+        Ok(Exit::Ok)
+    }
+}
+
+fn nodes(text: &str) -> Result<u16, String> {
+    match text.parse() {
+        Ok(nodes @ (1 | 3 | 5 | 7)) => Ok(nodes),
+        _ => Err("1, 3, 5 or 7".to_owned()),
+    }
+}
+
+fn engine(text: &str) -> Result<Engine, String> {
+    match text {
+        "fjall" => Ok(Engine::Fjall),
+        "sled" => Ok(Engine::Sled),
+        _ => Err("fjall or sled".to_owned()),
+    }
+}

@@ -1,0 +1,68 @@
+//! `hapax init`: founds a cluster, once.
+
+use super::status::nodes::printable;
+use crate::args::Globals;
+use crate::exit::Exit;
+use crate::init::Init;
+use crate::render::Screen;
+use crate::session::client_config;
+use clap::Args;
+use hapax_client::Client;
+use hapax_wire::founding::FoundingId;
+use serde_json::json;
+use std::cell::Cell;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the command waits before it says what for.
+const QUIET_MAX: Duration = Duration::from_secs(2);
+
+/// Found a cluster, unless there is one
+///
+/// For nodes with cluster.founding = "init". Name every node in --cluster. The command waits up to --timeout for them, and for
+/// all nodes in their cluster.nodes and cluster.join. If one has a cluster, nothing happens. If all are empty, they found one;
+/// if exactly one was restored from a backup, it begins to serve. Exit status 1 if a node does not answer. It is safe to
+/// repeat, also at the same time. With TLS it needs the role admin.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Examples:
+  hapax init --cluster node-1:7401,node-2:7401,node-3:7401 --timeout 2m
+  hapax init --cluster node-1:7401,node-2:7401,node-3:7401 --keep 5f0c2a7be1d94c38")]
+pub(super) struct InitArgs {
+    /// Of several clusters with one cluster.id, let the one with this founding id go on, and stop the others
+    #[arg(long, value_name = "ID")]
+    keep: Option<FoundingId>,
+}
+
+impl InitArgs {
+    /// Founds the cluster, and waits until its nodes are ready.
+    pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let (began, has_said) = (Instant::now(), Cell::new(false));
+        let waits = |why: &str| {
+            if began.elapsed() >= QUIET_MAX && !has_said.replace(true) {
+                let _unread = screen.err(&format!("hapax: waiting: {}\n", printable(why)));
+            }
+        };
+        let client = Client::connect_later(client_config(globals))?;
+        let init = Init { client: &client, within: globals.timeout, keep: self.keep };
+        let mut outcome = init.run(&waits).await?;
+        if outcome.has_founded && self.keep.is_none() {
+            outcome.warnings.extend(init.unready(began + globals.timeout).await);
+        }
+        let result = match (self.keep, outcome.has_founded) {
+            (Some(_), _) => "kept",
+            (None, true) => "founded",
+            (None, false) => "already founded",
+        };
+        let id = outcome.id.map(|id| id.to_string());
+        let text =
+            id.as_ref().map_or_else(|| format!("{result}\n"), |id| format!("{result}: founding {id}\n"));
+        let json =
+            json!({ "result": result.replace(' ', "_"), "founding": id, "warnings": outcome.warnings });
+        screen.show(&json, &text)?;
+        for warning in &outcome.warnings {
+            screen.err(&format!("warning: {}\n", printable(warning)))?;
+        }
+        Ok(Exit::Ok)
+    }
+}

@@ -1,0 +1,276 @@
+//! The command line, with one file for each command.
+//!
+//! Contract: the output of a command and its exit status are stable, because scripts depend on them; see [`crate::exit`] for
+//! the statuses. Answers go to standard output, hints and error messages to standard error.
+
+mod audit;
+mod backup;
+mod cert;
+mod claim;
+mod cluster;
+mod complete;
+mod dev;
+mod forget;
+mod gateway;
+mod get;
+mod groups;
+mod init;
+mod list;
+mod map_change;
+mod node;
+mod policy;
+mod release;
+mod renew;
+mod resolve;
+mod restore;
+mod run;
+mod server;
+mod shard;
+mod status;
+#[cfg(test)]
+mod tests;
+mod token;
+mod verify_data;
+
+pub use shard::recover_all;
+
+use crate::args::Globals;
+use crate::exit::Exit;
+use crate::render::clamped::Asked;
+use crate::render::{Columns, Screen, Shown};
+use crate::session::{Session, shown};
+use clap::{Parser, Subcommand};
+use forget::Found;
+use hapax_core::request::GetAsk;
+use hapax_core::{Ask, ErrorCode, Reply};
+use hapax_server::node::World;
+pub(crate) use hapax_server::text::values;
+use std::ffi::OsString;
+
+/// Hapax: a distributed idempotency store
+///
+/// Claim a key before you act: one caller is granted, and every retry gets the result of the first attempt.
+#[derive(Parser, Debug)]
+#[command(
+    name = "hapax",
+    version,
+    disable_help_subcommand = true,
+    after_help = "\
+Start here:
+  hapax dev                                    a cluster of three nodes on this machine
+  hapax claim payments.charge order-991        granted: a token, and the right to run
+  echo paid | hapax complete payments.charge order-991 --token TOKEN --result -
+  hapax claim payments.charge order-991        replayed: the result, and exit status 10
+
+Exit status: 0 granted or done, 10 replayed, 11 in flight, 12 in doubt, 13 mismatch, 14 spent,
+15 fenced, 16 conflict, 17 ended, 18 too old, 1 error, 2 usage. `hapax run` has additional ones."
+)]
+pub(crate) struct Cli {
+    #[command(flatten)]
+    globals: Globals,
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// The commands.
+#[derive(Subcommand, Debug)]
+enum Command {
+    Dev(dev::DevArgs),
+    Server(Box<server::ServerArgs>),
+    Init(init::InitArgs),
+    Gateway(gateway::GatewayArgs),
+    Claim(claim::ClaimArgs),
+    Renew(renew::RenewArgs),
+    Complete(complete::CompleteArgs),
+    Release(release::ReleaseArgs),
+    Get(get::GetArgs),
+    List(list::ListArgs),
+    Resolve(resolve::ResolveArgs),
+    Forget(forget::ForgetArgs),
+    Run(run::RunArgs),
+    Status(status::StatusArgs),
+    Policy(policy::PolicyArgs),
+    Cluster(cluster::ClusterArgs),
+    Node(node::NodeArgs),
+    Shard(shard::ShardArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
+    VerifyData(verify_data::VerifyDataArgs),
+    Cert(cert::CertArgs),
+    Token(token::TokenArgs),
+    Audit(audit::AuditArgs),
+}
+
+/// Parses the command line, runs the command, and returns its exit status.
+pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
+    run_in(arguments, World::real)
+}
+
+/// Like [`run`]; `world` creates the environment of a node when it starts.
+pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce() -> World) -> Exit {
+    let cli = match Cli::try_parse_from(arguments) {
+        Ok(cli) => cli,
+        Err(error) => {
+            // Help and version are not errors: clap prints them to standard output.
+            let _closed = if error.use_stderr() {
+                Screen { json: false }.err(&error.to_string())
+            } else {
+                error.print()
+            };
+            return if error.use_stderr() { Exit::Usage } else { Exit::Ok };
+        }
+    };
+    let screen = Screen { json: cli.globals.json };
+    let ended = match &cli.command {
+        Command::Server(args) => args.run(screen, world),
+        Command::Gateway(args) => args.run(&cli.globals, screen),
+        Command::Restore(args) => args.run(screen, &world()),
+        Command::VerifyData(args) => args.run(screen),
+        Command::Cert(args) => args.run(screen),
+        Command::Token(args) => args.run(screen),
+        Command::Audit(args) => args.run(screen),
+        _ => client_side(&cli, screen),
+    };
+    match (ended, &cli.command) {
+        (Ok(exit), _) => exit,
+        (Err(error), Command::Run(_)) => {
+            fail(screen, &error);
+            Exit::RunFailed
+        }
+        (Err(error), _) => fail(screen, &error),
+    }
+}
+
+/// The suggestion shown if the cluster does not answer.
+const NO_CLUSTER: &str = "
+next: check that the nodes are running, and that --cluster or HAPAX_CLUSTER names them;
+  `hapax dev` starts a cluster on this machine
+";
+
+/// Prints an error.
+fn fail(screen: Screen, error: &anyhow::Error) -> Exit {
+    let _closed = match error.downcast_ref::<hapax_client::Error>() {
+        Some(error) if error.code() == ErrorCode::Unavailable && error.is_definite() && !screen.json => {
+            screen.error(&shown(error)).and_then(|()| screen.err(NO_CLUSTER))
+        }
+        Some(error) => screen.error(&shown(error)),
+        // An error found on this side, before anything was sent.
+        None if screen.json => {
+            let text = format!("{error:#}");
+            screen.error(&Shown { code: ErrorCode::Invalid, definite: true, text: &text, field: None })
+        }
+        None => screen.err(&format!("error: {error:#}\n")),
+    };
+    Exit::Error
+}
+
+fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let ended = runtime.block_on(async {
+        let globals = &cli.globals;
+        match &cli.command {
+            Command::Dev(args) => args.run(globals, screen).await,
+            Command::Init(args) => args.run(globals, screen).await,
+            Command::Run(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Backup(args) => args.run(globals, screen).await,
+            Command::Status(args) => args.run(globals, screen).await,
+            Command::Policy(args) => args.run(globals, screen).await,
+            Command::Cluster(args) => args.run(globals, screen).await,
+            Command::Node(args) => args.run(globals, screen).await,
+            Command::Shard(args) => args.run(globals, screen).await,
+            command => {
+                let session = Session::open(globals, screen).await?;
+                verb(command, globals, &session, screen).await
+            }
+        }
+    });
+    // Blocked output must not prevent the exit.
+    runtime.shutdown_background();
+    ended
+}
+
+async fn verb(
+    command: &Command,
+    globals: &Globals,
+    session: &Session,
+    screen: Screen,
+) -> anyhow::Result<Exit> {
+    let ask = match command {
+        Command::Claim(args) => args.ask(globals, session.nonce()?)?,
+        Command::Renew(args) => args.ask(globals, session.wall_ms())?,
+        Command::Complete(args) => args.ask(globals)?,
+        Command::Release(args) => args.ask(globals)?,
+        Command::Resolve(args) => args.ask(globals)?,
+        Command::Get(args) => args.ask(globals)?,
+        Command::Forget(args) => match args.find(globals, session).await? {
+            Found::Token(token) => args.ask(globals, token)?,
+            Found::Nothing(answer) => {
+                screen.answer(&answer, Some("nothing was deleted; check the key and the tenant"))?;
+                return Ok(Exit::Error);
+            }
+        },
+        Command::List(args) => {
+            let listed = args.rows(globals, session).await?;
+            let failed: Vec<u32> = listed.failed.iter().map(|(shard, _)| *shard).collect();
+            let columns = Columns {
+                tenant: listed.rows.iter().any(|row| row.address.tenant() != globals.tenant.as_str()),
+                operation: args.operation.is_none(),
+            };
+            screen.rows(&listed.rows, listed.more, &failed, columns)?;
+            if listed.rows.is_empty() && failed.is_empty() && !screen.json {
+                screen.err(&format!("nothing found in {}\n", args.scope(globals)))?;
+            }
+            for (shard, error) in &listed.failed {
+                screen.err(&format!("shard {shard} did not answer: {error}\n"))?;
+            }
+            return Ok(if failed.is_empty() { Exit::Ok } else { Exit::Error });
+        }
+        Command::Dev(_)
+        | Command::Server(_)
+        | Command::Init(_)
+        | Command::Gateway(_)
+        | Command::Run(_)
+        | Command::Status(_)
+        | Command::Policy(_)
+        | Command::Cluster(_)
+        | Command::Node(_)
+        | Command::Shard(_)
+        | Command::Cert(_)
+        | Command::Token(_)
+        | Command::Backup(_)
+        | Command::Restore(_)
+        | Command::VerifyData(_)
+        | Command::Audit(_) => {
+            anyhow::bail!("not a verb of the protocol")
+        }
+    };
+    let address = ask.address().cloned();
+    let renewal = if let Ask::Renew(renewal) = &ask { Some(renewal.clone()) } else { None };
+    let answer = session.call(ask).await?;
+    let (next, asked) = match command {
+        Command::Claim(args) => (args.next(globals, &answer.reply), args.asked()),
+        Command::Renew(args) => (None, args.asked()),
+        Command::Complete(args) => (None, args.asked()),
+        Command::Resolve(args) => (None, args.asked()),
+        _ => (None, Asked::default()),
+    };
+    screen.answer(&answer, next.as_deref())?;
+    if let Some(renewal) = renewal
+        && renew::is_outrun(&renewal, &answer, session).await?
+    {
+        let text = "error: a renewal with a higher --seq arrived earlier: mark and checkpoint of this one were ignored\n";
+        screen.err(text)?;
+        return Ok(Exit::Error);
+    }
+    let given = match address {
+        // The reply to a resolve does not include the retention of the outcome; the record does.
+        Some(address) if answer.reply == Reply::Resolved && asked.retention.is_some() => {
+            session.call(Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: false })).await.ok()
+        }
+        _ => None,
+    };
+    if let Some(text) = asked.differs(given.as_ref().unwrap_or(&answer)) {
+        screen.err(&format!("note: {text}\n"))?;
+    }
+    Ok(Exit::of(&answer))
+}

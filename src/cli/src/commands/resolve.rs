@@ -1,0 +1,64 @@
+//! `hapax resolve`: decide a claim in doubt.
+
+use super::values;
+use crate::args::{About, Globals, Held, Target, outcome_class, reason};
+use crate::render::clamped::Asked;
+use clap::{ArgGroup, Args};
+use hapax_core::OutcomeClass;
+use hapax_core::request::{Ask, CorrectAsk, ResolveAsk};
+
+/// Decide a claim in doubt, once you have found out what happened
+#[derive(Args, Clone, Debug)]
+#[command(
+    group(ArgGroup::new("verdict").required(true).args(["complete", "release"])),
+    after_help = "\
+Examples:
+  hapax list payments.charge --state in_doubt
+  hapax resolve payments.charge order-991 --token 8193 --complete success --result receipt.json \\
+      --reason 'found in the ledger of the card network'
+  hapax resolve payments.charge order-991 --token 8193 --release \\
+      --reason 'never reached the card network'
+  hapax resolve payments.charge order-991 --token 8193 --complete rejected \\
+      --replaces DIGEST --reason 'was declined'
+      corrects an earlier resolve; `hapax get` shows the digest of its outcome"
+)]
+pub(super) struct ResolveArgs {
+    #[command(flatten)]
+    pub(super) target: Target,
+    #[command(flatten)]
+    held: Held,
+    /// It happened, with this outcome: success, rejected or error
+    #[arg(long, value_name = "CLASS", value_parser = outcome_class)]
+    complete: Option<OutcomeClass>,
+    /// It did not happen: the next claim may run it
+    #[arg(long, conflicts_with_all = ["result", "content_type", "status", "header", "retention", "replaces"])]
+    release: bool,
+    /// The digest of the wrong outcome that an earlier resolve stored, as shown by `hapax get`
+    #[arg(long, value_name = "DIGEST", value_parser = values::digest, requires = "complete")]
+    replaces: Option<[u8; 16]>,
+    #[command(flatten)]
+    about: About,
+    /// The reason, stored with the record
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+}
+
+impl ResolveArgs {
+    /// The requested values that the policy may have clamped.
+    pub(super) fn asked(&self) -> Asked {
+        Asked { retention: self.about.retention, ..Asked::default() }
+    }
+
+    /// The request.
+    pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
+        let (address, token) = (self.target.address(globals), self.held.token);
+        let outcome = self.complete.map(|class| self.about.outcome(class)).transpose()?;
+        let (retention_ms, reason) = (self.about.retention_ms(), reason(&self.reason)?);
+        Ok(match (self.replaces, outcome) {
+            (Some(replaces), Some(outcome)) => {
+                Ask::Correct(CorrectAsk { address, token, replaces, outcome, retention_ms, reason })
+            }
+            (_, outcome) => Ask::Resolve(ResolveAsk { address, token, outcome, retention_ms, reason }),
+        })
+    }
+}

@@ -1,0 +1,162 @@
+//! `hapax verify-data`: checks a backup, or the data directory of a stopped node.
+//!
+//! Contract: nothing in the directory changes. Opening a log or an engine repairs what a crash left and quarantines what is
+//! damaged, so a data directory is checked on a copy, by the same code that a node starts with.
+
+use crate::exit::Exit;
+use crate::render::Screen;
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use hapax_core::shard_name;
+use hapax_raft::backup::verify::{self, Verified};
+use hapax_raft::base::placement::Placement;
+use hapax_server::backup::Backup;
+use hapax_store::disk::{Disk, RealDisk};
+use hapax_store::identity;
+use hapax_store::log::{Log, LogConfig};
+use hapax_store::records::{EngineKind, RecordConfig, RecordStore};
+use hapax_wire::ids::NodeId;
+use serde_json::{Value, json};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+/// Check a backup, or the data directory of a stopped node
+///
+/// Reads every record and log entry, and changes nothing. A data directory is checked on a temporary copy, which needs as much
+/// space. Exit status: 0 if everything is intact, 1 otherwise.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Examples:
+  hapax verify-data /backups/monday
+  hapax verify-data /var/lib/hapax --scratch /var/tmp")]
+pub(super) struct VerifyDataArgs {
+    /// A backup or a data directory
+    dir: PathBuf,
+    /// Where the copy of a data directory is made [default: the system's temporary directory]
+    #[arg(long, value_name = "DIR")]
+    scratch: Option<PathBuf>,
+}
+
+/// The results so far.
+struct Report {
+    screen: Screen,
+    shards: Vec<Value>,
+    damaged: usize,
+}
+
+impl Report {
+    fn add(&mut self, shard: u32, found: anyhow::Result<Verified>) -> io::Result<()> {
+        let shard = shard_name(shard);
+        let (json, text) = match found {
+            Ok(Verified { records, entries }) => {
+                let log = if entries == 0 { String::new() } else { format!(", {entries} log entries") };
+                (
+                    json!({ "shard": shard, "records": records, "entries": entries }),
+                    format!("{records} records{log}"),
+                )
+            }
+            Err(error) => {
+                self.damaged += 1;
+                (json!({ "shard": shard, "damage": format!("{error:#}") }), format!("DAMAGED: {error:#}"))
+            }
+        };
+        self.shards.push(json);
+        if self.screen.json { Ok(()) } else { self.screen.out(format!("shard {shard}: {text}\n").as_bytes()) }
+    }
+}
+
+impl VerifyDataArgs {
+    /// Checks the directory; blocks.
+    pub(super) fn run(&self, screen: Screen) -> anyhow::Result<Exit> {
+        ensure!(self.dir.is_dir(), "{} is not a directory", self.dir.display());
+        let mut report = Report { screen, shards: Vec::new(), damaged: 0 };
+        let advice = if ["identity", "log", "records"].iter().any(|name| self.dir.join(name).exists()) {
+            self.data_dir(&mut report)?;
+            "a node replaces them from other replicas, if there are any; see docs/operating/deploy.md"
+        } else {
+            let backup = Backup::at(&self.dir);
+            for file in backup.open()?.0.shards {
+                report.add(
+                    file.shard,
+                    backup.verify(&file).map(|()| Verified { records: file.records, entries: 0 }),
+                )?;
+            }
+            "this backup cannot be restored"
+        };
+        match report.damaged {
+            damaged if screen.json => {
+                screen.json(&json!({ "intact": damaged == 0, "shards": report.shards }))?
+            }
+            0 => screen.out(b"intact\n")?,
+            damaged => screen.out(format!("{damaged} damaged: {advice}\n").as_bytes())?,
+        }
+        Ok(if report.damaged == 0 { Exit::Ok } else { Exit::Error })
+    }
+
+    fn data_dir(&self, report: &mut Report) -> anyhow::Result<()> {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+        let identity = identity::read(&RealDisk, &self.dir)?.context("the file `identity` is missing")?;
+        let map = verify::map(&RealDisk, &self.dir)?;
+        let copy = self.copy(report.screen)?;
+        let (log, _writer) = Log::open(Arc::clone(&disk), &copy.path().join("log"), LogConfig::default())
+            .context("the log")?;
+        ensure!(!log.is_new(), "the log is empty");
+        let dir = copy.path().join("records");
+        let kind = if dir.join("fjall").exists() { EngineKind::Fjall } else { EngineKind::Sled };
+        let config = RecordConfig { kind, ..RecordConfig::default() }.shared_by(map.shards());
+        let open = || RecordStore::open(Arc::clone(&disk), &dir, config.clone());
+        let opened = match open() {
+            // A crash can tear the end of the engine's journal; the log has those entries.
+            Err(error) if error.is_damage() && RecordStore::salvage(&disk, &dir, &config, &log)? => {
+                report.screen.err(&format!("note: {error}; the log has what is missing\n"))?;
+                open()
+            }
+            opened => opened,
+        };
+        let (store, _writer) = opened.context("the record store")?;
+        for own in Placement::all(&map, NodeId::from_u64(identity.node_id)) {
+            report.add(own.shard, verify::replica(&log, &store, own.log_group()).map_err(Into::into))?;
+        }
+        Ok(())
+    }
+
+    fn copy(&self, screen: Screen) -> anyhow::Result<tempfile::TempDir> {
+        // Opened for reading only: the directory may be a read-only snapshot.
+        let lock = fs::File::open(self.dir.join("lock")).ok();
+        let is_free = lock.as_ref().is_none_or(|lock| lock.try_lock_shared().is_ok());
+        ensure!(is_free, "a node is running in {}: stop it first", self.dir.display());
+        let scratch = self.scratch.clone().unwrap_or_else(std::env::temp_dir);
+        let failed =
+            || format!("cannot copy the directory to {} (--scratch names another place)", scratch.display());
+        ensure!(
+            !scratch.canonicalize().with_context(failed)?.starts_with(self.dir.canonicalize()?),
+            "--scratch is inside the data directory"
+        );
+        let private = fs::Permissions::from_mode(0o700);
+        let copy = tempfile::Builder::new()
+            .prefix("hapax-verify-")
+            .permissions(private)
+            .tempdir_in(&scratch)
+            .with_context(failed)?;
+        screen.err(&format!("copying to {}\n", copy.path().display()))?;
+        for name in ["log", "records"] {
+            ensure!(self.dir.join(name).is_dir(), "the directory `{name}` is missing");
+            copy_tree(&self.dir.join(name), &copy.path().join(name)).with_context(failed)?;
+        }
+        Ok(copy)
+    }
+}
+
+fn copy_tree(from: &Path, to: &Path) -> anyhow::Result<()> {
+    if !from.is_dir() {
+        return fs::copy(from, to).map(drop).with_context(|| from.display().to_string());
+    }
+    fs::create_dir(to)?;
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        copy_tree(&from.join(&name), &to.join(&name))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,26 @@
+//! The `hapax` program: its command line, and the development cluster.
+//!
+//! A module imports only those above it:
+//!
+//! | module | holds |
+//! |---|---|
+//! | [`exit`] | the exit statuses |
+//! | `args` | the arguments that commands share |
+//! | `render` | answers and errors, as text or JSON |
+//! | `pki` | creates certificates |
+//! | `init` | founds a cluster, once |
+//! | `session`, `survey` | the connection of one command; what the surviving nodes have |
+//! | `dev` | a whole cluster on one machine |
+//! | `commands` | one module for each command, named as it is typed |
+
+mod args;
+mod commands;
+mod dev;
+pub mod exit;
+mod init;
+mod pki;
+mod render;
+mod session;
+mod survey;
+
+pub use commands::{recover_all, run, run_in};

@@ -1,0 +1,119 @@
+//! User output: one JSON object, or text.
+//!
+//! Contract: nothing that is printed here can control a terminal, whoever wrote it: see [`printable`]. Only a stored
+//! result that goes to a file or a pipe keeps its bytes.
+
+pub(crate) mod clamped;
+mod human;
+mod json;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use hapax_server::text::times::{span, utc};
+pub(crate) use human::Columns;
+use human::{answer as human_answer, error as human_error, rows as human_rows};
+pub(crate) use json::text as json_text;
+use json::{answer as json_answer, error as json_error, page as json_page};
+
+use comfy_table::{Table, presets};
+use hapax_core::view::Row;
+use hapax_core::{Answer, ErrorCode};
+use hapax_server::text::printable;
+use std::io::{self, IsTerminal as _, Write};
+
+/// An error to display, found on either side.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Shown<'a> {
+    /// The kind of error.
+    pub(crate) code: ErrorCode,
+    /// Whether the call certainly had no effect.
+    pub(crate) definite: bool,
+    /// A description for people.
+    pub(crate) text: &'a str,
+    /// The invalid field.
+    pub(crate) field: Option<&'a str>,
+}
+
+/// The output format.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Screen {
+    /// Whether to print one JSON object instead of text.
+    pub(crate) json: bool,
+}
+
+impl Screen {
+    /// Writes to standard output; it is not an error if the reader has gone.
+    pub(crate) fn out(self, text: &[u8]) -> io::Result<()> {
+        quiet(io::stdout().lock(), printable::bytes(text).as_bytes())
+    }
+
+    /// Clears the terminal.
+    pub(crate) fn clear(self) -> io::Result<()> {
+        quiet(io::stdout().lock(), b"\x1b[2J\x1b[H")
+    }
+
+    /// Writes to standard error.
+    pub(crate) fn err(self, text: &str) -> io::Result<()> {
+        quiet(io::stderr().lock(), printable::text(text).as_bytes())
+    }
+
+    /// Writes warnings to standard error.
+    pub(crate) fn warn(self, warnings: &[String]) -> io::Result<()> {
+        warnings.iter().try_for_each(|warning| self.err(&format!("warning: {warning}\n")))
+    }
+
+    /// Prints an answer; `then` suggests the user's next step.
+    pub(crate) fn answer(self, answer: &Answer, then: Option<&str>) -> io::Result<()> {
+        if self.json {
+            return self.json(&json_answer(answer));
+        }
+        let text = human_answer(answer);
+        if io::stdout().is_terminal() { self.out(&text) } else { quiet(io::stdout().lock(), &text) }?;
+        match then {
+            Some(then) => self.err(&format!("\nnext: {then}\n")),
+            None => Ok(()),
+        }
+    }
+
+    /// Prints an error: as JSON to standard output, for scripts, or as text to standard error.
+    pub(crate) fn error(self, error: &Shown<'_>) -> io::Result<()> {
+        if self.json { self.json(&json_error(error)) } else { self.err(&human_error(error)) }
+    }
+
+    /// Prints records; `failed` are the shards whose records are missing.
+    pub(crate) fn rows(self, rows: &[Row], more: bool, failed: &[u32], columns: Columns) -> io::Result<()> {
+        if self.json {
+            return self.json(&json_page(rows, more, failed));
+        }
+        self.out(human_rows(rows, more, columns).as_bytes())
+    }
+
+    /// Prints a result in the chosen format.
+    pub(crate) fn show(self, json: &serde_json::Value, text: &str) -> io::Result<()> {
+        if self.json { self.json(json) } else { self.out(text.as_bytes()) }
+    }
+
+    /// Writes one JSON object and a newline.
+    pub(crate) fn json(self, value: &serde_json::Value) -> io::Result<()> {
+        self.out(format!("{value}\n").as_bytes())
+    }
+}
+
+/// An empty table without borders.
+pub(crate) fn plain_table(titles: &[&str]) -> Table {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_header(titles);
+    table
+}
+
+fn quiet(mut out: impl Write, text: &[u8]) -> io::Result<()> {
+    ignore_broken_pipe(out.write_all(text).and_then(|()| out.flush()))
+}
+
+/// It is not an error if the reader has gone.
+pub(crate) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written,
+    }
+}

@@ -1,0 +1,103 @@
+//! A connection to the cluster for one command.
+
+use crate::args::{Globals, ms};
+use crate::init::ask_each;
+use crate::render::{Screen, Shown, span};
+use hapax_client::{Client, ClientConfig};
+use hapax_core::{Answer, Ask, Nonce, Request};
+use hapax_wire::client::init::{InitReply, InitRequest};
+use std::future::pending;
+use std::time::Duration;
+
+/// How long connecting may take before the user is notified.
+const QUIET: Duration = Duration::from_secs(1);
+
+/// A client with the command's options.
+pub(crate) struct Session {
+    client: Client,
+}
+
+impl Session {
+    /// Connects to any of the nodes. Notifies the user if that takes long. If all that answer have stopped for another cluster,
+    /// it connects to those: they still list and export their records.
+    pub(crate) async fn open(globals: &Globals, screen: Screen) -> Result<Self, hapax_client::Error> {
+        let config = client_config(globals);
+        let stopped = async {
+            tokio::time::sleep(QUIET.min(globals.timeout / 4)).await;
+            if !have_all_stopped(&Client::connect_later(config.clone())?).await {
+                return pending().await;
+            }
+            let _unread =
+                screen.err("hapax: this is a second cluster, which has stopped: see `hapax status`\n");
+            Client::connect_to_stopped(config.clone()).await
+        };
+        let notify = async {
+            tokio::time::sleep(QUIET).await;
+            let (seeds, within) = (globals.cluster.0.join(", "), span(ms(globals.timeout)));
+            let _unread = screen.err(&format!("hapax: no answer from {seeds} yet; trying for {within}\n"));
+            pending().await
+        };
+        let client = tokio::select! {
+            client = Box::pin(Client::connect(config.clone())) => client?,
+            client = Box::pin(stopped) => client?,
+            never = notify => never,
+        };
+        Ok(Self { client: client.with_release_reasons() })
+    }
+
+    /// Sends a request; an error reply is returned as an error. The wait may be longer than a node's limit.
+    pub(crate) async fn call(&self, ask: Ask) -> Result<Answer, hapax_client::Error> {
+        match ask {
+            Ask::Claim(ask) => Ok(self.client.claim(ask.into()).await?.into_answer()),
+            Ask::Get(ask) => Ok(self.client.get(ask).await?.into_answer()),
+            ask => self.client.call(Request { not_after: None, ask }).await,
+        }
+    }
+
+    /// A nonce for a new logical call.
+    pub(crate) fn nonce(&self) -> Result<Nonce, hapax_client::Error> {
+        self.client.env().nonce()
+    }
+
+    /// Milliseconds since 1970.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        self.client.env().wall_ms()
+    }
+
+    /// The number of data shards in the cluster.
+    pub(crate) fn shards(&self) -> u32 {
+        u32::try_from(self.client.table().shards.len()).unwrap_or(u32::MAX)
+    }
+
+    /// The client.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+}
+
+/// The configuration of a client with the command's options.
+pub(crate) fn client_config(globals: &Globals) -> ClientConfig {
+    let mut config = ClientConfig::new(globals.cluster.0.clone());
+    "hapax command line".clone_into(&mut config.name);
+    (config.security, config.open) = (globals.security_dir.clone(), globals.open);
+    config.timeout = globals.timeout;
+    config.attempt_timeout = config.attempt_timeout.min(globals.timeout);
+    config
+}
+
+/// Whether a seed belongs to a cluster that has stopped for another one, and none to one that serves.
+async fn have_all_stopped(client: &Client) -> bool {
+    let answers = ask_each(client, client.seeds(), &InitRequest::Identify).await;
+    let is_stopped = |reply| match reply {
+        Some(InitReply::Identity(it)) => it.founding.map(|_| it.unavailable.is_some()),
+        _ => Some(false),
+    };
+    let stopped: Vec<bool> =
+        answers.into_iter().filter_map(|(_, answer)| is_stopped(answer.ok()?.1)).collect();
+    !stopped.is_empty() && !stopped.contains(&false)
+}
+
+/// A client error, for display.
+pub(crate) fn shown(error: &hapax_client::Error) -> Shown<'_> {
+    Shown { code: error.code(), definite: error.is_definite(), text: error.text(), field: error.field() }
+}

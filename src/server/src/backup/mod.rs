@@ -1,0 +1,205 @@
+//! The files of a backup.
+//!
+//! Contract: a backup is a directory with one file for each shard, the file `map`, and `manifest.json`, which is written last
+//! and has the SHA-256 of every other file. Without it the backup is incomplete. A shard's file holds the chunks of a snapshot,
+//! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
+
+use crate::text::sha256;
+use crate::text::values::show_hex;
+use anyhow::{Context as _, bail, ensure};
+use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
+use hapax_store::records::SnapshotReader;
+use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
+use hapax_wire::map::{MAP_BYTES_MAX, Map};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::fs::{DirBuilder, File};
+use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+const MANIFEST: &str = "manifest.json";
+const MANIFEST_BYTES_MAX: usize = 1 << 20;
+const MAP: &str = "map";
+const FORMAT: u32 = 1;
+
+/// The contents of a complete backup.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Manifest {
+    format: u32,
+    /// The id of the cluster.
+    cluster: String,
+    /// Everything acknowledged before this time is in the backup; ms since 1970.
+    pub began_ms: u64,
+    map_sha256: String,
+    /// The data shards, by number.
+    pub shards: Vec<ShardFile>,
+}
+
+impl Manifest {
+    /// The number of records in all shards.
+    pub fn records(&self) -> u64 {
+        self.shards.iter().map(|file| file.records).fold(0, u64::saturating_add)
+    }
+}
+
+/// The contents of one shard's file.
+#[derive(Debug, Deserialize, PartialEq, Eq, Serialize)]
+pub struct ShardFile {
+    /// The shard.
+    pub shard: u32,
+    /// The number of its records.
+    pub records: u64,
+    /// The size of the file.
+    pub bytes: u64,
+    /// The last entry applied.
+    index: u64,
+    log_time_ms: u64,
+    pub(crate) epoch: u8,
+    sha256: String,
+}
+
+/// The directory of a backup.
+pub struct Backup(PathBuf);
+
+impl Backup {
+    /// An existing backup.
+    pub fn at(dir: &Path) -> Self {
+        Self(dir.to_owned())
+    }
+
+    /// Begins a backup in a directory that is new or empty.
+    pub fn create(dir: &Path) -> anyhow::Result<Self> {
+        let shown = dir.display();
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(dir)
+            .with_context(|| format!("cannot create {shown}"))?;
+        ensure!(is_empty(dir)?, "{shown} is not empty: each backup needs a directory of its own");
+        let backup = Self(dir.canonicalize()?);
+        // Two commands that found it empty must not mix their files.
+        File::create_new(backup.0.join(MAP)).with_context(|| format!("cannot begin a backup in {shown}"))?;
+        Ok(backup)
+    }
+
+    fn path(&self, shard: u32) -> PathBuf {
+        self.0.join(format!("shard-{shard}"))
+    }
+
+    /// An empty file for a shard.
+    pub fn create_shard(&self, shard: u32) -> io::Result<File> {
+        File::options().write(true).create(true).truncate(true).mode(0o600).open(self.path(shard))
+    }
+
+    /// The chunks of a shard, not verified.
+    pub(crate) fn chunks(&self, shard: u32) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>>> {
+        let mut file = BufReader::new(File::open(self.path(shard))?);
+        Ok(std::iter::from_fn(move || next_chunk(&mut file).transpose()))
+    }
+
+    /// Reads and verifies every record of a shard.
+    pub fn read_shard(&self, shard: u32) -> anyhow::Result<ShardFile> {
+        let (mut reader, mut hash, mut bytes) = (SnapshotReader::new(shard), Sha256::new(), 0);
+        for chunk in self.chunks(shard)? {
+            let chunk = chunk?;
+            reader.read(&chunk)?;
+            for part in [u32::try_from(chunk.len())?.to_le_bytes().as_slice(), &chunk] {
+                hash.update(part);
+                bytes += part.len() as u64;
+            }
+        }
+        let meta = reader.finish()?;
+        ensure!(meta.format <= hapax_core::command::FORMAT, "a newer version of Hapax wrote these records");
+        let (records, index) = (reader.records(), meta.position.map_or(0, |position| position.index));
+        Ok(ShardFile {
+            shard,
+            records,
+            bytes,
+            index,
+            log_time_ms: meta.time.0,
+            epoch: meta.epoch,
+            sha256: show_hex(&hash.finalize()),
+        })
+    }
+
+    /// Completes the backup. The files of the shards must be synced.
+    pub fn finish(&self, map: &Map, began_ms: u64, shards: Vec<ShardFile>) -> anyhow::Result<Manifest> {
+        let bytes = map.to_bytes()?;
+        replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
+        let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
+        let manifest = Manifest { format: FORMAT, cluster, began_ms, map_sha256, shards };
+        replace_file(&RealDisk, &self.0.join(MANIFEST), &serde_json::to_vec_pretty(&manifest)?)?;
+        self.0.parent().map_or(Ok(()), |parent| RealDisk.sync_dir(parent))?;
+        Ok(manifest)
+    }
+
+    /// Reads the manifest, and the map that it names.
+    pub fn open(&self) -> anyhow::Result<(Manifest, Map)> {
+        let text = match read_file(&RealDisk, &self.0.join(MANIFEST), MANIFEST_BYTES_MAX) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                bail!(
+                    "{} has no {MANIFEST}: it is not a backup, or the backup did not finish",
+                    self.0.display()
+                )
+            }
+            text => text.context(MANIFEST)?,
+        };
+        let manifest: Manifest = serde_json::from_slice(&text).context(MANIFEST)?;
+        ensure!(
+            manifest.format == FORMAT,
+            "the backup has format {}; this program reads {FORMAT}",
+            manifest.format
+        );
+        let bytes = read_file(&RealDisk, &self.0.join(MAP), MAP_BYTES_MAX).context(MAP)?;
+        ensure!(sha256(&bytes) == manifest.map_sha256, "the file {MAP} does not match {MANIFEST}");
+        let map = Map::from_bytes(&bytes)?;
+        map.policy_table()?;
+        ensure!(
+            manifest.shards.iter().map(|file| file.shard).eq(0..map.shards()),
+            "{MANIFEST} does not list every shard"
+        );
+        Ok((manifest, map))
+    }
+
+    /// Verifies that a shard's file is the one that the manifest describes.
+    pub fn verify(&self, file: &ShardFile) -> anyhow::Result<()> {
+        let path = self.path(file.shard);
+        let found = self.read_shard(file.shard).with_context(|| path.display().to_string())?;
+        ensure!(
+            found == *file,
+            "{} does not match {MANIFEST}: it may belong to another backup",
+            path.display()
+        );
+        Ok(())
+    }
+}
+
+/// Whether a directory is absent, or has nothing but what a new file system has.
+pub(crate) fn is_empty(dir: &Path) -> anyhow::Result<bool> {
+    match std::fs::read_dir(dir) {
+        Ok(mut entries) => {
+            Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+        Err(error) => Err(error).with_context(|| format!("cannot read {}", dir.display())),
+    }
+}
+
+fn next_chunk(file: &mut BufReader<File>) -> io::Result<Option<Vec<u8>>> {
+    if file.fill_buf()?.is_empty() {
+        return Ok(None);
+    }
+    let mut read = |into: &mut [u8]| match file.read_exact(into) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            Err(io::Error::other("the file is truncated"))
+        }
+        read => read,
+    };
+    let mut length = [0; 4];
+    read(&mut length)?;
+    let length = usize::try_from(u32::from_le_bytes(length)).ok().filter(|length| *length <= CHUNK_BYTES_MAX);
+    let mut chunk = vec![0; length.ok_or_else(|| io::Error::other("a chunk has an invalid length"))?];
+    read(&mut chunk)?;
+    Ok(Some(chunk))
+}

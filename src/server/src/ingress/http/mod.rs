@@ -1,0 +1,237 @@
+//! The HTTP API: the protocol's verbs as JSON, for callers in any language.
+//!
+//! Contract: each verb has its own path, with the same guarantees as on the client port; the calls are processed by the
+//! node in the same way. A 2xx status means continue, every other status means stop; `definite` shows whether a refused
+//! call certainly had no effect. Input is parsed strictly, and refusals repeat nothing of it except member names.
+//! Requests from web pages are refused. Everything is limited: connections, requests on each, their size and time, and
+//! the total size of all of them. The API is available from the start of the process; calls are refused until the node
+//! is serving.
+
+mod answers;
+mod batch;
+mod body;
+mod calls;
+mod connection_slots;
+mod encoding;
+#[cfg(test)]
+mod flat_schemas;
+mod members;
+#[cfg(test)]
+mod openapi;
+mod parts;
+mod problems;
+mod records;
+mod requests;
+mod serve;
+mod status;
+#[cfg(test)]
+mod tests;
+mod timeouts;
+
+pub use answers::{Body as ReplyBody, Page, Witnessed};
+pub use serve::Port;
+
+use crate::ingress::monitor::{self, Health};
+use crate::security::{Identified, identify};
+use crate::service::Service;
+use crate::telemetry::metrics::Metrics;
+use axum::Router;
+use axum::extract::{Extension, Path, Request, State};
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use body::Room;
+use connection_slots::Connection;
+use hapax_core::{ErrorCode, Refusal};
+use hapax_host::env::Env;
+use hapax_raft::base::call::Origin;
+use hapax_raft::base::security::{Denied, Security};
+use hapax_raft::transport::handshake_limit::Greetings;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
+use members::Members;
+use requests::Verb;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// The node behind the API.
+pub trait Backend: Health {
+    /// The service that processes calls; `None` while the node is not serving.
+    fn service(&self) -> Option<Arc<dyn Service>>;
+}
+
+/// The state shared by all requests.
+struct Api {
+    backend: Arc<dyn Backend>,
+    metrics: Arc<Metrics>,
+    env: Env,
+    room: Room,
+    security: Arc<Security>,
+    greetings: Arc<Greetings>,
+    /// Whether only this machine can reach the port.
+    is_local: bool,
+}
+
+impl Api {
+    fn service(&self) -> Result<Arc<dyn Service>, Refusal> {
+        let starting = || Refusal::definite(ErrorCode::Unavailable, "the node is not serving yet");
+        self.backend.service().ok_or_else(starting)
+    }
+
+    /// The node as accessed by one caller.
+    fn as_caller<'a>(&'a self, service: &'a dyn Service, caller: Identified) -> calls::Line<'a> {
+        calls::Line { service, caller, security: &self.security }
+    }
+
+    /// Refuses an unauthenticated connection.
+    fn deny(&self, connection: &Connection, refusal: &Refusal) -> Response {
+        let peer = connection.peer.as_deref();
+        let origin = Origin { from: connection.from, certificate: peer.map(|peer| peer.digest) };
+        self.note_denied(peer.map_or("", |peer| &peer.identity.name), origin, refusal)
+    }
+
+    /// Refuses a request that an authenticated caller is not allowed to make.
+    fn deny_caller(&self, caller: &Identified, refusal: &Refusal) -> Response {
+        self.note_denied(caller.principal.as_str(), caller.origin(), refusal)
+    }
+
+    fn note_denied(&self, client: &str, origin: Origin, refusal: &Refusal) -> Response {
+        let (Origin { from, certificate }, port) = (origin, Some(hapax_tls::Port::Http));
+        self.security.denied(&Denied { client, certificate, from, port, ask: None, refusal });
+        self.refuse(refusal)
+    }
+
+    /// Refuses a request that did not reach the node.
+    fn refuse(&self, refusal: &Refusal) -> Response {
+        self.metrics.operations.refused(refusal);
+        self.room.respond(problems::refuse(refusal))
+    }
+}
+
+/// Answers a request. Calls of verbs, the vast majority, bypass the router.
+async fn answer(
+    api: Arc<Api>,
+    router: TowerToHyperService<Router>,
+    connection: Arc<Connection>,
+    mut request: Request,
+) -> Result<Response, Infallible> {
+    let shown = (connection.from, connection.peer.as_ref());
+    let identified = identify(&api.security, shown, monitor::token(&request));
+    if let Ok(caller) = &identified {
+        request.extensions_mut().insert(caller.clone());
+    }
+    let Some(name) = request.uri().path().strip_prefix("/v1/") else { return router.call(request).await };
+    let caller = match identified {
+        Ok(caller) => caller,
+        Err(refusal) => {
+            body::skip(request).await;
+            return Ok(api.deny(&connection, &refusal));
+        }
+    };
+    if let Err(refusal) = connection.belongs_to(&caller.principal, &api.security) {
+        body::skip(request).await;
+        return Ok(api.refuse(&refusal));
+    }
+    if is_of_web_page(request.headers()) || (api.is_local && is_rebound(request.headers())) {
+        body::skip(request).await;
+        return Ok(api.refuse(&Refusal::definite(ErrorCode::Forbidden, WEB_PAGE)));
+    }
+    let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
+    match verb.filter(|_| request.method() == Method::POST) {
+        Some(verb) => Ok(one(api, verb, caller, request).await),
+        None => router.call(request).await,
+    }
+}
+
+/// The error for both kinds of request that a web page could send.
+const WEB_PAGE: &str =
+    "requests from web pages are refused, and so are requests with a public Host name on a loopback address";
+
+/// Whether a browser sent the request for a web page. Without authentication, any page that a user opens could call a
+/// local port.
+fn is_of_web_page(headers: &HeaderMap) -> bool {
+    headers.contains_key(header::ORIGIN) || headers.contains_key("sec-fetch-site")
+}
+
+/// Whether the request names a public host. A web page can make its own host name resolve to this machine, and the
+/// browser then treats this port as the page's own server (DNS rebinding).
+fn is_rebound(headers: &HeaderMap) -> bool {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_end_matches('.');
+    let is_private = ["localhost", "internal", "local"].iter().any(|end| name.ends_with(&format!(".{end}")));
+    name.contains('.') && !is_private && name.parse::<std::net::Ipv4Addr>().is_err()
+}
+
+/// The paths.
+fn router(api: Arc<Api>) -> Router {
+    let verb = |router: Router<Arc<Api>>, verb: Verb| {
+        let serve = move |State(api): State<Arc<Api>>,
+                          Extension(caller): Extension<Identified>,
+                          request: Request| { one(api, verb, caller, request) };
+        router.route(&format!("/v1/{}", verb.name()), post(serve))
+    };
+    Verb::ALL
+        .into_iter()
+        .fold(Router::new(), verb)
+        .route("/v1/batch", post(batch::serve))
+        .route("/v1/records", get(records::serve))
+        .route("/v1/status", get(status::serve))
+        .route("/openapi.json", get(show_openapi))
+        .route("/hapax/problems/{name}", get(explain))
+        .route("/healthz", get(|| async { "ok\n" }))
+        .route("/readyz", get(show_ready))
+        .fallback(|State(api): State<Arc<Api>>, request: Request| async move {
+            body::skip(request).await;
+            refuse_path(&api, "not_found", 404)
+        })
+        .method_not_allowed_fallback(|State(api): State<Arc<Api>>, request: Request| async move {
+            body::skip(request).await;
+            refuse_path(&api, "method_not_allowed", 405)
+        })
+        .with_state(api)
+}
+
+/// Handles one call.
+async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) -> Response {
+    let asked = async {
+        let body = api.room.read(request).await?;
+        let asked = verb.read(Members::read(body.text()?, "the body")?, &|| api.env.nonce())?;
+        Ok((api.service()?, asked))
+    };
+    match asked.await {
+        Ok((service, asked)) => {
+            let answer = calls::answer(&api.as_caller(&*service, caller), asked.request, asked.wait_ms).await;
+            api.room.respond(problems::render(&answer, false))
+        }
+        Err(refusal) => api.refuse(&refusal),
+    }
+}
+
+fn refuse_path(api: &Api, name: &'static str, status: u16) -> Response {
+    api.room.respond(problems::refuse_path(name, status))
+}
+
+/// Serves the document from the documentation. A test compares it with the body types, so the program does not need the
+/// code that generates it.
+async fn show_openapi() -> Response {
+    let document = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/openapi.json"));
+    ([(header::CONTENT_TYPE, "application/json")], document).into_response()
+}
+
+/// Shows whether the node is ready; the reasons are shown only to clients with the monitor role.
+async fn show_ready(State(api): State<Arc<Api>>, caller: Option<Extension<Identified>>) -> Response {
+    let access = api.security.access();
+    let tells_why = caller.is_some_and(|caller| access.check_monitor(&caller.principal).is_ok());
+    monitor::ready(&*api.backend, tells_why)
+}
+
+/// Explains a problem to people.
+async fn explain(State(api): State<Arc<Api>>, Path(name): Path<String>) -> Response {
+    match problems::find(&name) {
+        Some(kind) => {
+            let text = format!("{}: {}\n\n{}\n", kind.name, kind.title, kind.advice);
+            (StatusCode::OK, text).into_response()
+        }
+        None => refuse_path(&api, "not_found", 404),
+    }
+}

@@ -1,0 +1,133 @@
+//! Listing of records over all shards.
+//!
+//! Contract: a page starts where the previous one ended, identified by an opaque string. A page may have fewer records
+//! than requested without being the last; the listing ends when there is no next page.
+
+use super::answers::{Body, Page, Row};
+use super::members::{invalid, shown};
+use super::parts::TENANT;
+use super::{Api, calls, problems};
+use crate::security::Identified;
+use crate::text::values;
+use axum::extract::{Extension, Request, State};
+use axum::response::Response;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use hapax_core::request::{Ask, ListAsk};
+use hapax_core::{Address, Answer, Operation, Refusal, Reply, StateKind, Tenant, limits};
+use std::sync::Arc;
+
+/// The default number of records in a page.
+const ROWS: u32 = 100;
+/// The maximum number of reads for one page, so that a listing with few matches still answers in time.
+const READS: usize = 64;
+
+/// The position from which a listing continues.
+struct Place {
+    shard: u32,
+    after: Option<Address>,
+}
+
+/// The parameters of a listing.
+struct Query {
+    tenant: Tenant,
+    operation: Option<Operation>,
+    state: Option<StateKind>,
+    limit: u32,
+    place: Place,
+}
+
+/// Serves `GET /v1/records`.
+pub(super) async fn serve(
+    State(api): State<Arc<Api>>,
+    Extension(caller): Extension<Identified>,
+    request: Request,
+) -> Response {
+    let query = Query::read(request.uri().query().unwrap_or_default());
+    let (query, service) = match query.and_then(|query| Ok((query, api.service()?))) {
+        Ok(read) => read,
+        Err(refusal) => return api.refuse(&refusal),
+    };
+    api.room.respond(match list(&api.as_caller(&*service, caller), query).await {
+        Ok(page) => problems::success(Body::Page(page)),
+        Err(answer) => problems::render(&answer, false),
+    })
+}
+
+/// Reads the shards one after another; the error is the answer of an unreadable one.
+async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
+    let shards = u32::try_from(line.service.table().shards.len()).unwrap_or(u32::MAX);
+    let Query { tenant, operation, state, limit, mut place } = query;
+    let mut rows: Vec<Row> = Vec::new();
+    let left = |rows: &[Row]| limit.saturating_sub(u32::try_from(rows.len()).unwrap_or(u32::MAX));
+    for _ in 0..READS {
+        if place.shard >= shards || left(&rows) == 0 {
+            break;
+        }
+        let ask = Ask::List(ListAsk {
+            shard: place.shard,
+            tenant: tenant.clone(),
+            operation: operation.clone(),
+            state,
+            after: place.after.clone(),
+            limit: left(&rows),
+        });
+        let answer = calls::answer(line, hapax_core::Request { not_after: None, ask }, 0).await;
+        let Reply::Page(page) = &answer.reply else { return Err(answer) };
+        rows.extend(page.rows.iter().map(Row::from));
+        place = match &page.next {
+            Some(next) => Place { shard: place.shard, after: Some(next.clone()) },
+            None => Place { shard: place.shard + 1, after: None },
+        };
+    }
+    let next_page = (place.shard < shards).then(|| place.show());
+    Ok(Page { rows, more: next_page.is_some(), failed_shards: None, next_page })
+}
+
+impl Place {
+    fn show(&self) -> String {
+        let after = self.after.as_ref().map_or(&[][..], Address::canonical);
+        BASE64_URL_SAFE_NO_PAD.encode([&self.shard.to_be_bytes(), after].concat())
+    }
+
+    fn read(text: &str) -> Option<Self> {
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
+        let (shard, after) = bytes.split_first_chunk::<4>()?;
+        let after = if after.is_empty() { None } else { Some(Address::from_canonical(after).ok()?) };
+        Some(Self { shard: u32::from_be_bytes(*shard), after })
+    }
+}
+
+impl Query {
+    fn read(query: &str) -> Result<Self, Refusal> {
+        let (mut tenant, mut operation, mut state, mut limit, mut page) = (None, None, None, None, None);
+        for (name, value) in form_urlencoded::parse(query.as_bytes()) {
+            let place = match &*name {
+                "tenant" => &mut tenant,
+                "operation" => &mut operation,
+                "state" => &mut state,
+                "limit" => &mut limit,
+                "page" => &mut page,
+                _ => return Err(invalid(&shown(&name), "is not a parameter of this path")),
+            };
+            if place.replace(value.into_owned()).is_some() {
+                return Err(invalid(&shown(&name), "is given twice"));
+            }
+        }
+        let rows = |text: String| text.parse().ok().filter(|rows| (1..=limits::LIST_ROWS).contains(rows));
+        let limit = limit.map(|text| rows(text).ok_or_else(|| invalid("limit", "is not between 1 and 1000")));
+        // The first page of a client that always sends the parameter.
+        let page = page.filter(|text| !text.is_empty());
+        let place = page.map(|text| Place::read(&text).ok_or_else(|| invalid("page", "is not a next_page")));
+        Ok(Self {
+            tenant: Tenant::new(tenant.as_deref().unwrap_or(TENANT))?,
+            operation: operation.map(Operation::new).transpose()?,
+            state: state
+                .map(|text| values::state(&text))
+                .transpose()
+                .map_err(|_| invalid("state", "is not claimed, open, in_doubt, completed or spent"))?,
+            limit: limit.transpose()?.unwrap_or(ROWS),
+            place: place.transpose()?.unwrap_or(Place { shard: 0, after: None }),
+        })
+    }
+}

@@ -1,0 +1,411 @@
+//! The bodies of calls, and their conversion to protocol requests.
+//!
+//! Contract: the members are the protocol's arguments, with the same names. Each body is defined once, for both its
+//! parser and its schema in the OpenAPI document, so the two cannot differ.
+
+use super::encoding::Encoding;
+use super::members::{Given, Member, Members, invalid, word};
+use super::parts::{
+    Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint, nonce,
+    outcome, token,
+};
+use crate::text::values;
+use hapax_core::request::{
+    ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk,
+};
+use hapax_core::{Address, Ask, Label, LogTime, Nonce, Reason, Refusal, Request, Trace, limits};
+use serde_json::value::RawValue;
+#[cfg(test)]
+use utoipa::ToSchema;
+
+/// Defines the bodies of calls on one record.
+macro_rules! bodies {
+    ($($(#[$doc:meta])* $name:ident {
+        $($(#[$field_doc:meta])* $field:ident: $type:ty,)*
+    })+) => {$(
+        $(#[$doc])*
+        #[cfg_attr(test, derive(ToSchema))]
+        #[cfg_attr(test, serde(deny_unknown_fields))]
+        pub(super) struct $name {
+            /// The tenant: 1 to 4 segments of `a-z 0-9 . _ -`, joined by `/`; default: `default`.
+            #[cfg_attr(test, schema(pattern = "^[a-z0-9._-]{1,64}(/[a-z0-9._-]{1,64}){0,3}$"))]
+            tenant: Option<String>,
+            /// The name of the operation: 1 to 128 of `a-z 0-9 . _ -`.
+            #[cfg_attr(test, schema(pattern = "^[a-z0-9._-]{1,128}$"))]
+            operation: String,
+            /// The idempotency key, 1 to 255 bytes.
+            #[cfg_attr(test, schema(value_type = String, min_length = 1))]
+            key: Given,
+            /// The encoding of `key`: `utf-8` (the default) or `base64`.
+            key_encoding: Option<Encoding>,
+            $($(#[$field_doc])* $field: $type,)*
+        }
+
+        impl $name {
+            fn read(members: &mut Members<'_>) -> Result<Self, Refusal> {
+                Ok(Self {
+                    tenant: members.take("tenant")?,
+                    operation: members.take("operation")?,
+                    key: members.take("key")?,
+                    key_encoding: members.take("key_encoding")?,
+                    $($field: members.take(stringify!($field))?,)*
+                })
+            }
+
+            fn address(&self) -> Result<Address, Refusal> {
+                address(self.tenant.as_deref(), &self.operation, (&self.key.0, self.key_encoding))
+            }
+        }
+    )+};
+}
+
+bodies! {
+    /// Asks for the right to run.
+    Claim {
+        /// The request: any JSON value. The fingerprint is computed from its canonical form; the request itself is not
+        /// stored.
+        #[cfg_attr(test, schema(value_type = Option<Value>))]
+        request: Option<Box<RawValue>>,
+        /// The relevant parts of `request`, each with a name and a JSON pointer; at most 16. A mismatch names those
+        /// that differ.
+        fields: Option<Pointers>,
+        /// Instead of `request`: 64 hex digits of SHA-256, alone or after `json:` or `opaque:`.
+        #[cfg_attr(test, schema(pattern = "^((sha256|json|opaque):)?[0-9a-fA-F]{64}$"))]
+        fingerprint: Option<String>,
+        /// A UUID of version 4 or 7, random for each call but the same for all its retries. Without it, a grant whose
+        /// answer is lost cannot be recovered.
+        #[cfg_attr(test, schema(
+            format = "uuid",
+            pattern = "^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[47][0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12}$"
+        ))]
+        nonce: Option<String>,
+        /// The requested lease, ms; default: from the policy.
+        lease_ms: Option<u64>,
+        /// How long to wait while another caller runs, ms; at most 60000.
+        wait_ms: Option<u64>,
+        /// When this request was first sent, ms since 1970.
+        first_sent_ms: Option<u64>,
+        /// Text for operators, at most 256 bytes.
+        #[cfg_attr(test, schema(max_length = 256))]
+        label: Option<String>,
+        /// The trace parent of the caller, at most 128 bytes.
+        #[cfg_attr(test, schema(max_length = 128))]
+        trace: Option<String>,
+        /// The value at stake, such as `12.34EUR`.
+        #[cfg_attr(test, schema(pattern = "^[0-9]+([.][0-9]+)?[A-Z]{3}$"))]
+        value: Option<String>,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Extends a lease, sets the mark, moves the checkpoint.
+    Renew {
+        /// The token of the grant.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// Must increase with each renewal of a token, from 1.
+        seq: u64,
+        /// The requested lease from now on, ms; default: from the policy.
+        lease_ms: Option<u64>,
+        /// Where a next attempt can resume, at most 4 KiB. If absent, the last one is kept; an empty `utf-8` string
+        /// clears it.
+        #[cfg_attr(test, schema(value_type = Option<Value>))]
+        checkpoint: Option<Given>,
+        /// The encoding of `checkpoint`; default: `json`.
+        checkpoint_encoding: Option<Encoding>,
+        /// Sets the mark: from here on the effect may have happened.
+        mark: Option<bool>,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Ends a claim with its outcome.
+    Complete {
+        /// The token of the grant.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// Default: `success`.
+        outcome: Option<Class>,
+        /// The result, at most 256 KiB; default: empty.
+        #[cfg_attr(test, schema(value_type = Option<Value>))]
+        result: Option<Box<RawValue>>,
+        /// The encoding of `result`; default: `json`.
+        result_encoding: Option<Encoding>,
+        /// Instead of a result that should not be stored.
+        result_omitted: Option<OmittedBody>,
+        /// Metadata of the result, at most 8 KiB.
+        metadata: Option<MetadataBody>,
+        /// How long the outcome is replayed, ms; default: from the policy.
+        retention_ms: Option<u64>,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Ends a claim without an outcome.
+    Release {
+        /// The token of the grant.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// The reason, at most 512 bytes.
+        #[cfg_attr(test, schema(max_length = 512))]
+        reason: Option<String>,
+        /// The effect may or may not have happened: the record becomes in doubt at once. Otherwise the caller vouches
+        /// that nothing happened.
+        unknown: Option<bool>,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Decides a claim in doubt.
+    Resolve {
+        /// The token in doubt.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// `complete`: it happened, with this outcome. `release`: it did not happen.
+        verdict: VerdictBody,
+        /// With `complete`. Default: `success`.
+        outcome: Option<Class>,
+        /// With `complete`: the result, at most 256 KiB; default: empty.
+        #[cfg_attr(test, schema(value_type = Option<Value>))]
+        result: Option<Box<RawValue>>,
+        /// The encoding of `result`; default: `json`.
+        result_encoding: Option<Encoding>,
+        /// With `complete`, instead of a result that should not be stored.
+        result_omitted: Option<OmittedBody>,
+        /// With `complete`: metadata of the result, at most 8 KiB.
+        metadata: Option<MetadataBody>,
+        /// With `complete`: how long the outcome is replayed, ms; default: from the policy.
+        retention_ms: Option<u64>,
+        /// With `complete`: the `digest` of a wrong outcome that an earlier resolve stored.
+        #[cfg_attr(test, schema(pattern = "^[0-9a-fA-F]{32}$"))]
+        replaces: Option<String>,
+        /// The reason, at most 512 bytes.
+        #[cfg_attr(test, schema(max_length = 512))]
+        reason: String,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Deletes what is stored in a record.
+    Forget {
+        /// The last token of the record.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// Default: `erase`.
+        mode: Option<WhatIsLeft>,
+        /// Also deletes a running claim.
+        force: Option<bool>,
+        /// The reason, at most 512 bytes.
+        #[cfg_attr(test, schema(max_length = 512))]
+        reason: Option<String>,
+        /// The call has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
+    }
+    /// Reads a record.
+    Get {
+        /// The request that the record was claimed for: any JSON value.
+        #[cfg_attr(test, schema(value_type = Option<Value>))]
+        request: Option<Box<RawValue>>,
+        /// The relevant parts of `request`, as in the claim.
+        fields: Option<Pointers>,
+        /// Instead of `request`, as in the claim.
+        #[cfg_attr(test, schema(pattern = "^((sha256|json|opaque):)?[0-9a-fA-F]{64}$"))]
+        fingerprint: Option<String>,
+        /// How long to wait while a caller runs, ms; at most 60000.
+        wait_ms: Option<u64>,
+        /// Accept a completed record from a node that may lag behind.
+        stale: Option<bool>,
+    }
+}
+
+/// The calls that have a path of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verb {
+    Claim,
+    Renew,
+    Complete,
+    Release,
+    Resolve,
+    Forget,
+    Get,
+}
+
+/// A parsed call.
+#[derive(Debug)]
+pub(super) struct Asked {
+    /// The protocol request.
+    pub(super) request: Request,
+    /// How long it may wait, ms.
+    pub(super) wait_ms: u64,
+}
+
+impl Member for Verb {
+    fn read(raw: &RawValue) -> Result<Self, &'static str> {
+        let name = word(raw);
+        Self::ALL.into_iter().find(|verb| verb.name() == name).ok_or("is not a verb")
+    }
+}
+
+impl Verb {
+    /// Every verb.
+    pub(super) const ALL: [Self; 7] =
+        [Self::Claim, Self::Renew, Self::Complete, Self::Release, Self::Resolve, Self::Forget, Self::Get];
+
+    /// The stable name.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Claim => "claim",
+            Self::Renew => "renew",
+            Self::Complete => "complete",
+            Self::Release => "release",
+            Self::Resolve => "resolve",
+            Self::Forget => "forget",
+            Self::Get => "get",
+        }
+    }
+
+    /// Parses a complete body. `draw` generates a nonce for a claim without one.
+    ///
+    /// # Errors
+    /// `invalid` or `too_large`, definite; names the invalid member.
+    pub(super) fn read(self, mut members: Members<'_>, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
+        let from = &mut members;
+        let asked = match self {
+            Self::Claim => Claim::read(from)?.ask(draw),
+            Self::Renew => Renew::read(from)?.ask(),
+            Self::Complete => Complete::read(from)?.ask(),
+            Self::Release => Release::read(from)?.ask(),
+            Self::Resolve => Resolve::read(from)?.ask(),
+            Self::Forget => Forget::read(from)?.ask(),
+            Self::Get => Get::read(from)?.ask(),
+        };
+        // Check this first: a misspelt member is the most likely cause of other errors.
+        members.end()?;
+        asked
+    }
+}
+
+fn at_once(ask: Ask, not_after_ms: Option<u64>) -> Asked {
+    Asked { request: Request { not_after: not_after_ms.map(LogTime), ask }, wait_ms: 0 }
+}
+
+impl Claim {
+    fn ask(self, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
+        let address = self.address()?;
+        let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let (fingerprint, fields) =
+            print.map(|print| (Some(print.fingerprint), print.fields)).unwrap_or_default();
+        let value = self.value.as_deref().map(values::money).transpose();
+        let wait_ms = self.wait_ms.unwrap_or_default().min(limits::WAIT_MS);
+        let ask = Ask::Claim(ClaimAsk {
+            address,
+            fingerprint,
+            fields,
+            nonce: self.nonce.as_deref().map_or_else(|| Ok(draw()), nonce)?,
+            lease_ms: self.lease_ms,
+            wait_ms,
+            first_sent: self.first_sent_ms.map(LogTime),
+            label: self.label.map(Label::new).transpose()?,
+            trace: self.trace.map(Trace::new).transpose()?,
+            value: value
+                .map_err(|_| invalid("value", "is not an amount and a currency, such as 12.34EUR"))?,
+        });
+        Ok(Asked { wait_ms, ..at_once(ask, self.not_after_ms) })
+    }
+}
+
+impl Renew {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let encoding = self.checkpoint_encoding.unwrap_or(Encoding::Json);
+        let checkpoint = self.checkpoint.as_ref().map(|raw| encoding.decode("checkpoint", &raw.0));
+        let ask = Ask::Renew(RenewAsk {
+            address: self.address()?,
+            token: token(&self.token)?,
+            seq: self.seq,
+            lease_ms: self.lease_ms,
+            checkpoint: checkpoint.transpose()?.map(Into::into),
+            mark: self.mark.unwrap_or_default(),
+        });
+        Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Complete {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let ask = Ask::Complete(CompleteAsk {
+            address: self.address()?,
+            token: token(&self.token)?,
+            outcome: outcome(
+                self.outcome,
+                (self.result.as_deref(), self.result_encoding),
+                self.result_omitted,
+                self.metadata,
+            )?,
+            retention_ms: self.retention_ms,
+        });
+        Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Release {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let (address, token) = (self.address()?, token(&self.token)?);
+        let ask = ReleaseAsk { address, token, reason: self.reason.map(Reason::new).transpose()? };
+        let ask = if self.unknown == Some(true) { Ask::ReleaseUnknown(ask) } else { Ask::Release(ask) };
+        Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Resolve {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let (address, token) = (self.address()?, token(&self.token)?);
+        let (reason, retention_ms) = (Reason::new(self.reason)?, self.retention_ms);
+        let ask = if self.verdict == VerdictBody::Complete {
+            let result = (self.result.as_deref(), self.result_encoding);
+            let outcome = outcome(self.outcome, result, self.result_omitted, self.metadata)?;
+            match self.replaces.as_deref().map(values::digest).transpose() {
+                Ok(None) => {
+                    Ask::Resolve(ResolveAsk { address, token, outcome: Some(outcome), retention_ms, reason })
+                }
+                Ok(Some(replaces)) => {
+                    Ask::Correct(CorrectAsk { address, token, replaces, outcome, retention_ms, reason })
+                }
+                Err(_) => return Err(invalid("replaces", "is not 32 hex digits")),
+            }
+        } else {
+            let with_complete = [
+                ("outcome", self.outcome.is_some()),
+                ("result", self.result.is_some()),
+                ("result_omitted", self.result_omitted.is_some()),
+                ("metadata", self.metadata.is_some()),
+                ("retention_ms", retention_ms.is_some()),
+                ("replaces", self.replaces.is_some()),
+            ];
+            if let Some((name, _)) = with_complete.into_iter().find(|(_, is_given)| *is_given) {
+                return Err(invalid(name, "is only for the verdict complete"));
+            }
+            Ask::Resolve(ResolveAsk { address, token, outcome: None, retention_ms: None, reason })
+        };
+        Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Forget {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let ask = Ask::Forget(ForgetAsk {
+            address: self.address()?,
+            token: token(&self.token)?,
+            mode: self.mode.unwrap_or_default().into(),
+            force: self.force.unwrap_or_default(),
+            reason: Reason::new(self.reason.unwrap_or_default())?,
+        });
+        Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Get {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let address = self.address()?;
+        let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let fingerprint = print.map(|print| print.to_get());
+        let wait_ms = self.wait_ms.unwrap_or_default().min(limits::WAIT_MS);
+        let stale = self.stale.unwrap_or_default();
+        let ask = Ask::Get(GetAsk { address, fingerprint, wait_ms, stale });
+        Ok(Asked { wait_ms, ..at_once(ask, None) })
+    }
+}

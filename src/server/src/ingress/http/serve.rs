@@ -1,0 +1,251 @@
+//! The port of the HTTP API: HTTP/1.1, and HTTP/2 by the TLS handshake or with prior knowledge.
+//!
+//! Contract: beyond the limit of connections, a new one gets an error and is closed; with TLS see [`super::connection_slots`]. Each
+//! connection has at most 128 concurrent requests, and heads of at most 16 KiB; see [`super::timeouts`] for the time
+//! limits. A shutdown lets running requests finish.
+
+use super::body::Room;
+use super::connection_slots::{Connection, Places};
+use super::timeouts::{Paced, Requests};
+use super::{Api, Backend, answer, problems, router};
+use crate::telemetry::metrics::Metrics;
+use axum::Router;
+use axum::body::Body;
+use axum::http::Request;
+use hapax_core::{ErrorCode, Refusal};
+use hapax_host::arrivals::{Arrival, Arrivals, PortLimits};
+use hapax_host::env::Env;
+use hapax_host::net::{TcpListener, TcpStream};
+use hapax_raft::base::security::{Security, Stream};
+use hapax_raft::transport::handshake_limit::Greetings;
+use hapax_tls::Port as Secured;
+use hapax_wire::limits;
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
+use hyper_util::service::TowerToHyperService;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::timeout;
+
+/// The maximum number of concurrent requests on an HTTP/2 connection.
+const STREAMS: u32 = 128;
+/// The maximum size of a request's head, bytes.
+const HEAD_BYTES: u32 = 16 << 10;
+/// The pause after a failed accept, for example when file descriptors run out.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The maximum number of excess connections that are being refused with an answer; further ones are closed without one.
+const REFUSED: usize = 64;
+/// The time limit for a TLS handshake.
+const HANDSHAKE: Duration = Duration::from_millis(limits::HANDSHAKE_MS);
+/// The time limit for writing the refusal of a connection.
+const REFUSE_WITHIN: Duration = Duration::from_secs(1);
+
+/// The port of a node's HTTP API.
+pub struct Port {
+    stop: watch::Sender<bool>,
+    task: JoinHandle<()>,
+}
+
+impl Port {
+    /// Starts to serve `listener` on the current runtime.
+    #[must_use]
+    pub fn start(
+        (listener, limits): (TcpListener, PortLimits),
+        backend: Arc<dyn Backend>,
+        metrics: Arc<Metrics>,
+        env: Env,
+        security: Arc<Security>,
+    ) -> Self {
+        let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
+        let (room, greetings) = (Room::new(), Greetings::new());
+        let api = Arc::new(Api { backend, metrics, env, room, security, greetings, is_local });
+        Self::serving(listener, api, limits)
+    }
+
+    /// Like [`Port::start`], with the state of its requests given.
+    pub(super) fn serving(listener: TcpListener, api: Arc<Api>, limits: PortLimits) -> Self {
+        let (stop, stopped) = watch::channel(false);
+        Self { stop, task: hapax_host::task::spawn(accept(listener, api, limits, stopped)) }
+    }
+
+    /// Accepts no new connections or requests; running requests are completed.
+    pub fn drain(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Waits until every connection has ended, at most `within`; returns false if some have not.
+    pub async fn drained(&mut self, within: Duration) -> bool {
+        self.drain();
+        self.task.is_finished() || timeout(within, &mut self.task).await.is_ok()
+    }
+
+    /// Like [`Port::drained`], then closes the remaining connections.
+    pub async fn close(mut self, within: Duration) {
+        if !self.drained(within).await {
+            tracing::warn!("some connections of the HTTP API did not close in time");
+        }
+    }
+}
+
+impl Drop for Port {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+async fn accept(
+    listener: TcpListener,
+    api: Arc<Api>,
+    limits: PortLimits,
+    mut stopped: watch::Receiver<bool>,
+) {
+    let places = Arc::new(Places::new(limits.connections));
+    // The sockets without a connection slot are handshakes with TLS, and refusals without it.
+    let mut arrivals = Arrivals::new(limits.arrivals);
+    let refused = Arc::new(Semaphore::new(REFUSED.min(limits.arrivals)));
+    let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
+    let mut open = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            Some(_) = open.join_next() => continue,
+            _ = stopped.wait_for(|stopped| *stopped) => break,
+        };
+        let (stream, from) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection of the HTTP API");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        // Answers must be sent without delay; if this fails, so will the next read.
+        let _broken = stream.set_nodelay(true);
+        let (api, router) = (Arc::clone(&api), router.clone());
+        let (stopped, gauge, places) = (stopped.clone(), gauge.clone(), Arc::clone(&places));
+        if api.security.tls().is_some() {
+            let arrival = arrivals.take().await;
+            open.spawn(async move {
+                gauge.inc();
+                secure((stream, from, arrival), api, router, &places, stopped).await;
+                gauge.dec();
+            });
+            continue;
+        }
+        let Some(place) = places.try_take() else {
+            if let Ok(place) = Arc::clone(&refused).try_acquire_owned() {
+                open.spawn(async move {
+                    refuse(stream).await;
+                    drop(place);
+                });
+            }
+            continue;
+        };
+        open.spawn(async move {
+            gauge.inc();
+            let connection = Connection::new(from, None, places.count);
+            serve(stream.into(), connection, api, router, stopped).await;
+            gauge.dec();
+            drop(place);
+        });
+    }
+    drop(listener);
+    while open.join_next().await.is_some() {}
+}
+
+/// Serves one TLS connection: its handshake needs a greeting slot, and then the connection needs a slot here.
+async fn secure(
+    (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
+    api: Arc<Api>,
+    router: Router,
+    places: &Places,
+    stopped: watch::Receiver<bool>,
+) {
+    let greeting = async {
+        let tls = api.security.tls()?;
+        timeout(HANDSHAKE, tls.accept(Secured::Api, stream)).await.ok()?.ok()
+    };
+    let admission = async {
+        let stream = api.greetings.greet(from.ip(), greeting).await?;
+        let connection = Connection::new(from, stream.peer(), places.count);
+        Some((places.take(&connection).await?, stream, connection))
+    };
+    let Some(((_place, needed), stream, connection)) = arrival.admit(Box::pin(admission)).await else {
+        return;
+    };
+    tokio::select! {
+        () = serve(stream, connection, api, router, stopped) => {}
+        Ok(()) = needed => {}
+    }
+}
+
+/// Serves one connection until it ends.
+async fn serve(
+    stream: Stream,
+    connection: Arc<Connection>,
+    api: Arc<Api>,
+    router: Router,
+    mut stopped: watch::Receiver<bool>,
+) {
+    let requests = Arc::new(Requests::default());
+    let io = TokioIo::new(Paced::new(stream, Arc::clone(&requests)));
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |request: Request<Incoming>| {
+        let in_flight = requests.begin();
+        let answer =
+            answer(Arc::clone(&api), router.clone(), Arc::clone(&connection), request.map(Body::new));
+        async move {
+            let answer = answer.await;
+            drop(in_flight);
+            answer
+        }
+    });
+    let mut builder = Builder::new(TokioExecutor::new());
+    let head_bytes = usize::try_from(HEAD_BYTES).unwrap_or(usize::MAX);
+    // hyper's own timeout for heads would include the time between two requests.
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(head_bytes);
+    builder.http2().timer(TokioTimer::new()).max_concurrent_streams(STREAMS).max_header_list_size(HEAD_BYTES);
+    let connection = builder.serve_connection(io, service);
+    tokio::pin!(connection);
+    let is_stopped = async { stopped.wait_for(|stopped| *stopped).await.is_ok() };
+    let ended = tokio::select! {
+        ended = &mut connection => Some(ended),
+        _ = is_stopped => None,
+    };
+    let ended = match ended {
+        Some(ended) => ended,
+        None => {
+            connection.as_mut().graceful_shutdown();
+            connection.await
+        }
+    };
+    if let Err(error) = ended {
+        tracing::debug!(%error, "a connection of the HTTP API ended early");
+    }
+}
+
+/// Answers a connection for which there is no slot, whatever it requests.
+async fn refuse(mut stream: TcpStream) {
+    let text = "the node has reached its connection limit";
+    let body = problems::refuse(&Refusal::definite(ErrorCode::Overloaded, text)).text;
+    let head = format!(
+        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nRetry-After: 1\r\n\
+         Connection: close\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    let told = async {
+        stream.write_all(head.as_bytes()).await?;
+        stream.write_all(&body).await?;
+        stream.shutdown().await?;
+        // Closing with unread data would reset the connection, and the answer would be lost.
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+    };
+    // A client that does not read cannot be notified.
+    let _gone = timeout(REFUSE_WITHIN, told).await;
+}

@@ -1,0 +1,177 @@
+//! The node as the client port sees it, from before it has a cluster.
+//!
+//! Contract: until the node runs, every call is refused as `unavailable`, definite, with what the node waits for. Requests about
+//! the founding are answered at any time.
+
+use super::health::NodeHealth;
+use crate::ingress::monitor::Health as _;
+use crate::service::{MapChange, NodeService, Service};
+use hapax_core::{Answer, ErrorCode, Refusal};
+use hapax_raft::backup::export::Export;
+use hapax_raft::base::call::{Call, Caller};
+use hapax_raft::base::config::NodeConfig;
+use hapax_raft::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
+use hapax_raft::cluster::peer_state::Host;
+use hapax_raft::node::Node;
+use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
+use hapax_wire::client::init::{Identity, InitReply, InitRequest, Report};
+use hapax_wire::map::Change;
+use hapax_wire::status::{EngineStatus, NodeStatus};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+/// How long an operator's choice may take to reach the disk.
+const CHOICE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most characters of a reason in a refusal, which must fit a frame of the handshake.
+const REASON_CHARS_MAX: usize = 600;
+/// The most reasons in a report; there may be one for each shard.
+const REASONS_MAX: usize = 64;
+
+/// The node as the client port sees it.
+pub(super) struct Front {
+    config: NodeConfig,
+    health: Arc<NodeHealth>,
+    running: OnceLock<(Arc<Node>, NodeService)>,
+}
+
+impl Front {
+    pub(super) fn new(config: NodeConfig, health: Arc<NodeHealth>) -> Self {
+        Self { config, health, running: OnceLock::new() }
+    }
+
+    /// Passes calls to this node from now on.
+    pub(super) fn open(&self, node: Arc<Node>) {
+        self.running.get_or_init(|| (Arc::clone(&node), self.health.audited(node)));
+    }
+
+    fn service(&self) -> Result<&NodeService, Refusal> {
+        self.running.get().map(|(_, service)| service).ok_or_else(|| self.not_yet())
+    }
+
+    fn not_yet(&self) -> Refusal {
+        let doing = self.health.not_ready().into_iter().next().unwrap_or_else(|| "it is starting".to_owned());
+        Refusal::definite(ErrorCode::Unavailable, doing.chars().take(REASON_CHARS_MAX).collect::<String>())
+    }
+
+    async fn carry_out(&self, request: &InitRequest) -> Result<InitReply, Refusal> {
+        let host = self.health.host().ok_or_else(|| self.not_yet())?;
+        match request {
+            InitRequest::Identify => return Ok(InitReply::Identity(self.identity())),
+            InitRequest::Report | InitRequest::Survey => {}
+            InitRequest::Found(founders) => host.founding().set_permit(founders.clone()),
+            InitRequest::Keep(winner) | InitRequest::Yield(winner) => {
+                let chosen = host.founding().choose(winner, matches!(request, InitRequest::Keep(_)));
+                let late = Refusal::indefinite(ErrorCode::Unavailable, "the choice is not on disk yet");
+                timeout(CHOICE_TIMEOUT, chosen).await.unwrap_or(Err(late))?;
+            }
+        }
+        self.report(&host, *request == InitRequest::Survey).await.map(|it| InitReply::Report(Box::new(it)))
+    }
+
+    async fn report(&self, host: &Host, asks_peers: bool) -> Result<Report, Refusal> {
+        let map = self.running.get().map(|(node, _)| node.map());
+        let (mut peers, mut silent) = (Vec::new(), Vec::new());
+        if asks_peers {
+            let known = map.as_deref().cloned().or_else(|| host.heard());
+            let addrs = exchange::addresses(host, &self.config, known.as_ref());
+            for (addr, answer) in exchange::ask_all(host, addrs, ANSWER_TIMEOUT).await {
+                match answer {
+                    Ok(peer) => peers.push(peer),
+                    Err(why) => silent.push((self.describe(addr), why)),
+                }
+            }
+        }
+        Ok(Report {
+            cluster: self.config.cluster,
+            state: exchange::state(host).ok_or_else(|| self.not_yet())?,
+            protocol_version: self.config.protocol_version,
+            level: map.map_or(0, |map| map.level),
+            not_ready: self.health.not_ready().into_iter().take(REASONS_MAX).collect(),
+            warnings: self.health.warnings(),
+            peers,
+            silent,
+        })
+    }
+
+    /// A peer address, with the name and the client address that the configuration has for it.
+    fn describe(&self, addr: String) -> String {
+        match self.config.peers.iter().find(|peer| peer.peer_addr == addr) {
+            Some(peer) => format!("{} ({}, peer address {addr})", peer.name, peer.client_addr),
+            None => format!("the node with the peer address {addr}"),
+        }
+    }
+}
+
+impl Service for Front {
+    fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
+        match self.service() {
+            Ok(service) => service.submit(calls, caller),
+            Err(why) => {
+                caller.deliver(calls.iter().map(|it| (it.id, Answer::refused(why.clone()))).collect())
+            }
+        }
+    }
+
+    fn cancel(&self, caller: &Arc<Caller>, id: u64) {
+        if let Ok(service) = self.service() {
+            service.cancel(caller, id);
+        }
+    }
+
+    fn table(&self) -> ShardTable {
+        let none = |_| ShardTable { version: 0, shards: Vec::new(), nodes: Vec::new() };
+        self.service().map_or_else(none, Service::table)
+    }
+
+    fn table_changes(&self) -> watch::Receiver<u64> {
+        // Clients keep no connection to a node that does not run yet.
+        self.service().map_or_else(|_| watch::channel(0).1, Service::table_changes)
+    }
+
+    fn status(&self) -> NodeStatus {
+        let without_replicas = |_| NodeStatus {
+            node: self.config.node.as_u64(),
+            name: self.config.name.clone(),
+            software: crate::VERSION.to_owned(),
+            uptime_ms: 0,
+            shards: Vec::new(),
+            engine: EngineStatus { name: self.config.engine.to_owned(), figures: Vec::new() },
+            log: Vec::new(),
+        };
+        self.service().map_or_else(without_replicas, Service::status)
+    }
+
+    fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
+        match self.service() {
+            Ok(service) => service.map(changes, caller),
+            Err(why) => Box::pin(std::future::ready(Err(why))),
+        }
+    }
+
+    fn identity(&self) -> Identity {
+        let Some((node, _)) = self.running.get() else {
+            return Identity { founding: None, unavailable: Some(self.not_yet().text) };
+        };
+        let founding = &node.context().founding;
+        Identity { founding: founding.id(), unavailable: founding.stop_reason() }
+    }
+
+    async fn init(&self, request: InitRequest, caller: &Caller) -> Result<InitReply, Refusal> {
+        match self.health.audit() {
+            Some(audit) => audit.init_step(&request, caller, self.carry_out(&request)).await,
+            None => self.carry_out(&request).await,
+        }
+    }
+
+    async fn admin(
+        &self,
+        request: AdminRequest,
+        export: &mut Option<Export>,
+        caller: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        self.service()?.admin(request, export, caller).await
+    }
+}

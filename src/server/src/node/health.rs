@@ -1,0 +1,185 @@
+//! The node's health over HTTP, from start to stop.
+
+use crate::audit::Audit;
+use crate::config::Config;
+use crate::ingress::http::Backend;
+use crate::ingress::monitor::Health;
+use crate::security::SecurityDir;
+use crate::service::{NodeService, Service};
+use crate::telemetry::metrics::{Families, Kind};
+use hapax_raft::cluster::founding::advice::advice;
+use hapax_raft::cluster::peer_state::Host;
+use hapax_raft::node::{Node, Readiness};
+use hapax_store::disk::Disk;
+use hapax_wire::ids::NodeId;
+use parking_lot::RwLock;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock, Weak};
+
+/// The phase of the node's life.
+enum Phase {
+    /// Not serving yet, with the current step.
+    Starting(String),
+    /// Serving.
+    Running(Arc<Node>),
+    /// No longer serving; its metrics can still be read.
+    Stopping(Arc<Node>),
+}
+
+/// The node's health.
+pub(super) struct NodeHealth {
+    phase: RwLock<Phase>,
+    disk: Arc<dyn Disk>,
+    data_dir: PathBuf,
+    reserve_bytes: u64,
+    /// The security directory, if there is one.
+    security: Option<Arc<SecurityDir>>,
+    /// Whether it is deliberately open to everyone.
+    is_open: bool,
+    audit: OnceLock<Arc<Audit>>,
+    host: OnceLock<Weak<Host>>,
+}
+
+impl NodeHealth {
+    /// The health of a starting node.
+    pub(super) fn new(
+        doing: &str,
+        disk: Arc<dyn Disk>,
+        config: &Config,
+        security: Option<Arc<SecurityDir>>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            phase: RwLock::new(Phase::Starting(doing.to_owned())),
+            disk,
+            data_dir: config.node.data_dir.clone(),
+            reserve_bytes: config.storage.reserve_bytes,
+            security,
+            is_open: config.security.open,
+            audit: OnceLock::new(),
+            host: OnceLock::new(),
+        })
+    }
+
+    /// Sets the audit log, to which privileged calls are written from now on.
+    pub(super) fn set_audit(&self, audit: &Arc<Audit>) {
+        // It is set only once.
+        let _set = self.audit.set(Arc::clone(audit));
+    }
+
+    /// The audit log, if there is one.
+    pub(super) fn audit(&self) -> Option<&Arc<Audit>> {
+        self.audit.get()
+    }
+
+    /// Sets the state that the node shares with its peers.
+    pub(super) fn set_host(&self, host: &Arc<Host>) {
+        self.host.get_or_init(|| Arc::downgrade(host));
+    }
+
+    /// That state, once the peer port is open.
+    pub(super) fn host(&self) -> Option<Arc<Host>> {
+        self.host.get()?.upgrade()
+    }
+
+    /// What is wrong with the node although it may be ready.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.host().map(|host| host.founding().rivals()).unwrap_or_default();
+        let rejected = self.security.as_ref().and_then(|security| security.failure());
+        warnings.extend(rejected.map(|why| {
+            format!("its security directory was rejected, and the previous one is in force: {why}")
+        }));
+        warnings.extend(self.node().and_then(|node| advice(&node.context().config, &node.map())));
+        warnings
+    }
+
+    /// The node as used by its ports.
+    pub(super) fn audited(&self, node: Arc<Node>) -> NodeService {
+        NodeService::new(node, self.audit.get().cloned())
+    }
+
+    /// Sets the current step of the startup.
+    pub(super) fn starting(&self, doing: String) {
+        *self.phase.write() = Phase::Starting(doing);
+    }
+
+    /// The node is serving, as far as its replicas are.
+    pub(super) fn running(&self, node: Arc<Node>) {
+        *self.phase.write() = Phase::Running(node);
+    }
+
+    /// The node is about to stop.
+    pub(super) fn stopping(&self, node: Arc<Node>) {
+        *self.phase.write() = Phase::Stopping(node);
+    }
+
+    /// Releases the stopped node.
+    pub(super) fn stopped(&self) {
+        self.starting("the node has stopped".to_owned());
+    }
+
+    /// The node, once it runs.
+    pub(super) fn node(&self) -> Option<Arc<Node>> {
+        match &*self.phase.read() {
+            Phase::Starting(_) => None,
+            Phase::Running(node) | Phase::Stopping(node) => Some(Arc::clone(node)),
+        }
+    }
+}
+
+impl Backend for NodeHealth {
+    fn service(&self) -> Option<Arc<dyn Service>> {
+        Some(Arc::new(self.audited(self.node()?)))
+    }
+}
+
+impl Health for NodeHealth {
+    fn not_ready(&self) -> Vec<String> {
+        match &*self.phase.read() {
+            Phase::Starting(doing) => vec![doing.clone()],
+            Phase::Stopping(_) => vec!["the node is stopping".to_owned()],
+            Phase::Running(node) => match node.readiness() {
+                Readiness::Ready => Vec::new(),
+                Readiness::NotReady { reasons } => reasons,
+            },
+        }
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let Phase::Running(node) = &*self.phase.read() else { return Vec::new() };
+        let context = node.context();
+        let name =
+            |peer: &NodeId| context.links.config_of(*peer).map_or_else(|| "?".to_owned(), |it| it.name);
+        let differing = context.health.differing().into_iter().filter(|(_, peers)| !peers.is_empty());
+        let note = |(setting, peers): (String, Vec<NodeId>)| {
+            let names: Vec<String> = peers.iter().map(name).collect();
+            format!("{setting} differ from the configuration of {}", names.join(", "))
+        };
+        differing.map(note).collect()
+    }
+
+    fn levels(&self) -> Families {
+        let node = self.node();
+        let mut families =
+            node.as_ref().map(|node| crate::telemetry::metrics::of_node(node)).unwrap_or_default();
+        families.single(
+            Kind::Gauge,
+            "hapax_security_open",
+            "1 if security.open allows anyone who can reach a port to do everything",
+            f64::from(u8::from(self.is_open)),
+        );
+        if let Some(security) = &self.security {
+            security.levels(&mut families);
+        }
+        if let Some(audit) = self.audit.get() {
+            let help = "1 while the audit log cannot be written, and calls that must be audited are refused";
+            let has_failed = f64::from(u8::from(audit.has_failed()));
+            families.single(Kind::Gauge, "hapax_audit_failed", help, has_failed);
+        }
+        // Omit the metric if it cannot be measured, instead of showing zero.
+        if let Ok(free_bytes) = self.disk.free_bytes(&self.data_dir) {
+            let merge_bytes = node.map_or(0, |node| node.context().log.space_needed().bytes());
+            crate::telemetry::metrics::of_disk(&mut families, free_bytes, self.reserve_bytes, merge_bytes);
+        }
+        families
+    }
+}

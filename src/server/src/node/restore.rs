@@ -1,0 +1,109 @@
+//! Writes a data directory from a backup.
+//!
+//! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes last, and
+//! a node refuses a directory with replicas but no map: a part of a backup is never served. Each restore is a founding
+//! of its own, so that of several at most one goes on.
+
+use super::World;
+use super::health::NodeHealth;
+use super::storage::Storage;
+use crate::backup::{Backup, Manifest, is_empty};
+use crate::config::{Config, Engine};
+use anyhow::{Context as _, ensure};
+use hapax_core::{LogTime, META_SHARD, shard_name};
+use hapax_host::stop::StopFlag;
+use hapax_raft::base::config::FJALL_REPLICAS_MAX;
+use hapax_raft::base::current_map;
+use hapax_raft::base::security::Security;
+use hapax_raft::founding_record::record::Record;
+use hapax_raft::shard::replica::seed::SeedWriter;
+use hapax_wire::ClusterId;
+use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
+use std::sync::Arc;
+
+/// A backup that is to be restored.
+pub struct Restore<'a> {
+    /// Its files.
+    pub backup: &'a Backup,
+    /// Its manifest.
+    pub manifest: &'a Manifest,
+    /// The map of the old cluster.
+    pub map: &'a Map,
+    /// An epoch that the old cluster is known to have reached.
+    pub epoch: u8,
+    /// Log time continues from here.
+    pub now: LogTime,
+}
+
+impl Restore<'_> {
+    /// Writes the data directory of a node with this configuration; returns the number of running claims.
+    pub async fn run(
+        &self,
+        config: &Config,
+        world: &World,
+        progress: impl Fn(String),
+    ) -> anyhow::Result<usize> {
+        let site = self.check(config)?;
+        progress(format!("verifying {} records", self.manifest.records()));
+        self.manifest.shards.iter().try_for_each(|file| self.backup.verify(file))?;
+        let health = NodeHealth::new("restoring", Arc::clone(&world.disk), config, None);
+        let opened = Storage::open(config, world, (&health, &Security::open()), &StopFlag::new()).await?;
+        let storage = opened.context("the restore was stopped")?;
+        ensure!(storage.dir.is_new(), "node.data_dir: a node was started there in the meantime");
+        let (id, name) = (storage.node(), config.node.name.clone());
+        let node = MapNode { id, name, site: Some(site), standing: Standing::Serves };
+        let epoch = self.manifest.shards.iter().map(|file| file.epoch).fold(self.epoch, u8::max);
+        let map = self.map.restored(ClusterId(config.cluster_id()), node, epoch, self.now)?;
+        // The meta shard first: it is empty, so the directory has a replica at once.
+        let (meta, data) = map.rows.split_last().context("the map has no shards")?;
+        let mut running = self.write(&storage, meta).await?;
+        for row in data {
+            let failed = || {
+                format!(
+                    "shard {} was not restored; empty the data directory before the next attempt",
+                    row.shard
+                )
+            };
+            running += self.write(&storage, row).await.with_context(failed)?;
+            progress(format!("shard {}: restored ({} of {})", row.shard, row.shard + 1, data.len()));
+        }
+        let record = Record::restored(id, self.now.0);
+        record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
+        current_map::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
+        storage.close().await?;
+        Ok(running)
+    }
+
+    /// Checks that the configuration fits the backup; returns where the node is.
+    fn check(&self, config: &Config) -> anyhow::Result<Site> {
+        let (shards, dir) = (self.map.shards(), &config.node.data_dir);
+        ensure!(config.cluster.shards == shards, "cluster.shards: the backup has {shards} shards");
+        ensure!(
+            ClusterId(config.cluster_id()) != self.map.cluster,
+            "cluster.id: a restored cluster needs a new id, so that no node of the old one can take part (`openssl rand \
+             -hex 16` makes one)"
+        );
+        ensure!(
+            config.storage.engine != Engine::Fjall || u64::from(shards) <= FJALL_REPLICAS_MAX,
+            "storage.engine: one node holds at most {FJALL_REPLICAS_MAX} shards with fjall: restore with sled"
+        );
+        ensure!(
+            is_empty(dir)?,
+            "node.data_dir: {} is not empty; a restore never overwrites data",
+            dir.display()
+        );
+        let own = config.cluster.nodes.iter().find(|peer| peer.name == config.node.name);
+        let own = own.context("cluster.nodes does not say where this node is")?;
+        Ok(Site { zone: own.zone.clone(), peer_addr: own.peer.clone(), client_addr: own.client.clone() })
+    }
+
+    async fn write(&self, storage: &Storage, row: &Row) -> anyhow::Result<usize> {
+        let seed = row.lineage.seed.context("a restored shard has a seed")?;
+        let writer = SeedWriter::begin(&storage.log, &storage.records, row.shard, seed)?;
+        let mut writer = writer.with_context(|| format!("shard {} exists already", shard_name(row.shard)))?;
+        if row.shard != META_SHARD {
+            writer.copy(self.backup.chunks(row.shard)?).await?;
+        }
+        Ok(writer.finish(Some(self.now)).await?)
+    }
+}

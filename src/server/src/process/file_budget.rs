@@ -1,0 +1,170 @@
+//! Divides the open files of a process among its store and its ports.
+//!
+//! Contract: the node's own files are reserved first. The sockets of all ports together, handshakes included, fit into
+//! the rest. Each port has a share of its own, so that a flood on one takes nothing from the others.
+
+use hapax_host::arrivals::{ARRIVALS_MAX, PortLimits};
+use hapax_host::files::raise_limit;
+use hapax_raft::base::config::NodeLimits;
+use hapax_store::records::RecordConfig;
+
+/// The files reserved for a node itself, or half of a lower limit: the engine's tables, and [`OTHER_FILES`].
+const NODE_FILES: usize = 1280;
+/// Of these, the ones for log segments, journals, merges, and connections that the node opens; or half of a lower reserve.
+const OTHER_FILES: usize = 380;
+/// fjall needs so many.
+const ENGINE_FILES_MIN: usize = 10;
+/// The files reserved for a gateway itself, or half of a lower limit: its metrics port, and its connections to nodes.
+const GATEWAY_FILES: usize = 256;
+/// The maximum number of connections of the HTTP API.
+const API_CONNECTIONS: usize = 1024;
+/// The handshakes of one port that have priority over further connections.
+const HANDSHAKES: usize = 256;
+/// The ports with handshakes of their own: for clients, the API and peers.
+const PORTS: usize = 3;
+
+/// The limits of the ports that have no field in the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sockets {
+    /// Sockets of the client port that are no connections yet.
+    pub client_arrivals: usize,
+    /// The HTTP API.
+    pub api: PortLimits,
+}
+
+impl Default for Sockets {
+    fn default() -> Self {
+        Self { client_arrivals: ARRIVALS_MAX, api: PortLimits::of(API_CONNECTIONS) }
+    }
+}
+
+/// The files of a node, by use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Budget {
+    /// Tables that the engine keeps open.
+    pub(crate) engine: usize,
+    /// Connections of the client port.
+    pub(crate) clients: usize,
+    /// Connections of the HTTP API.
+    pub(crate) api: usize,
+    /// Connections from peers.
+    pub(crate) peers: usize,
+    /// Connections for metrics and health, with their handshakes.
+    pub(crate) monitors: usize,
+    /// Sockets that are no connections yet, on each of the [`PORTS`].
+    pub(crate) arrivals: usize,
+}
+
+impl Budget {
+    /// What a node with these configured connections uses if files are plentiful.
+    pub(crate) fn wanted(clients: usize, monitors: usize) -> Self {
+        Self {
+            engine: RecordConfig::default().engine.open_files,
+            clients,
+            api: API_CONNECTIONS,
+            peers: NodeLimits::default().peer_port.connections,
+            monitors,
+            arrivals: ARRIVALS_MAX,
+        }
+    }
+
+    /// A limit of open files under which no port has fewer connections.
+    pub(crate) fn needed(self) -> usize {
+        let sockets = self.clients + self.api + self.peers + self.monitors + PORTS * HANDSHAKES;
+        NODE_FILES + sockets.max(16 * self.monitors)
+    }
+
+    /// The part of this budget that fits below a limit of open files.
+    pub(crate) fn within(self, files: usize) -> Self {
+        let own = NODE_FILES.min(files / 2);
+        let sockets = files - own;
+        let (peers, monitors) = (self.peers.min(sockets / 8), self.monitors.min(sockets / 16));
+        let handshakes = HANDSHAKES.min(sockets / 16);
+        let left = sockets - peers - monitors - PORTS * handshakes;
+        // Each of the two gets half, and what the other does not need.
+        let api = self.api.min(left - self.clients.min(left / 2));
+        let clients = self.clients.min(left - api);
+        let arrivals = self.arrivals.min(handshakes + (left - api - clients) / PORTS);
+        let engine = self.engine.min(own - OTHER_FILES.min(own / 2)).max(ENGINE_FILES_MIN);
+        let [clients, api, peers, monitors, arrivals] =
+            [clients, api, peers, monitors, arrivals].map(|count| count.max(1));
+        Self { engine, clients, api, peers, monitors, arrivals }
+    }
+
+    /// Whether a port has fewer connections than `wanted`.
+    pub(crate) fn is_short_of(self, wanted: Self) -> bool {
+        let connections = |it: Self| [it.clients, it.api, it.peers, it.monitors];
+        connections(self) != connections(wanted)
+    }
+}
+
+/// The connections of a gateway that fit below a limit of open files, at most `wanted`, and the limit that all of those need.
+pub(super) fn of_gateway(files: usize, wanted: usize, files_each: usize) -> (usize, usize) {
+    let sockets = files - GATEWAY_FILES.min(files / 2);
+    (wanted.min(sockets / files_each).max(1), GATEWAY_FILES + wanted * files_each)
+}
+
+/// The number of a gateway's connections that fit below the limit of open files, at most `connections`. Each takes `files`
+/// descriptors.
+pub(crate) fn affordable(connections: u32, files: u32) -> u32 {
+    let allowed = raise_limit();
+    let (affordable, needed) = of_gateway(allowed, count(connections), count(files));
+    if affordable < count(connections) {
+        tracing::warn!(
+            allowed,
+            needed,
+            connections = affordable,
+            "the limit of open files is too low for limits.connections: accepting fewer clients"
+        );
+    }
+    setting(affordable)
+}
+
+/// A limit of the configuration, as a number of files.
+pub(crate) fn count(setting: u32) -> usize {
+    usize::try_from(setting).unwrap_or(usize::MAX)
+}
+
+/// A number of files, as a limit of the configuration.
+pub(crate) fn setting(count: usize) -> u32 {
+    u32::try_from(count).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_ports_and_the_engine_leave_files_for_the_log() {
+        for (clients, monitors) in [(1, 1), (100, 64), (10_000, 64), (1_000_000, 65_536)] {
+            for files in (64..70_000).step_by(61).chain([1024, 1 << 20]) {
+                let it = Budget::wanted(clients, monitors).within(files);
+                let used = it.engine + it.clients + it.api + it.peers + it.monitors + PORTS * it.arrivals;
+                assert!(used + OTHER_FILES.min(files / 4) <= files, "{files}: {it:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_limit_that_is_asked_for_is_enough() {
+        for (clients, monitors) in [(1, 1), (10_000, 64), (10, 65_536)] {
+            let wanted = Budget::wanted(clients, monitors);
+            assert!(!wanted.within(wanted.needed()).is_short_of(wanted), "{wanted:?}");
+            assert_eq!(wanted.within(1 << 30), wanted);
+        }
+    }
+
+    #[test]
+    fn a_low_limit_leaves_every_port_a_share() {
+        let expected = Budget { engine: 256, clients: 160, api: 160, peers: 64, monitors: 32, arrivals: 32 };
+        assert_eq!(Budget::wanted(10_000, 64).within(1024), expected);
+        assert_eq!(Budget::wanted(10_000, 64).needed(), 13_392);
+    }
+
+    #[test]
+    fn a_gateway_keeps_files_for_the_cluster() {
+        assert_eq!(of_gateway(1024, 10_000, 3), (256, 30_256));
+        assert_eq!(of_gateway(30_256, 10_000, 3).0, 10_000);
+        assert_eq!(of_gateway(1, 10_000, 3).0, 1);
+    }
+}

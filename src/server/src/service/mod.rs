@@ -1,0 +1,74 @@
+//! The one interface that the ports call.
+
+pub(crate) mod node_service;
+
+pub(crate) use node_service::NodeService;
+
+use hapax_core::{Answer, ErrorCode, Refusal, Reply};
+use hapax_raft::backup::export::Export;
+use hapax_raft::base::call::{Call, Caller};
+use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
+use hapax_wire::client::init::{Identity, InitReply, InitRequest};
+use hapax_wire::founding::FoundingId;
+use hapax_wire::map::{Change, Map};
+use hapax_wire::status::NodeStatus;
+use std::pin::Pin;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// A change of the map under way.
+pub type MapChange = Pin<Box<dyn Future<Output = Result<Map, Refusal>> + Send>>;
+
+/// A node as used by its ports.
+pub trait Service: Send + Sync + 'static {
+    /// Submits calls. Never blocks; each call is answered exactly once through its caller.
+    fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>);
+    /// Cancels a call whose caller no longer waits.
+    fn cancel(&self, caller: &Arc<Caller>, id: u64);
+    /// The locations of the shards.
+    fn table(&self) -> ShardTable;
+    /// Notifies of changes to the table.
+    fn table_changes(&self) -> watch::Receiver<u64>;
+    /// The node's status.
+    fn status(&self) -> NodeStatus;
+    /// Makes changes to the map of the cluster, if any, and returns it. The caller may do that.
+    fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange;
+    /// Which cluster the node serves.
+    fn identity(&self) -> Identity {
+        Identity { founding: Some(FoundingId::FIRST), unavailable: None }
+    }
+    /// Carries out a request about the founding that the caller may make.
+    fn init(&self, _: InitRequest, _: &Caller) -> impl Future<Output = Result<InitReply, Refusal>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no founding")))
+    }
+    /// Carries out a step of a backup or a recovery that the caller may ask for. `export` is that of its connection.
+    fn admin(
+        &self,
+        request: AdminRequest,
+        export: &mut Option<Export>,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<AdminReply, Refusal>> + Send
+    where
+        Self: Sized;
+}
+
+/// The assumed size of a reply without its payload.
+pub(crate) const REPLY_BYTES: usize = 256;
+
+/// The size of an answer's large parts.
+pub(crate) fn payload_bytes(answer: &Answer) -> usize {
+    match &answer.reply {
+        Reply::Replayed(it) => it.result.size_bytes() + it.metadata.size_bytes(),
+        Reply::State(it) => it.detail.as_ref().map_or(0, |detail| {
+            detail.checkpoint.len() + detail.outcome.as_ref().map_or(0, hapax_core::Outcome::size_bytes)
+        }),
+        Reply::Page(it) => it.rows.iter().map(|row| REPLY_BYTES + row.address.canonical().len()).sum(),
+        Reply::Granted(it) => it.checkpoint.as_ref().map_or(0, hapax_core::Blob::len),
+        Reply::InDoubt(it) => it.checkpoint.len(),
+        _ => 0,
+    }
+}

@@ -1,0 +1,251 @@
+//! The node as its ports see it: passes calls to the router, and logs privileged ones before they run.
+//!
+//! Contract: no privileged call runs without its line, whatever else is in its frame; if the log cannot be written,
+//! only those calls are refused. Their answers are logged even if the caller has gone.
+
+use crate::audit::Entry;
+use crate::audit::{Audit, Care};
+use crate::config::policies::differences;
+use crate::service::{MapChange, Service};
+use hapax_core::{Answer, ErrorCode, Principal, Refusal};
+use hapax_raft::backup::export::Export;
+use hapax_raft::backup::recovery;
+use hapax_raft::base::call::{Call, Caller, ReplySink};
+use hapax_raft::cluster::map_edit::{EditError, check_at_leader};
+use hapax_raft::node::Node;
+use hapax_wire::client::ShardTable;
+use hapax_wire::client::admin::{AdminReply, AdminRequest};
+use hapax_wire::map::{Change, Map};
+use hapax_wire::status::NodeStatus;
+use parking_lot::Mutex;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// How long a change of the map may take.
+const CHANGE: Duration = Duration::from_secs(8);
+/// The most differences between policies that one line lists; the others follow in further lines.
+const DIFFERENCES: usize = 200;
+
+/// The node as seen by its ports.
+#[derive(Clone)]
+pub(crate) struct NodeService {
+    node: Arc<Node>,
+    audit: Option<Arc<Audit>>,
+}
+
+impl NodeService {
+    /// The node, with its audit log if it has one.
+    pub(crate) fn new(node: Arc<Node>, audit: Option<Arc<Audit>>) -> Self {
+        Self { node, audit }
+    }
+}
+
+impl Service for NodeService {
+    fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
+        let Some(audit) = &self.audit else { return self.node.submit(calls, caller) };
+        let access = self.node.context().config.security.access();
+        let grants = access.grants(caller.principal());
+        let cares: Vec<Care> = calls.iter().map(|call| audit.care(grants, &call.request.ask)).collect();
+        if cares.iter().all(|care| *care == Care::Nothing) {
+            return self.node.submit_judged(calls, caller, access);
+        }
+        let (mut ids, mut asked) = (HashSet::new(), HashMap::new());
+        let (mut taken, mut twice, mut first) = (Vec::new(), Vec::new(), Vec::new());
+        for (call, care) in calls.into_iter().zip(cares) {
+            // Answers and their log lines are matched by id.
+            if !ids.insert(call.id) {
+                let refusal =
+                    Refusal::definite(ErrorCode::Invalid, "another call of this frame has the same id");
+                twice.push((call.id, Answer::refused(refusal)));
+                continue;
+            }
+            if care != Care::Nothing {
+                let entry = Entry::asked(caller.principal(), caller.origin(), &call.request.ask);
+                asked.insert(call.id, entry.clone());
+                match care {
+                    Care::First => first.push(entry),
+                    _ => audit.note(entry),
+                }
+            }
+            taken.push((call, care));
+        }
+        if !twice.is_empty() {
+            caller.deliver(twice);
+        }
+        let answered =
+            Answered { caller: Arc::clone(caller), audit: Arc::clone(audit), asked: Mutex::new(asked) };
+        let noting = caller.with_sink(Box::new(answered));
+        if first.is_empty() {
+            let calls = taken.into_iter().map(|(call, _)| call).collect();
+            return self.node.submit_judged(calls, &noting, access);
+        }
+        // The whole frame waits, because its calls on one address take effect in order.
+        let (node, audit) = (Arc::clone(&self.node), Arc::clone(audit));
+        hapax_host::task::spawn(async move {
+            let began = Instant::now();
+            let written = audit.first(first).await;
+            let waited_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
+            let (mut runs, mut stays) = (Vec::new(), Vec::new());
+            for (call, care) in taken {
+                match &written {
+                    Err(refusal) if care == Care::First => {
+                        stays.push((call.id, Answer::refused(refusal.clone())))
+                    }
+                    _ => runs.push(Call { deadline_ms: call.deadline_ms.saturating_sub(waited_ms), ..call }),
+                }
+            }
+            if !stays.is_empty() {
+                noting.deliver(stays);
+            }
+            if !runs.is_empty() {
+                // With grants newer than the log line, a call might do more than the line says.
+                node.submit_judged(runs, &noting, access);
+            }
+        });
+    }
+
+    fn cancel(&self, caller: &Arc<Caller>, id: u64) {
+        // Before a waiting call is granted, it is checked whether its caller still wants it.
+        caller.cancel(id);
+    }
+
+    fn table(&self) -> ShardTable {
+        self.node.table()
+    }
+
+    fn table_changes(&self) -> watch::Receiver<u64> {
+        self.node.table_changes()
+    }
+
+    fn status(&self) -> NodeStatus {
+        self.node.status()
+    }
+
+    async fn admin(
+        &self,
+        request: AdminRequest,
+        export: &mut Option<Export>,
+        caller: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        // The parts of an export belong to the line that began it.
+        let is_logged = !matches!(request, AdminRequest::NextPart);
+        let Some(audit) = self.audit.as_ref().filter(|_| is_logged) else {
+            return carry_out(&self.node, request, export).await;
+        };
+        let entry = Entry::admin(caller.principal(), caller.origin(), request);
+        match request {
+            // They change nothing and show no record. Refused for a full disk, the node would look lost to a recovery.
+            AdminRequest::Inventory | AdminRequest::Halted => audit.note(entry.clone()),
+            _ => audit.first(vec![entry.clone()]).await?,
+        }
+        let reply = carry_out(&self.node, request, export).await;
+        audit.note(Entry::accepted(entry, reply.as_ref().err()));
+        reply
+    }
+
+    fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
+        let (node, audit) = (Arc::clone(&self.node), self.audit.clone().filter(|_| !changes.is_empty()));
+        let (principal, origin) = (caller.principal().clone(), *caller.origin());
+        Box::pin(async move {
+            let details = policy_details(&node, &changes).await;
+            let line =
+                |changes, details: &[String]| Entry::changes(&principal, &origin, changes, details.to_vec());
+            let mut parts = details.chunks(DIFFERENCES);
+            let entry = line(&changes, parts.next().unwrap_or_default());
+            let lines = std::iter::once(entry.clone()).chain(parts.map(|part| line(&[], part))).collect();
+            if let Some(audit) = &audit {
+                audit.first(lines).await?;
+            }
+            if changes.is_empty() {
+                return Ok(Map::clone(&*node.newest_map().await));
+            }
+            let changed = change_map(&node, &principal, &changes).await;
+            if let Some(audit) = &audit {
+                audit.note(Entry::changed(&entry, changed.as_ref()));
+            }
+            changed
+        })
+    }
+}
+
+async fn change_map(node: &Node, client: &Principal, changes: &[Change]) -> Result<Map, Refusal> {
+    let deadline = Instant::now() + CHANGE;
+    if !node.context().config.security.access().is_open() {
+        check_at_leader(node.router(), client, deadline).await?;
+    }
+    match node.edit(changes, deadline.saturating_duration_since(Instant::now())).await {
+        Ok(map) => Ok(Map::clone(&map)),
+        Err(error) => Err(refusal_of(&error)),
+    }
+}
+
+/// What new policies would change. The map keeps only the newest ones, so the audit log is their history.
+async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
+    let new = changes.iter().rev().find_map(|change| match change {
+        Change::Policies { table, .. } => table.unpack().ok(),
+        _ => None,
+    });
+    let Some(new) = new else { return Vec::new() };
+    let map = node.newest_map().await;
+    let old = map.policy_table().ok().flatten();
+    let all = differences(old.as_ref().unwrap_or(&node.context().config.policies), &new);
+    let head = format!("differences from version {}: {}", map.policies_version(), all.len());
+    std::iter::once(head).chain(all).collect()
+}
+
+async fn carry_out(
+    node: &Node,
+    request: AdminRequest,
+    export: &mut Option<Export>,
+) -> Result<AdminReply, Refusal> {
+    let inventory = || recovery::inventory(node.replicas()).map_err(|error| refusal_of(&error.into()));
+    match (request, export) {
+        (AdminRequest::Export(shard), export) => {
+            export.insert(Export::begin(node.router(), shard).await?).next().await
+        }
+        (AdminRequest::NextPart, Some(export)) => export.next().await,
+        (AdminRequest::NextPart, None) => {
+            Err(Refusal::definite(ErrorCode::Unavailable, "this connection has no export"))
+        }
+        (AdminRequest::Inventory, _) => inventory().map(AdminReply::Inventory),
+        (AdminRequest::Halted, _) => Ok(AdminReply::Halted(node.context().halts.shards())),
+        (AdminRequest::RecoverMeta(version), _) => {
+            recovery::recover_meta(node.router(), version).await.map_err(|error| refusal_of(&error))?;
+            inventory().map(AdminReply::Inventory)
+        }
+    }
+}
+
+fn refusal_of(error: &EditError) -> Refusal {
+    match error {
+        EditError::Rule(_) => Refusal::definite(ErrorCode::Invalid, error.to_string()),
+        EditError::OldNode => Refusal::definite(ErrorCode::Version, error.to_string()),
+        EditError::Unavailable(_) | EditError::Disk(_) => {
+            Refusal::indefinite(ErrorCode::Unavailable, error.to_string())
+        }
+    }
+}
+
+/// Logs answers as they are delivered, including those whose caller has gone.
+struct Answered {
+    caller: Arc<Caller>,
+    audit: Arc<Audit>,
+    asked: Mutex<HashMap<u64, Entry>>,
+}
+
+impl ReplySink for Answered {
+    fn deliver(&self, answers: Vec<(u64, Answer)>) {
+        {
+            let mut asked = self.asked.lock();
+            for (id, answer) in &answers {
+                if let Some(asked) = asked.remove(id) {
+                    self.audit.note(Entry::answered(&asked, answer));
+                }
+            }
+        }
+        self.caller.deliver(answers);
+    }
+}

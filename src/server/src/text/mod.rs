@@ -1,0 +1,14 @@
+//! Values, times and digests as text, for people and for the HTTP API.
+
+pub mod printable;
+pub mod times;
+pub mod values;
+
+use sha2::{Digest as _, Sha256};
+use values::show_hex;
+
+/// The SHA-256 of the bytes, as hex digits.
+#[must_use]
+pub fn sha256(bytes: &[u8]) -> String {
+    show_hex(&Sha256::digest(bytes))
+}
