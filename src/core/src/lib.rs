@@ -29,6 +29,7 @@ pub mod read;
 pub mod record;
 pub mod reply;
 pub mod request;
+mod resolution;
 pub mod shard_state;
 pub mod text;
 pub mod time;

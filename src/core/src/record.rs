@@ -17,6 +17,7 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::policy::Terms;
+pub use crate::resolution::Resolution;
 use crate::tagged;
 use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
@@ -191,19 +192,4 @@ pub struct Spent {
     pub completed_at: LogTime,
     /// When the memory ends; the record is absent from then on.
     pub forgotten_at: LogTime,
-}
-
-/// The decision of an operator or a reconciler about a claim in doubt.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct Resolution {
-    /// The token that was in doubt.
-    pub token: Token,
-    /// The digest of the verdict, which identifies a repeated resolve.
-    pub verdict_digest: [u8; 16],
-    /// When it was decided.
-    pub at: LogTime,
-    /// The client that decided; empty if authentication is off.
-    pub principal: Principal,
-    /// The reason.
-    pub reason: Reason,
 }

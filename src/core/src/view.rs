@@ -6,7 +6,7 @@ use crate::address::Address;
 use crate::bytes::Blob;
 use crate::money::Money;
 use crate::outcome::{Outcome, OutcomeClass};
-use crate::record::Resolution;
+use crate::resolution::Resolution;
 use crate::tagged;
 use crate::text::{Label, Trace};
 use crate::time::LogTime;

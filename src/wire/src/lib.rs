@@ -43,6 +43,8 @@
 //! ```
 
 mod codec;
+mod position;
+mod roster;
 
 pub mod client;
 pub mod cluster;

@@ -3,7 +3,7 @@
 
 use crate::ids::{NodeId, ReplicaId};
 use crate::message::message;
-use crate::peer::Position;
+use crate::position::Position;
 use bincode::{Decode, Encode};
 use hapax_core::{Blob, LogTime, shard_name, tagged};
 

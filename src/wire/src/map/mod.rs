@@ -15,7 +15,7 @@ pub use recovery::{Lineage, Seed};
 pub use settings::{Settings, SettingsUpdate};
 
 use crate::ids::{NodeId, ReplicaId};
-use crate::peer::{Roster, RosterNode, RosterShard};
+use crate::roster::{Roster, RosterNode, RosterShard};
 use crate::version::{VERSION, VERSION_OLDEST};
 use crate::{ClusterId, limits};
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};

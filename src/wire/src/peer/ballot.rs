@@ -1,4 +1,4 @@
-//! Votes and log positions.
+//! Votes.
 
 use crate::codec::fields;
 
@@ -13,13 +13,3 @@ pub struct Ballot {
     pub committed: bool,
 }
 fields!(Ballot { term, replica, committed });
-
-/// A position in a group's log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Position {
-    /// The term of the leader that wrote the entry.
-    pub term: u64,
-    /// Its index.
-    pub index: u64,
-}
-fields!(Position { term, index });
