@@ -6,18 +6,33 @@ use std::fs;
 use toml::Table;
 
 /// Each crate and those of this workspace that it may depend on.
-const ARROWS: [(&str, &str, &[&str]); 12] = [
+const ARROWS: [(&str, &str, &[&str]); 14] = [
     ("src/core", "hapax-core", &[]),
     ("src/wire", "hapax-wire", &["hapax-core"]),
     // Its tests make certificates with a feature of its own.
     ("src/tls", "hapax-tls", &["hapax-tls"]),
     ("src/store", "hapax-store", &["hapax-core"]),
-    ("src/raft", "hapax-raft", &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store"]),
+    ("src/host", "hapax-host", &["hapax-core"]),
+    ("src/raft", "hapax-raft", &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host"]),
     ("src/client", "hapax-client", &["hapax-core", "hapax-wire", "hapax-tls"]),
     (
         "src/server",
         "hapax-server",
-        &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-raft", "hapax-client"],
+        &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host", "hapax-raft", "hapax-client"],
+    ),
+    (
+        "src/cli",
+        "hapax-cli",
+        &[
+            "hapax-core",
+            "hapax-wire",
+            "hapax-tls",
+            "hapax-store",
+            "hapax-host",
+            "hapax-raft",
+            "hapax-client",
+            "hapax-server",
+        ],
     ),
     // The load generator uses it, too: nothing of the server, whose crates would double its build.
     ("tests/nodes", "hapax-nodes", &["hapax-core", "hapax-wire", "hapax-tls", "hapax-client"]),
@@ -30,9 +45,11 @@ const ARROWS: [(&str, &str, &[&str]); 12] = [
             "hapax-wire",
             "hapax-tls",
             "hapax-store",
+            "hapax-host",
             "hapax-raft",
             "hapax-client",
             "hapax-server",
+            "hapax-cli",
             "hapax-nodes",
             "hapax-checker",
         ],

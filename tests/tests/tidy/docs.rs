@@ -115,7 +115,7 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
 
 #[test]
 fn operations_names_every_metric_that_there_is_and_no_other() {
-    const FOLDERS: [&str; 3] = ["src/server/src/metrics", "src/server/src/security", "src/server/src/server"];
+    const FOLDERS: [&str; 3] = ["src/server/src/telemetry", "src/server/src/security", "src/server/src/node"];
     let text = fs::read_to_string(root().join("docs/operating/deploy.md")).unwrap();
     let mut made = BTreeSet::new();
     for source in files(&FOLDERS, ".rs").iter().filter(|source| source.is_product()) {

@@ -1,16 +1,42 @@
 //! No import goes in a circle, so that each module can be read after those that it uses.
 
 use crate::all_keep;
-use crate::source::files;
+use crate::source::{Source, files};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Where that holds.
 const FOLDER: &str = "src/raft/src";
 
-/// The module of a file: `replica/mod.rs` is `replica`.
-fn module_of(path: &str) -> Option<String> {
-    let path = path.strip_prefix(FOLDER)?.strip_prefix('/')?.strip_suffix(".rs")?;
-    Some(path.strip_suffix("/mod").unwrap_or(path).replace('/', "::"))
+/// The product code of a crate's `src`, by module: `shard/replica/mod.rs` is `shard::replica`.
+pub(crate) fn code_of(folder: &str) -> BTreeMap<String, String> {
+    let modules = files(&[folder], ".rs").into_iter().filter(Source::is_product).filter_map(|source| {
+        let path = source.path.strip_prefix(folder)?.strip_prefix('/')?.strip_suffix(".rs")?;
+        let code: Vec<&str> = source.code().into_iter().map(|(_, line)| line).collect();
+        Some((path.strip_suffix("/mod").unwrap_or(path).replace('/', "::"), code.join("\n")))
+    });
+    modules.collect()
+}
+
+/// All that a module names through `crate::` or `super::`, as paths from the root of the crate.
+pub(crate) fn paths_named(module: &str, code: &str) -> Vec<String> {
+    let mut written = Vec::new();
+    for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")) {
+        if !code[..at].ends_with("::") {
+            let _after = expand(&code[at..], String::new(), &mut written);
+        }
+    }
+    let from_root = |path: &String| {
+        let mut parts: Vec<&str> = module.split("::").collect();
+        for part in path.split("::") {
+            match part {
+                "crate" => parts.clear(),
+                "super" => parts.truncate(parts.len().saturating_sub(1)),
+                _ => parts.push(part),
+            }
+        }
+        parts.join("::")
+    };
+    written.iter().map(from_root).collect()
 }
 
 /// Adds all paths of a tree like `a::{b, c::{d, e}}`, and returns what follows it.
@@ -70,11 +96,7 @@ fn circular<'a>(mut imports: BTreeMap<&'a str, BTreeSet<&'a str>>) -> BTreeMap<&
 
 #[test]
 fn no_import_goes_in_a_circle() {
-    let modules = files(&[FOLDER], ".rs").into_iter().filter_map(|source| {
-        let code: Vec<&str> = source.code().into_iter().map(|(_, line)| line).collect();
-        Some((module_of(&source.path)?, code.join("\n")))
-    });
-    let code: BTreeMap<String, String> = modules.collect();
+    let code = code_of(FOLDER);
     assert!(code.len() > 50, "only {} modules", code.len());
     let breaches: Vec<String> =
         circular(imports(&code)).iter().map(|(module, others)| format!("{module} uses {others:?}")).collect();

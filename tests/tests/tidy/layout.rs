@@ -46,5 +46,5 @@ fn the_top_level_holds_nothing_else() {
 fn the_binary_is_what_cargo_run_starts() {
     let manifest: toml::Table = fs::read_to_string(root().join("Cargo.toml")).unwrap().parse().unwrap();
     let members = manifest["workspace"]["default-members"].as_array().unwrap();
-    assert_eq!(members, &vec![toml::Value::from("src/server")]);
+    assert_eq!(members, &vec![toml::Value::from("src/cli")]);
 }

@@ -4,6 +4,7 @@
 mod bugs;
 mod crates;
 mod docs;
+mod folders;
 mod imports;
 mod layout;
 mod seams;

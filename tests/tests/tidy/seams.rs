@@ -18,9 +18,9 @@ const EFFECTS: [Effect; 5] = [
         what: "a socket",
         needles: &["tokio::net", "std::net::Tcp", "std::net::Udp", "std::os::unix::net"],
         allowed: &[
-            ("src/raft/src/env.rs", "the nodes' one alias"),
+            ("src/host/src/net.rs", "the nodes' one alias"),
             ("src/client/src/env.rs", "the client's one alias"),
-            ("src/server/src/dev/", "runs real processes; never simulated"),
+            ("src/cli/src/dev/", "runs real processes; never simulated"),
             ("src/server/src/gateway/", "a process of its own; never simulated"),
         ],
     },
@@ -34,22 +34,22 @@ const EFFECTS: [Effect; 5] = [
             "clock_gettime",
         ],
         allowed: &[
-            ("src/raft/src/env.rs", "the nodes' clock"),
+            ("src/host/src/env.rs", "the nodes' clock"),
             ("src/client/src/env.rs", "the client's clock"),
-            ("src/server/src/server/world.rs", "measures syncs for a figure; decides nothing"),
+            ("src/server/src/node/world.rs", "measures syncs for a figure; decides nothing"),
         ],
     },
     Effect {
         what: "randomness",
         needles: &["getrandom", "rand::", "RandomState", "thread_rng"],
         allowed: &[
-            ("src/raft/src/env.rs", "the nodes' randomness"),
+            ("src/host/src/env.rs", "the nodes' randomness"),
             ("src/client/src/env.rs", "the client's randomness"),
             (
                 "src/store/src/address_map.rs",
                 "seeds of hash maps, against keys chosen to collide; decide nothing",
             ),
-            ("src/server/src/dev/files.rs", "draws the id of a development cluster"),
+            ("src/cli/src/dev/files.rs", "draws the id of a development cluster"),
         ],
     },
     Effect {
@@ -58,7 +58,7 @@ const EFFECTS: [Effect; 5] = [
         allowed: &[
             ("src/store/src/disk/real.rs", "the disk itself"),
             ("src/store/src/disk/direct.rs", "the same, past the page cache"),
-            ("src/raft/src/env.rs", "the kernel's name for the start of the machine"),
+            ("src/host/src/env.rs", "the kernel's name for the start of the machine"),
             ("src/store/src/records/engine/sled/mod.rs", "sled's folders, which no `Disk` made"),
             ("src/store/src/records/engine/sled/rows.rs", "the file of rows beside them"),
             ("src/store/src/records/engine/inspect.rs", "looks at the engine's files before it does"),
@@ -66,11 +66,13 @@ const EFFECTS: [Effect; 5] = [
             ("src/store/src/records/removal.rs", "removes an engine's folder, which no `Disk` made"),
             ("src/store/src/records/salvage.rs", "copies an engine's folder, and cuts its journals"),
             ("src/server/src/config/", "reads the configuration before a node is made"),
-            ("src/server/src/server/files.rs", "sets the mode of new files for the process"),
-            ("src/server/src/dev/", "lays out directories for real processes"),
-            ("src/server/src/cli/", "reads what the command line names"),
-            ("src/server/src/backup.rs", "writes and reads backups for the command line"),
-            ("src/server/src/pki.rs", "makes certificates for the command line"),
+            ("src/host/src/files.rs", "sets the mode of new files for the process"),
+            ("src/server/src/node/preflight.rs", "checks that the directories can be written"),
+            ("src/cli/src/dev/", "lays out directories for real processes"),
+            ("src/cli/src/args/", "reads what the command line names"),
+            ("src/cli/src/commands/", "the same"),
+            ("src/server/src/backup/", "writes and reads backups for the command line"),
+            ("src/cli/src/pki.rs", "makes certificates for the command line"),
             ("src/server/src/security/contents.rs", "reads who may do what, again every few seconds"),
             ("src/tls/src/directory.rs", "reads keys and certificates"),
         ],
@@ -86,9 +88,10 @@ const EFFECTS: [Effect; 5] = [
             "tokio::process",
         ],
         allowed: &[
-            ("src/server/src/server/", "starts and ends the process, and the threads that write to disk"),
-            ("src/server/src/dev/", "runs real processes"),
-            ("src/server/src/cli/run/", "runs the command of `hapax run`"),
+            ("src/server/src/process/", "ends the process; the threads for its log and its standard input"),
+            ("src/server/src/node/", "the threads that write to disk"),
+            ("src/cli/src/dev/", "runs real processes"),
+            ("src/cli/src/commands/run/", "runs the command of `hapax run`"),
         ],
     },
 ];
@@ -127,7 +130,7 @@ fn data_leaves_the_record_store_in_one_place() {
         .flat_map(|source| source.places(&["drop_space(&", "engine.drop_space", "remove_dir", "remove_file"]))
         .collect();
     all_keep("data leaves the record store in removal.rs alone", &places);
-    let elsewhere = ["src/raft/src", "src/server/src/server"];
+    let elsewhere = ["src/raft/src", "src/server/src/node"];
     let places: Vec<String> = files(&elsewhere, ".rs")
         .into_iter()
         .flat_map(|source| source.places(&["remove_dir", "remove_file"]))
