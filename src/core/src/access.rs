@@ -135,13 +135,13 @@ pub struct Access {
 
 /// The part of the key space that a request addresses. Bytes, because validating them as text again would take much of
 /// a check's time.
-struct Place<'a> {
+struct AccessTarget<'a> {
     tenant: &'a [u8],
     /// `None` for a listing of all operations.
     operation: Option<&'a [u8]>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> AccessTarget<'a> {
     const CLUSTER: Self = Self { tenant: RESERVED_TENANT.as_bytes(), operation: None };
 
     fn of(address: &'a Address) -> Self {
@@ -219,7 +219,7 @@ impl Access {
     pub fn check_cluster(&self, principal: &Principal) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
         let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
-        client.needs(Role::Admin, &Place::CLUSTER)
+        client.needs(Role::Admin, &AccessTarget::CLUSTER)
     }
 
     /// Whether a client may export whole shards: it needs the role reader for every tenant and operation.
@@ -301,12 +301,13 @@ impl Grants<'_> {
             Self::All => return Ok(Permit::OPEN),
             // Its records are the maps, with the policies. They have no fingerprint, so any other role would show them.
             Self::Of(client) if is_reserved => {
-                client.needs(Role::Admin, &Place::CLUSTER)?;
+                client.needs(Role::Admin, &AccessTarget::CLUSTER)?;
                 return Ok(Permit { role: Role::Admin, reads: ReadRights::READER });
             }
             Self::Of(client) => client,
         };
-        let needs = |role, address| client.needs(role, &Place::of(address)).map(|()| Permit::role(role));
+        let needs =
+            |role, address| client.needs(role, &AccessTarget::of(address)).map(|()| Permit::role(role));
         match ask {
             Ask::Claim(ask) => needs(Role::Caller, &ask.address),
             Ask::Renew(ask) => needs(Role::Caller, &ask.address),
@@ -319,7 +320,7 @@ impl Grants<'_> {
             }
             Ask::Forget(ask) => needs(Role::Admin, &ask.address),
             Ask::Get(ask) => client.reads(
-                &Place::of(&ask.address),
+                &AccessTarget::of(&ask.address),
                 &[
                     (Role::Caller, ReadRights::CALLER),
                     (Role::Reader, ReadRights::READER),
@@ -327,7 +328,7 @@ impl Grants<'_> {
                 ],
             ),
             Ask::List(ask) => {
-                let place = Place {
+                let place = AccessTarget {
                     tenant: ask.tenant.as_str().as_bytes(),
                     operation: ask.operation.as_ref().map(|operation| operation.as_str().as_bytes()),
                 };
@@ -345,16 +346,16 @@ impl Client {
         self.scopes.iter().filter(move |(own, _)| *own == role).map(|(_, scope)| scope)
     }
 
-    fn has(&self, role: Role, place: &Place<'_>) -> bool {
+    fn has(&self, role: Role, place: &AccessTarget<'_>) -> bool {
         self.scopes_of(role).any(|scope| scope.covers(place.tenant, place.operation))
     }
 
-    fn needs(&self, role: Role, place: &Place<'_>) -> Result<(), Refusal> {
+    fn needs(&self, role: Role, place: &AccessTarget<'_>) -> Result<(), Refusal> {
         if self.has(role, place) { Ok(()) } else { Err(uncovered(role, self.scopes_of(role), place)) }
     }
 
     /// The combined read rights of all roles that cover the place.
-    fn reads(&self, place: &Place<'_>, roles: &[(Role, ReadRights)]) -> Result<Permit, Refusal> {
+    fn reads(&self, place: &AccessTarget<'_>, roles: &[(Role, ReadRights)]) -> Result<Permit, Refusal> {
         let mut found: Option<Permit> = None;
         for (role, reads) in roles.iter().filter(|(role, _)| self.has(*role, place)) {
             let reads = found.map_or(*reads, |found| found.reads.and(*reads));
@@ -373,7 +374,7 @@ impl Client {
 }
 
 /// The refusal for a place that no scope covers, naming the field at fault.
-fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, place: &Place<'_>) -> Refusal {
+fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, place: &AccessTarget<'_>) -> Refusal {
     let (role, mut scopes) = (role.name(), scopes.peekable());
     if scopes.peek().is_none() {
         forbidden("verb", &format!("this needs the role {role}"))

@@ -88,8 +88,8 @@ impl Node {
         acceptor: Arc<PeerAcceptor>,
         observer: Arc<dyn Observer>,
     ) -> Result<Arc<Self>, StartError> {
-        let lives = Arc::clone(acceptor.host().lives());
-        let links = Links::new(&config, &lives);
+        let boot_records = Arc::clone(acceptor.peer_state().boot_records());
+        let links = Links::new(&config, &boot_records);
         let Stored { log, records, disk, dir } = stored;
         let map = CurrentMap::new(Arc::clone(&disk), dir, map, config.policies.clone())
             .map_err(StartError::Policy)?;
@@ -97,7 +97,7 @@ impl Node {
         let mut context = Context {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
             clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
-            founding: Arc::clone(acceptor.host().founding()),
+            founding: Arc::clone(acceptor.peer_state().founding()),
             engine: config.engine,
             health: Health::new(config.settings.clone(), config.spread_leaders),
             payloads: Payloads::new(config.limits.payload_bytes_per_node),
@@ -116,7 +116,7 @@ impl Node {
             log,
             records,
             links,
-            lives,
+            boot_records,
             observer,
         };
         let router = Arc::new_cyclic(|weak: &Weak<Router>| {
@@ -127,15 +127,15 @@ impl Node {
         let node = Arc::new(Self { router, acceptor, stop: StopFlag::new() });
         // Before a peer asks: a node that starts on a full disk must not get leadership.
         health_watch::look_at_disk(node.context(), Instant::now());
-        node.acceptor.host().attach(&node.router);
+        node.acceptor.peer_state().attach(&node.router);
         let map = node.map();
         map_follow::start(node.replicas(), &map);
         node.context().founding.follow(&map, Stage::Running);
         node.start_tasks(map);
-        let (context, host) = (Arc::clone(node.context()), Arc::clone(node.acceptor.host()));
+        let (context, peer_state) = (Arc::clone(node.context()), Arc::clone(node.acceptor.peer_state()));
         hapax_host::task::spawn(founding_watch::run(
             context,
-            host,
+            peer_state,
             disk,
             dir.to_owned(),
             node.stop.subscribe(),
@@ -148,9 +148,9 @@ impl Node {
         let (context, replicas, stop) = (self.context(), self.replicas(), || self.stop.subscribe());
         let (clocks, clock) = (Arc::clone(&context.clocks), Arc::clone(&context.env.clock));
         hapax_host::task::spawn(clock_file::run(clocks, clock, stop()));
-        let host = Arc::clone(self.acceptor.host());
-        hapax_host::task::spawn(map_follow::run(Arc::clone(replicas), Arc::clone(&host), map, stop()));
-        hapax_host::task::spawn(map_follow::ask_peers(Arc::clone(context), host, stop()));
+        let peer_state = Arc::clone(self.acceptor.peer_state());
+        hapax_host::task::spawn(map_follow::run(Arc::clone(replicas), Arc::clone(&peer_state), map, stop()));
+        hapax_host::task::spawn(map_follow::ask_peers(Arc::clone(context), peer_state, stop()));
         hapax_host::task::spawn(join::announce(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(moves::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(planner::run(Arc::clone(&self.router), stop()));

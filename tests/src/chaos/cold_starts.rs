@@ -91,10 +91,10 @@ pub fn jumps(fleet: &Fleet, said: &[Operation], began: SystemTime) -> Result<(Ve
     }
     // One by nothing is none, and a shard that never had an entry begins anywhere.
     jumps.retain(|(_, jump)| (1..=LONGEST_MS).contains(&jump.by_ms));
-    let (lives, applied) = (lives(turns), said.iter().filter_map(applied).collect::<Vec<_>>());
+    let (boot_records, applied) = (boot_records(turns), said.iter().filter_map(applied).collect::<Vec<_>>());
     let (mut windows, mut wrong) = (Vec::new(), Vec::new());
     for (node, jump) in jumps {
-        let ran_on = ran_on(&jump, &applied, &lives);
+        let ran_on = ran_on(&jump, &applied, &boot_records);
         if ran_on.len() > fleet.len() / 2 {
             let who: Vec<String> = ran_on.into_iter().map(name).collect();
             wrong.push(format!("{}: {jump:?} although {} had run on", name(node), who.join(", ")));
@@ -110,7 +110,7 @@ pub fn jumps(fleet: &Fleet, said: &[Operation], began: SystemTime) -> Result<(Ve
 }
 
 /// The nodes whose replica has certainly run since the last entry before a jump.
-fn ran_on(jump: &Jump, applied: &[Applied], lives: &[Life]) -> BTreeSet<usize> {
+fn ran_on(jump: &Jump, applied: &[Applied], boot_records: &[Life]) -> BTreeSet<usize> {
     let before = |call: &&Applied| call.shard == jump.shard && call.index <= jump.index;
     let Some(not_earlier) = applied.iter().filter(before).map(|call| call.sent_us).max() else {
         return BTreeSet::new();
@@ -120,24 +120,24 @@ fn ran_on(jump: &Jump, applied: &[Applied], lives: &[Life]) -> BTreeSet<usize> {
             && life.from_us < not_earlier - SLACK_US
             && life.to_us.is_none_or(|to_us| to_us > jump.at_us + SLACK_US)
     };
-    lives.iter().filter(has_run).map(|life| life.node).collect()
+    boot_records.iter().filter(has_run).map(|life| life.node).collect()
 }
 
-fn lives(mut turns: Vec<Turn>) -> Vec<Life> {
+fn boot_records(mut turns: Vec<Turn>) -> Vec<Life> {
     turns.sort_by_key(|turn| turn.at_us);
-    let mut lives: Vec<Life> = Vec::new();
+    let mut boot_records: Vec<Life> = Vec::new();
     for turn in turns {
         let ends = |life: &&mut Life| {
             life.to_us.is_none()
                 && life.node == turn.node
                 && turn.shard.is_none_or(|shard| shard == life.shard)
         };
-        lives.iter_mut().filter(ends).for_each(|life| life.to_us = Some(turn.at_us));
+        boot_records.iter_mut().filter(ends).for_each(|life| life.to_us = Some(turn.at_us));
         if let (Some(shard), true) = (turn.shard, turn.runs) {
-            lives.push(Life { node: turn.node, shard, from_us: turn.at_us, to_us: None });
+            boot_records.push(Life { node: turn.node, shard, from_us: turn.at_us, to_us: None });
         }
     }
-    lives
+    boot_records
 }
 
 fn applied(operation: &Operation) -> Option<Applied> {
@@ -214,15 +214,15 @@ mod tests {
             [begins, Turn { at_us: from * SECOND, node, shard: Some(3), runs: true }]
         };
         let first = (0..3).map(|node| Turn { at_us: 0, node, shard: Some(3), runs: true });
-        lives(first.chain(from.into_iter().enumerate().flat_map(started)).collect())
+        boot_records(first.chain(from.into_iter().enumerate().flat_map(started)).collect())
     }
 
     fn sent(at: i64, index: u64) -> Applied {
         Applied { shard: 3, index, sent_us: at * SECOND }
     }
 
-    fn who(applied: &[Applied], lives: &[Life]) -> Vec<usize> {
-        ran_on(&JUMP, applied, lives).into_iter().collect()
+    fn who(applied: &[Applied], boot_records: &[Life]) -> Vec<usize> {
+        ran_on(&JUMP, applied, boot_records).into_iter().collect()
     }
 
     #[test]
@@ -252,7 +252,7 @@ mod tests {
         turns.push(Turn { at_us: 96 * SECOND, node: 1, shard: None, runs: false });
         // Of another shard.
         turns.push(Turn { at_us: 97 * SECOND, node: 2, shard: Some(1), runs: false });
-        assert_eq!(who(&[sent(90, 50)], &lives(turns)), [2]);
+        assert_eq!(who(&[sent(90, 50)], &boot_records(turns)), [2]);
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The nodes of a chaos run: real processes behind the proxy, each of which can be made to fail.
 
+use super::boot_records::{self, Told};
 use super::kind::Mix;
-use super::lives::{self, Told};
-use super::network::{Network, Place};
+use super::network::{Location, Network};
 use super::small_disk::SmallDisk;
 use super::watch::Node as Seen;
 use super::wires::Wires;
@@ -65,8 +65,8 @@ impl Fleet {
         let (peers, clients) = (addrs(&|i| cluster.peer_addr(i)), addrs(&|i| cluster.client_addr(i)));
         let network = Network::open(host, &peers, &clients).await?;
         for i in 0..nodes {
-            let addr = |from: Place, to: usize| network.addr(from, to).to_owned();
-            cluster.reroute(i, |j| addr(Place::Node(i), j), |j| addr(Place::Clients, j))?;
+            let addr = |from: Location, to: usize| network.addr(from, to).to_owned();
+            cluster.reroute(i, |j| addr(Location::Node(i), j), |j| addr(Location::Clients, j))?;
         }
         cluster.launch_all()?;
         cluster.init().await?;
@@ -87,7 +87,7 @@ impl Fleet {
     /// Where clients reach the nodes: all through the proxy.
     #[must_use]
     pub fn proxied(&self) -> Vec<String> {
-        (0..self.len()).map(|i| self.network.addr(Place::Clients, i).to_owned()).collect()
+        (0..self.len()).map(|i| self.network.addr(Location::Clients, i).to_owned()).collect()
     }
 
     /// Where clients reach the nodes without the proxy.
@@ -119,8 +119,8 @@ impl Fleet {
     ///
     /// # Errors
     /// When it does not answer.
-    pub async fn lives(&self, i: usize) -> Result<Told> {
-        lives::ask(&self.peer_addr(i), self.id()).await
+    pub async fn boot_records(&self, i: usize) -> Result<Told> {
+        boot_records::ask(&self.peer_addr(i), self.id()).await
     }
 
     /// What node `i` shows of itself.

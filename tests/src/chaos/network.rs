@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// Where bytes come from and go to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum Location {
     /// All clients.
     Clients,
     /// A node, from 0.
@@ -15,7 +15,7 @@ pub enum Place {
 }
 
 /// From where to where.
-pub type Way = (Place, Place);
+pub type Way = (Location, Location);
 
 /// The network between the nodes, and between them and their clients.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ impl Network {
     /// # Errors
     /// When there are no ports.
     pub async fn open(host: &str, peers: &[String], clients: &[String]) -> Result<Self> {
-        let places = || std::iter::once(Place::Clients).chain((0..peers.len()).map(Place::Node));
+        let places = || std::iter::once(Location::Clients).chain((0..peers.len()).map(Location::Node));
         let mut directions = BTreeMap::new();
         for from in places() {
             for to in places().filter(|to| *to != from) {
@@ -41,9 +41,9 @@ impl Network {
         let mut links = BTreeMap::new();
         for from in places() {
             for (node, peer) in peers.iter().enumerate() {
-                let to = Place::Node(node);
+                let to = Location::Node(node);
                 if from != to {
-                    let target = if from == Place::Clients { &clients[node] } else { peer };
+                    let target = if from == Location::Clients { &clients[node] } else { peer };
                     let ways = (Arc::clone(&directions[&(from, to)]), Arc::clone(&directions[&(to, from)]));
                     links.insert((from, to), Link::open(host, target.clone(), ways.0, ways.1).await?);
                 }
@@ -54,14 +54,14 @@ impl Network {
 
     /// Where `from` dials instead of `to`.
     #[must_use]
-    pub fn addr(&self, from: Place, to: usize) -> &str {
-        self.links[&(from, Place::Node(to))].addr()
+    pub fn addr(&self, from: Location, to: usize) -> &str {
+        self.links[&(from, Location::Node(to))].addr()
     }
 
     /// The link by which one dials another.
     #[must_use]
-    pub fn link(&self, from: Place, to: usize) -> &Link {
-        &self.links[&(from, Place::Node(to))]
+    pub fn link(&self, from: Location, to: usize) -> &Link {
+        &self.links[&(from, Location::Node(to))]
     }
 
     /// A direction.
@@ -78,13 +78,13 @@ impl Network {
     /// Every direction from a node to the others.
     #[must_use]
     pub fn from(&self, node: usize) -> Vec<Way> {
-        self.others(node).map(|other| (Place::Node(node), Place::Node(other))).collect()
+        self.others(node).map(|other| (Location::Node(node), Location::Node(other))).collect()
     }
 
     /// Every direction from the others to a node.
     #[must_use]
     pub fn to(&self, node: usize) -> Vec<Way> {
-        self.others(node).map(|other| (Place::Node(other), Place::Node(node))).collect()
+        self.others(node).map(|other| (Location::Node(other), Location::Node(node))).collect()
     }
 
     /// Both.
@@ -96,13 +96,13 @@ impl Network {
     /// Between the clients and a node.
     #[must_use]
     pub fn clients_of(node: usize) -> [Way; 2] {
-        [(Place::Clients, Place::Node(node)), (Place::Node(node), Place::Clients)]
+        [(Location::Clients, Location::Node(node)), (Location::Node(node), Location::Clients)]
     }
 
     /// The links between a node and the others, both who dials whom.
     pub fn links_of(&self, node: usize) -> impl Iterator<Item = &Link> {
-        let place = Place::Node(node);
-        let of = move |way: &&Way| (way.0 == place || way.1 == place) && way.0 != Place::Clients;
+        let place = Location::Node(node);
+        let of = move |way: &&Way| (way.0 == place || way.1 == place) && way.0 != Location::Clients;
         self.links.iter().filter(move |(way, _)| of(way)).map(|(_, link)| link)
     }
 

@@ -1,7 +1,7 @@
 //! Opening a connection: the socket, then the handshake (hello, welcome, and which founding the node belongs to).
 
+use super::call_slots::CallSlots;
 use super::owned::Owned;
-use super::places::Places;
 use super::{Bounds, Link, Origin, Shared, drive};
 use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant, Stream};
@@ -51,9 +51,9 @@ pub(crate) async fn dial(
     };
     origin.write().admit(&welcome, &identity, routes.table().as_deref())?;
     let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
-    let places = Places::new(in_flight, config.max_in_flight);
-    let bounds = Bounds { places, ping_after: config.ping_after, ping_timeout: config.ping_timeout };
-    let (queue, taken) = mpsc::channel(places.queued());
+    let call_slots = CallSlots::new(in_flight, config.max_in_flight);
+    let bounds = Bounds { call_slots, ping_after: config.ping_after, ping_timeout: config.ping_timeout };
+    let (queue, taken) = mpsc::channel(call_slots.queued());
     let shared = Arc::new(Shared {
         pending: Pending::default(),
         queue: queue.downgrade(),

@@ -2,7 +2,7 @@
 //!
 //! Callers put calls on a bounded queue and wait. One task writes all queued calls as one frame in one write, and
 //! returns answers as they arrive, in any order. The number of calls in flight is limited: one more is refused as
-//! `overloaded`, definite. Verbs that end or extend a claim have [`places`] of their own.
+//! `overloaded`, definite. Verbs that end or extend a claim have [`call_slots`] of their own.
 //!
 //! **If the connection ends**, a call not yet passed to the socket definitely had no effect; the outcome of any other
 //! call is unknown. [`pending`] tracks the difference per call.
@@ -10,21 +10,22 @@
 //! A call whose caller has disconnected is cancelled at the node. It keeps its place in flight until it is answered (or
 //! its deadline is long past), since the node counts it until then.
 
+mod call_slots;
 mod dial;
 mod origin;
 mod owned;
 mod pending;
-mod places;
 mod reader;
 mod writer;
 
+pub(crate) use call_slots::Purpose;
 pub(crate) use dial::{ask_init, dial};
 pub(crate) use origin::Origin;
-pub(crate) use places::Purpose;
 
 use crate::env::{self, Env, Instant, Task};
 use crate::error::Error;
 use crate::routes::Routes;
+use call_slots::CallSlots;
 use hapax_core::{Answer, ErrorCode, Reply, Request};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
@@ -32,7 +33,6 @@ use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
 use hapax_wire::version::VERSION_OF_MAPS;
 use pending::{Pending, Waiting};
-use places::Places;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -52,7 +52,7 @@ enum Outgoing {
 /// The timeouts and limits of a connection.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
-    places: Places,
+    call_slots: CallSlots,
     ping_after: Duration,
     ping_timeout: Duration,
 }
@@ -177,7 +177,8 @@ impl Link {
         deadline: Instant,
     ) -> Result<Waiting<'_>, Error> {
         let times = (self.shared.env.now(), deadline);
-        let waiting = self.shared.pending.enter((purpose, self.shared.bounds.places), &self.queue, times)?;
+        let waiting =
+            self.shared.pending.enter((purpose, self.shared.bounds.call_slots), &self.queue, times)?;
         match self.queue.try_send(make(waiting.id())) {
             Ok(()) => Ok(waiting),
             // Dropping `waiting` removes the entry: it was never queued.

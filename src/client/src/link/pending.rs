@@ -1,6 +1,6 @@
 //! The calls in flight on a connection, and their results.
 
-use super::places::{Places, Purpose, Taken};
+use super::call_slots::{CallSlots, Purpose, Taken};
 use super::{Outgoing, overloaded, unexpected};
 use crate::env::Instant;
 use crate::error::Error;
@@ -48,7 +48,7 @@ impl Pending {
     /// Takes a place in flight, if one is free.
     pub(super) fn enter<'a>(
         &'a self,
-        (purpose, places): (Purpose, Places),
+        (purpose, call_slots): (Purpose, CallSlots),
         queue: &'a mpsc::Sender<Outgoing>,
         (now, deadline): (Instant, Instant),
     ) -> Result<Waiting<'a>, Error> {
@@ -56,10 +56,10 @@ impl Pending {
         if let Some(reason) = &table.closed {
             return Err(reason.clone());
         }
-        if !table.taken.has_room(purpose, places) {
+        if !table.taken.has_room(purpose, call_slots) {
             table.drop_abandoned(now);
         }
-        if !table.taken.has_room(purpose, places) {
+        if !table.taken.has_room(purpose, call_slots) {
             return Err(overloaded());
         }
         table.last_id += 1;
@@ -245,8 +245,8 @@ mod tests {
         }
     }
 
-    fn places() -> (Purpose, Places) {
-        (Purpose::Call, Places::new(usize::MAX, usize::MAX))
+    fn call_slots() -> (Purpose, CallSlots) {
+        (Purpose::Call, CallSlots::new(usize::MAX, usize::MAX))
     }
 
     #[test]
@@ -260,7 +260,7 @@ mod tests {
             let mut wrongly = 0;
             for call in 0..CALLS {
                 let now = Instant::now();
-                let waiting = pending.enter(places(), &queue, (now, now)).expect("there is room");
+                let waiting = pending.enter(call_slots(), &queue, (now, now)).expect("there is room");
                 let id = waiting.id();
                 next.store(id, Ordering::Release);
                 // Moves the end of the wait over the moment of the sending.
@@ -282,7 +282,7 @@ mod tests {
         let pending = Pending::default();
         let (queue, _taken) = mpsc::channel(1);
         let now = Instant::now();
-        let waiting = pending.enter(places(), &queue, (now, now)).expect("there is room");
+        let waiting = pending.enter(call_slots(), &queue, (now, now)).expect("there is room");
         assert!(pending.send(waiting.id()));
         let answer = ToClient::Pong(hapax_wire::client::Pong { nonce: 5 });
         pending.deliver([(waiting.id(), Ok(answer.clone()))]);

@@ -16,7 +16,7 @@ pub const RULES_MAX: usize = 100_000;
 
 /// The reason why a policy table is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}{field}: {why}", place = Place(*rule), field = invalid.field, why = invalid.why)]
+#[error("{place}{field}: {why}", place = RulePath(*rule), field = invalid.field, why = invalid.why)]
 pub struct PolicyError {
     /// The invalid rule, counted from 0; `None` for the default policy.
     pub rule: Option<usize>,
@@ -24,9 +24,9 @@ pub struct PolicyError {
     pub invalid: Invalid,
 }
 
-struct Place(Option<usize>);
+struct RulePath(Option<usize>);
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for RulePath {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             None => f.write_str("default."),

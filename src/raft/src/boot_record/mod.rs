@@ -29,7 +29,7 @@ use hapax_host::env::Env;
 use hapax_host::stop::{StopFlag, Stopping};
 use hapax_store::log::{GroupId, GroupLog, Log, LogError};
 use hapax_wire::ids::NodeId;
-use hapax_wire::peer::{Life, Lives as Report};
+use hapax_wire::peer::{BootRecord, BootReport as Report};
 use parking_lot::Mutex;
 use record::{Addresses, Findings, Record, RecordError};
 use std::collections::{BTreeSet, HashMap};
@@ -65,7 +65,7 @@ pub enum LivesError {
 }
 
 /// The lives known to this node.
-pub struct Lives {
+pub struct BootRecords {
     me: NodeId,
     addresses: Addresses,
     log: GroupLog,
@@ -92,7 +92,7 @@ struct State {
     awaited: HashMap<NodeId, (u64, Instant)>,
 }
 
-impl Lives {
+impl BootRecords {
     /// Begins a life of this node. It becomes durable before the first peer learns of it.
     ///
     /// # Errors
@@ -106,7 +106,7 @@ impl Lives {
         let addresses =
             own.map(|own| Addresses { peer: own.peer_addr.clone(), client: own.client_addr.clone() });
         let lacks = now.lacks(config.node);
-        let lives = Self {
+        let boot_records = Self {
             me: config.node,
             addresses: addresses.unwrap_or_default(),
             log,
@@ -124,9 +124,9 @@ impl Lives {
             displaced_at: watch::Sender::default(),
         };
         if lacks.is_some() {
-            lives.refuse();
+            boot_records.refuse();
         }
-        Ok(Arc::new(lives))
+        Ok(Arc::new(boot_records))
     }
 
     /// Sets the nodes of the cluster. Nothing new is kept about other nodes.
@@ -149,7 +149,7 @@ impl Lives {
         if state.now.lacks(self.me).is_none() {
             return Some(CHOSEN.to_owned());
         }
-        let (here, seen) = (state.now.now(), state.now.life_of(self.me).unwrap_or_default());
+        let (here, seen) = (state.now.now(), state.now.boot_record_of(self.me).unwrap_or_default());
         Some(format!(
             "this data directory is older than what node {} has acknowledged, or another process ran on a copy \
              of it: other nodes know of start {} with {} writes, here is start {} with {}. Taking part would \
@@ -249,7 +249,7 @@ impl Lives {
     async fn join_save(&self, peer: NodeId) -> Result<(), LogError> {
         let until = {
             let mut state = self.state.lock();
-            let id = |record: &Record| record.life_of(peer).map(|life| life.id);
+            let id = |record: &Record| record.boot_record_of(peer).map(|life| life.id);
             let Some(life) = id(&state.now).filter(|life| id(&state.durable) != Some(*life)) else {
                 return Ok(());
             };
@@ -266,13 +266,13 @@ impl Lives {
     /// Whether a life of a node is the newest one known.
     #[must_use]
     pub fn is_newest(&self, node: NodeId, life: u64) -> bool {
-        self.state.lock().now.life_of(node).is_none_or(|newest| newest.id == life)
+        self.state.lock().now.boot_record_of(node).is_none_or(|newest| newest.id == life)
     }
 
     /// The newest life of a node that this one knows.
     #[must_use]
-    pub fn life_of(&self, node: NodeId) -> Option<Life> {
-        self.state.lock().now.life_of(node)
+    pub fn boot_record_of(&self, node: NodeId) -> Option<BootRecord> {
+        self.state.lock().now.boot_record_of(node)
     }
 
     /// Notes whether a peer refuses this process because another one of this node is connected to it.

@@ -13,7 +13,7 @@
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::{Decode, Encode};
 use hapax_wire::limits::{LIVES, NODES};
-use hapax_wire::peer::{KnownLife, Life, Lives};
+use hapax_wire::peer::{BootRecord, BootReport, KnownBootRecord};
 use std::collections::BTreeMap;
 
 use hapax_wire::ids::NodeId;
@@ -41,7 +41,7 @@ pub struct Addresses {
 /// Another node, as far as it is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Peer {
-    life: Option<Life>,
+    life: Option<BootRecord>,
     addresses: Option<Addresses>,
     /// Whether it has reported another address before: then the configured one is out of date.
     has_moved: bool,
@@ -51,7 +51,7 @@ struct Peer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Record {
     /// The current one first.
-    own: Vec<Life>,
+    own: Vec<BootRecord>,
     /// Whether damage has destroyed the record of earlier lives: the node then accepts what its peers report about
     /// them.
     is_lost: bool,
@@ -74,9 +74,9 @@ pub enum RecordError {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
     /// A life of the peer that is known, and that its directory lacks.
-    pub peer_lacks: Option<Life>,
+    pub peer_lacks: Option<BootRecord>,
     /// A life of this node that the peer knows, and that this node's directory lacks.
-    pub own_lacks: Option<Life>,
+    pub own_lacks: Option<BootRecord>,
     /// Whether the peer has begun another life than was known.
     pub is_new: bool,
 }
@@ -88,13 +88,13 @@ impl Record {
         // A life that ended before a peer reported to it leaves the next one as ignorant.
         self.is_lost = is_lost || (self.is_lost && self.peers.is_empty());
         let start = if self.is_lost { 0 } else { last.start + 1 };
-        self.own.insert(0, Life { start, id, written: last.written });
+        self.own.insert(0, BootRecord { start, id, written: last.written });
         self.own.truncate(LIVES);
     }
 
     /// The current life.
     #[must_use]
-    pub fn now(&self) -> Life {
+    pub fn now(&self) -> BootRecord {
         self.own.first().copied().unwrap_or_default()
     }
 
@@ -117,13 +117,13 @@ impl Record {
 
     /// A life of this node that others know and its directory lacks, if there is one.
     #[must_use]
-    pub fn lacks(&self, me: NodeId) -> Option<Life> {
-        self.life_of(me).filter(|seen| !continues(&self.own, seen))
+    pub fn lacks(&self, me: NodeId) -> Option<BootRecord> {
+        self.boot_record_of(me).filter(|seen| !continues(&self.own, seen))
     }
 
     /// The newest known life of a node.
     #[must_use]
-    pub fn life_of(&self, node: NodeId) -> Option<Life> {
+    pub fn boot_record_of(&self, node: NodeId) -> Option<BootRecord> {
         self.peers.get(&node.as_u64())?.life
     }
 
@@ -135,10 +135,10 @@ impl Record {
 
     /// The report for others: this node's lives as far as they are durable, and what is known of other nodes.
     #[must_use]
-    pub fn report(&self, durable: &Self, addresses: &Addresses) -> Lives {
+    pub fn report(&self, durable: &Self, addresses: &Addresses) -> BootReport {
         let known = self.peers.iter();
-        let known = known.filter_map(|(node, peer)| Some(KnownLife { node: *node, life: peer.life? }));
-        Lives {
+        let known = known.filter_map(|(node, peer)| Some(KnownBootRecord { node: *node, life: peer.life? }));
+        BootReport {
             own: durable.own.clone(),
             known: known.collect(),
             peer_addr: addresses.peer.clone(),
@@ -147,11 +147,11 @@ impl Record {
     }
 
     /// Merges a peer's report. Nothing is kept about nodes that are not among `nodes`.
-    pub fn merge(&mut self, me: NodeId, from: NodeId, report: &Lives, nodes: &[NodeId]) -> Findings {
+    pub fn merge(&mut self, me: NodeId, from: NodeId, report: &BootReport, nodes: &[NodeId]) -> Findings {
         let of_me = report.known.iter().find(|known| known.node == me.as_u64()).map(|known| known.life);
         let own_lacks = of_me.filter(|seen| !self.finds_itself(seen));
         // What has refused this node counts until the others agree on something else.
-        if let Some(seen) = of_me.filter(|_| own_lacks.is_some() || self.life_of(me).is_some()) {
+        if let Some(seen) = of_me.filter(|_| own_lacks.is_some() || self.boot_record_of(me).is_some()) {
             self.note(me, seen);
         }
         let known = report.known.iter().map(|known| (NodeId::from_u64(known.node), known.life));
@@ -159,7 +159,7 @@ impl Record {
         for (node, life) in known.filter(|(node, _)| *node != me && nodes.contains(node)) {
             self.note(node, life);
         }
-        let last = self.life_of(from);
+        let last = self.boot_record_of(from);
         let peer_lacks = last.filter(|seen| !continues(&report.own, seen));
         if let (None, Some(now)) = (peer_lacks, report.own.first().filter(|now| now.start > 0))
             && nodes.contains(&from)
@@ -168,24 +168,24 @@ impl Record {
             let peer = report.peer_addr.clone();
             self.note_addresses(from, Addresses { peer, client: report.client_addr.clone() });
         }
-        let is_new = last.map(|last| last.id) != self.life_of(from).map(|now| now.id);
+        let is_new = last.map(|last| last.id) != self.boot_record_of(from).map(|now| now.id);
         Findings { peer_lacks, own_lacks, is_new }
     }
 
     /// Whether what a peer knows of this node is in its own past. A node whose record was damaged learns its past from
     /// that: damage is no sign of an older directory, and whatever else it destroyed has stopped replicas already.
-    fn finds_itself(&mut self, seen: &Life) -> bool {
+    fn finds_itself(&mut self, seen: &BootRecord) -> bool {
         let now = self.now();
         if !self.is_lost || (now.start > 0 && continues(&self.own, seen)) {
             return continues(&self.own, seen);
         }
         let start = now.start.max(seen.start + 1);
-        self.own = vec![Life { start, id: now.id, written: now.written.max(seen.written) }, *seen];
+        self.own = vec![BootRecord { start, id: now.id, written: now.written.max(seen.written) }, *seen];
         true
     }
 
-    fn note(&mut self, node: NodeId, life: Life) {
-        let rank = |life: &Life| (life.written, life.start, life.id);
+    fn note(&mut self, node: NodeId, life: BootRecord) {
+        let rank = |life: &BootRecord| (life.written, life.start, life.id);
         let known = &mut self.peers.entry(node.as_u64()).or_default().life;
         if known.as_ref().is_none_or(|known| rank(known) < rank(&life)) {
             *known = Some(life);
@@ -230,7 +230,7 @@ impl Record {
 }
 
 /// Whether a directory with these lives, the current one first, has everything that its node had when it was `seen`.
-fn continues(own: &[Life], seen: &Life) -> bool {
+fn continues(own: &[BootRecord], seen: &BootRecord) -> bool {
     let (Some(now), Some(oldest)) = (own.first(), own.last()) else { return true };
     // The process that was seen is the one that reports: a later report has merely overtaken this one.
     if now.start == 0 || (now.start, now.id) == (seen.start, seen.id) {
@@ -297,7 +297,7 @@ mod tests {
         Step::LoseMemory(1),
     ];
 
-    fn report_of(record: &Record) -> Lives {
+    fn report_of(record: &Record) -> BootReport {
         record.report(record, &Addresses::default())
     }
 
@@ -412,7 +412,7 @@ mod tests {
         for number in 1..2 * NODES {
             let node = NodeId::from_u64((number as u64) << 16);
             record.make_room(me, &[me, node]);
-            record.note(node, Life::default());
+            record.note(node, BootRecord::default());
             assert_eq!(record.peers.len(), number.min(NODES - 2));
         }
     }
@@ -433,7 +433,11 @@ mod tests {
         for report in [&late, &early, &late] {
             assert_eq!(world.peers[0].merge(PEERS[0], NODE, report, &ALL).peer_lacks, None);
         }
-        assert_eq!(world.peers[0].life_of(NODE).map(|life| life.written), Some(1), "the later one counts");
+        assert_eq!(
+            world.peers[0].boot_record_of(NODE).map(|life| life.written),
+            Some(1),
+            "the later one counts"
+        );
         // That does not excuse an earlier process.
         let copy = world.directory.0.clone();
         world.take(Step::Write, &[]);
@@ -542,7 +546,7 @@ mod tests {
         assert!(world.exchange() && world.exchange());
         let now = world.directory.0.now();
         assert_eq!((now.start, now.id, now.written), (before.start + 1, 500, before.written));
-        assert_eq!(world.peers[1].life_of(NODE), Some(now));
+        assert_eq!(world.peers[1].boot_record_of(NODE), Some(now));
         world.restart();
         assert!(world.exchange());
     }

@@ -111,7 +111,8 @@ pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
             sleep(COMPARE).await;
             let map = context.map.now();
             // On this version only: on a later one, the change could add a node again that was removed.
-            if let Some(change) = correction(&map, &context.config).filter(|_| !context.lives.may_be_copy())
+            if let Some(change) =
+                correction(&map, &context.config).filter(|_| !context.boot_records.may_be_copy())
                 && matches!(edit_version(&router, &map, &[change]).await, Ok(true))
             {
                 return;

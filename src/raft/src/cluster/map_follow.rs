@@ -5,7 +5,7 @@
 //! one back ([`super::moves`]).
 
 use crate::base::placement::Placement;
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::shard::context::Context;
 use crate::shard::replica::replicas::Replicas;
 use crate::transport::link::PeerLink;
@@ -29,7 +29,12 @@ const POLLED: usize = 4;
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Follows the map until `stop`. The replicas that run were started by the map `before`.
-pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>, mut stop: Stopping) {
+pub async fn run(
+    replicas: Arc<Replicas>,
+    peer_state: Arc<PeerState>,
+    mut before: Arc<Map>,
+    mut stop: Stopping,
+) {
     let mut changes = replicas.context().map.subscribe();
     // The map may have changed before this task began, and an earlier process may have left replicas behind.
     changes.mark_changed();
@@ -50,7 +55,7 @@ pub async fn run(replicas: Arc<Replicas>, host: Arc<Host>, mut before: Arc<Map>,
         let map = changes.borrow_and_update().clone();
         let context = replicas.context();
         context.links.follow(&map);
-        host.set_roster(map.to_roster());
+        peer_state.set_roster(map.to_roster());
         context.founding.follow(&map, Stage::Running);
         stop_old(&replicas, &map).await;
         is_clean = destroy_unnamed(&replicas, &map).await;
@@ -143,9 +148,9 @@ async fn destroy(replicas: &Replicas, id: GroupId) -> Result<(), String> {
 }
 
 /// Asks the peers for newer maps until `stop`.
-pub async fn ask_peers(context: Arc<Context>, host: Arc<Host>, mut stop: Stopping) {
+pub async fn ask_peers(context: Arc<Context>, peer_state: Arc<PeerState>, mut stop: Stopping) {
     tokio::select! {
-        () = poll(&context, &host) => {}
+        () = poll(&context, &peer_state) => {}
         () = fetch_announced(&context) => {}
         () = stop.wait() => {}
     }
@@ -153,11 +158,11 @@ pub async fn ask_peers(context: Arc<Context>, host: Arc<Host>, mut stop: Stoppin
 
 /// Asks a few peers each second, in turn, and all of them at the start and after an edit. The question names this node's
 /// version, so it also announces a newer one.
-async fn poll(context: &Context, host: &Host) {
+async fn poll(context: &Context, peer_state: &PeerState) {
     let (mut turn, mut count) = (0, usize::MAX);
     loop {
         // A node that was away may know none of today's nodes, and so cannot ask them.
-        if let Some(map) = host.heard().filter(|map| map.node(context.config.node).is_some()) {
+        if let Some(map) = peer_state.heard().filter(|map| map.node(context.config.node).is_some()) {
             take(context, map).await;
         }
         let mut links = context.links.all();

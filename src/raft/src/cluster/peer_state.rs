@@ -1,6 +1,6 @@
 //! The state that this node shares with its peers, from before the cluster is formed.
 
-use crate::boot_record::Lives;
+use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
 use crate::router::Router;
 use crate::transport::connection::Introduction;
@@ -12,10 +12,10 @@ use parking_lot::RwLock;
 use std::sync::{Arc, Weak};
 
 /// State that the connections of peers share.
-pub struct Host {
+pub struct PeerState {
     me: Introduction,
     env: Env,
-    lives: Arc<Lives>,
+    boot_records: Arc<BootRecords>,
     founding: Arc<Keeper>,
     met: RwLock<Vec<RosterNode>>,
     roster: RwLock<Option<Roster>>,
@@ -23,12 +23,12 @@ pub struct Host {
     router: RwLock<Weak<Router>>,
 }
 
-impl Host {
+impl PeerState {
     /// For a node that knows no roster yet.
     #[must_use]
-    pub fn new(me: Introduction, env: Env, lives: Arc<Lives>, founding: Arc<Keeper>) -> Self {
+    pub fn new(me: Introduction, env: Env, boot_records: Arc<BootRecords>, founding: Arc<Keeper>) -> Self {
         let (met, roster, router) = (RwLock::default(), RwLock::new(None), RwLock::new(Weak::new()));
-        Self { me, env, lives, founding, met, roster, heard: RwLock::new(None), router }
+        Self { me, env, boot_records, founding, met, roster, heard: RwLock::new(None), router }
     }
 
     /// The roster that is sent to peers.
@@ -75,8 +75,8 @@ impl Host {
 
     /// The lives known to this node.
     #[must_use]
-    pub fn lives(&self) -> &Arc<Lives> {
-        &self.lives
+    pub fn boot_records(&self) -> &Arc<BootRecords> {
+        &self.boot_records
     }
 
     /// The founding of this node's cluster.

@@ -43,7 +43,7 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
 fn damaged(router: &Router, since: &mut BTreeMap<(u32, ReplicaId), Instant>) -> BTreeMap<u32, ReplicaId> {
     let (context, now) = (router.context(), Instant::now());
     // If the node itself is in trouble, a new replica would not run either.
-    let is_sound = context.health.can_lead() && !context.lives.is_refused();
+    let is_sound = context.health.can_lead() && !context.boot_records.is_refused();
     let troubles = if is_sound { router.replicas().troubles() } else { Vec::new() };
     let stopped = troubles.iter().map(|(placement, _)| (placement.shard, placement.replica));
     *since = stopped.map(|id| (id, since.get(&id).copied().unwrap_or(now))).collect();

@@ -57,7 +57,7 @@ fn missing_peers(context: &Context) -> Vec<NodeId> {
 
 async fn search(context: &Context, turn: usize) {
     // A copy must not draw the peers of its node to itself.
-    let Some(own) = own_site(context).filter(|_| !context.lives.may_be_copy()) else { return };
+    let Some(own) = own_site(context).filter(|_| !context.boot_records.may_be_copy()) else { return };
     let ask = &SitesAsk { own };
     let mut links = context.links.all();
     links.retain(|link| link.is_up() && link.speaks(VERSION_OF_SITES));
@@ -92,7 +92,7 @@ pub fn answer(context: &Context, from: NodeId, ask: SitesAsk) -> SitesReply {
         let client_addr = context.links.client_addr(link.peer())?;
         Some(NodeSite { node: link.peer().as_u64(), zone, peer_addr: link.addr(), client_addr })
     });
-    let own = own_site(context).filter(|_| !context.lives.may_be_copy());
+    let own = own_site(context).filter(|_| !context.boot_records.may_be_copy());
     SitesReply { sites: own.into_iter().chain(connected).collect() }
 }
 

@@ -5,12 +5,12 @@
 
 use crate::base::config::NodeConfig;
 use crate::base::security::{Denied, Stream};
-use crate::boot_record::Lives;
-use crate::cluster::peer_state::Host;
+use crate::boot_record::BootRecords;
+use crate::cluster::peer_state::PeerState;
 use crate::founding_record::keeper::Keeper;
 use crate::inbound::service;
 use crate::transport::connection::{Introduction, next_frame, refuse, write_out};
-use crate::transport::handshake_limit::Greetings;
+use crate::transport::handshake_limit::HandshakeLimit;
 use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_host::arrivals::{Arrival, Arrivals, PortLimits};
@@ -30,24 +30,34 @@ use tokio::time::{sleep, timeout};
 
 /// The peer port.
 pub struct PeerAcceptor {
-    host: Arc<Host>,
+    peer_state: Arc<PeerState>,
     stop: StopFlag,
 }
 
 impl PeerAcceptor {
     /// Starts to accept peers.
     #[must_use]
-    pub fn start(listener: TcpListener, config: &NodeConfig, env: Env, lives: Arc<Lives>) -> Arc<Self> {
-        let host = Arc::new(Host::new(Introduction::of(config), env, lives, Arc::new(Keeper::new(config))));
-        let acceptor = Arc::new(Self { host, stop: StopFlag::new() });
+    pub fn start(
+        listener: TcpListener,
+        config: &NodeConfig,
+        env: Env,
+        boot_records: Arc<BootRecords>,
+    ) -> Arc<Self> {
+        let peer_state = Arc::new(PeerState::new(
+            Introduction::of(config),
+            env,
+            boot_records,
+            Arc::new(Keeper::new(config)),
+        ));
+        let acceptor = Arc::new(Self { peer_state, stop: StopFlag::new() });
         hapax_host::task::spawn(Arc::clone(&acceptor).accept(listener, config.limits.peer_port));
         acceptor
     }
 
     /// The state that this node shares with its peers.
     #[must_use]
-    pub fn host(&self) -> &Arc<Host> {
-        &self.host
+    pub fn peer_state(&self) -> &Arc<PeerState> {
+        &self.peer_state
     }
 
     /// Accepts no more peers and drops every connection.
@@ -56,7 +66,7 @@ impl PeerAcceptor {
     }
 
     async fn accept(self: Arc<Self>, listener: TcpListener, limits: PortLimits) {
-        let (places, greetings) = (Arc::new(Semaphore::new(limits.connections)), Greetings::new());
+        let (places, greetings) = (Arc::new(Semaphore::new(limits.connections)), HandshakeLimit::new());
         let mut arrivals = Arrivals::new(limits.arrivals);
         let mut stop = self.stop.subscribe();
         loop {
@@ -87,7 +97,7 @@ impl PeerAcceptor {
     async fn welcome(
         self: Arc<Self>,
         (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
-        greetings: &Arc<Greetings>,
+        greetings: &Arc<HandshakeLimit>,
         places: Arc<Semaphore>,
     ) {
         let handshake = async {
@@ -97,11 +107,15 @@ impl PeerAcceptor {
         let Ok(_place) = places.try_acquire() else { return };
         let result = match handshake {
             Ok(Ok((stream, decoder, hello))) => {
-                let distrusted = self.host.me().security.until_refused(stream.peer());
+                let distrusted = self.peer_state.me().security.until_refused(stream.peer());
                 let serving = async {
                     match hello.channel {
-                        Channel::Control => service::serve_control(&self.host, stream, decoder, hello).await,
-                        Channel::Snapshot => service::serve_snapshots(&self.host, stream, decoder).await,
+                        Channel::Control => {
+                            service::serve_control(&self.peer_state, stream, decoder, hello).await
+                        }
+                        Channel::Snapshot => {
+                            service::serve_snapshots(&self.peer_state, stream, decoder).await
+                        }
                     }
                 };
                 tokio::select! {
@@ -119,7 +133,7 @@ impl PeerAcceptor {
 
     async fn greet(&self, stream: TcpStream, from: SocketAddr) -> io::Result<(Stream, Decoder, PeerHello)> {
         stream.set_nodelay(true)?;
-        let mut stream = self.host.me().security.accept(stream).await.inspect_err(|error| {
+        let mut stream = self.peer_state.me().security.accept(stream).await.inspect_err(|error| {
             // A client that only checks whether the port is open sends nothing.
             if error.kind() == io::ErrorKind::UnexpectedEof {
                 return;
@@ -134,7 +148,7 @@ impl PeerAcceptor {
     fn note_denied(&self, peer: Option<&Peer>, from: SocketAddr, refusal: &Refusal) {
         let client = peer.map_or("", |peer| &peer.identity.name);
         let certificate = peer.map(|peer| peer.digest);
-        self.host.me().security.denied(&Denied {
+        self.peer_state.me().security.denied(&Denied {
             client,
             certificate,
             from: Some(from),
@@ -159,25 +173,25 @@ impl PeerAcceptor {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
         };
-        let level = self.host.router().map(|router| router.context().map.now().level);
-        let version = match self.host.me().versions.at_level(level).agree(hello.versions) {
+        let level = self.peer_state.router().map(|router| router.context().map.now().level);
+        let version = match self.peer_state.me().versions.at_level(level).agree(hello.versions) {
             Ok(version) => version,
             Err(refusal) => return self.turn_away(stream, refusal).await,
         };
-        if hello.cluster != Some(self.host.me().cluster) {
+        if hello.cluster != Some(self.peer_state.me().cluster) {
             let refusal = Refusal::definite(ErrorCode::WrongCluster, "this node belongs to another cluster");
             return self.turn_away(stream, refusal).await;
         }
         let (peer, node) = (stream.peer(), NodeId::from_u64(hello.node));
-        if let Err(refusal) = self.host.me().security.check_node(peer.as_ref(), &hello.name, node) {
+        if let Err(refusal) = self.peer_state.me().security.check_node(peer.as_ref(), &hello.name, node) {
             self.note_denied(peer.as_ref(), from, &refusal);
             return self.turn_away(stream, refusal).await;
         }
         let welcome = PeerWelcome {
             version,
-            cluster: Some(self.host.me().cluster),
-            node: self.host.me().node.as_u64(),
-            name: self.host.me().name.clone(),
+            cluster: Some(self.peer_state.me().cluster),
+            node: self.peer_state.me().node.as_u64(),
+            name: self.peer_state.me().name.clone(),
         };
         let mut out = BytesMut::new();
         welcome.put(&mut out).map_err(|fault| io::Error::other(fault.to_string()))?;

@@ -6,7 +6,7 @@
 use crate::base::call::{Call, Caller, Origin, ReplySink};
 use crate::base::types::Types;
 use crate::cluster::founding::exchange;
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::cluster::{join, sites, status};
 use crate::inbound::append_worker::AppendWorkers;
 use crate::inbound::replies::{Replies, WRITE, write_replies};
@@ -49,7 +49,7 @@ const FLUSH: Duration = Duration::from_secs(10);
 /// # Errors
 /// When the socket fails or carries something other than frames.
 pub async fn serve_control(
-    host: &Arc<Host>,
+    peer_state: &Arc<PeerState>,
     stream: crate::base::security::Stream,
     mut decoder: Decoder,
     hello: PeerHello,
@@ -60,7 +60,7 @@ pub async fn serve_control(
     let mut forwarded = Forwarders { open: Arc::clone(&open), callers: HashMap::new(), prune_at: PRUNE };
     let requests = async {
         let (mut guest, mut workers) = (Guest::new(hello), AppendWorkers::new(replies.clone()));
-        let security = &host.me().security;
+        let security = &peer_state.me().security;
         let (mut changes, mut access) = (security.changes(), security.access());
         loop {
             let frame = tokio::select! {
@@ -73,7 +73,7 @@ pub async fn serve_control(
                 frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)) => frame,
             };
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
-            take_request(host, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
+            take_request(peer_state, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
         }
     };
     let result = tokio::select! {
@@ -90,7 +90,7 @@ pub async fn serve_control(
 /// # Errors
 /// When the socket fails or carries something other than frames.
 pub async fn serve_snapshots(
-    host: &Arc<Host>,
+    peer_state: &Arc<PeerState>,
     stream: crate::base::security::Stream,
     mut decoder: Decoder,
 ) -> io::Result<()> {
@@ -102,20 +102,23 @@ pub async fn serve_snapshots(
         let request = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
         let reply = match request.body {
             PeerBody::SnapshotOpen(open) => {
-                snapshot_in::receive(host, open, request.rpc, &mut read, &mut decoder).await?
+                snapshot_in::receive(peer_state, open, request.rpc, &mut read, &mut decoder).await?
             }
-            PeerBody::SnapshotAsk(ask) => match give_snapshot(host, &ask, request.rpc, &mut write).await {
-                Ok(()) => continue,
-                Err(error) => {
-                    if error.is_damage()
-                        && let Some(replica) =
-                            host.router().and_then(|router| router.replicas().by_id(ask.shard, ask.to))
-                    {
-                        replica.state().damaged.raise();
+            PeerBody::SnapshotAsk(ask) => {
+                match give_snapshot(peer_state, &ask, request.rpc, &mut write).await {
+                    Ok(()) => continue,
+                    Err(error) => {
+                        if error.is_damage()
+                            && let Some(replica) = peer_state
+                                .router()
+                                .and_then(|router| router.replicas().by_id(ask.shard, ask.to))
+                        {
+                            replica.state().damaged.raise();
+                        }
+                        SnapshotReply { ballot: Ballot::default(), refusal: Some(error.to_string()) }
                     }
-                    SnapshotReply { ballot: Ballot::default(), refusal: Some(error.to_string()) }
                 }
-            },
+            }
             _ => {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "expected the opening of a snapshot"));
             }
@@ -129,13 +132,13 @@ pub async fn serve_snapshots(
 
 /// Sends this node's own snapshot to a replica that lost its records.
 async fn give_snapshot(
-    host: &Host,
+    peer_state: &PeerState,
     ask: &SnapshotAsk,
     rpc: u64,
     write: &mut tokio::io::WriteHalf<crate::base::security::Stream>,
 ) -> Result<(), SnapshotError> {
     let refused = |why: &str| SnapshotError::Refused(why.to_owned());
-    let router = host.router().ok_or_else(|| refused("the node has no such replica"))?;
+    let router = peer_state.router().ok_or_else(|| refused("the node has no such replica"))?;
     let replica = router.replicas().by_id(ask.shard, ask.to);
     let replica = replica.ok_or_else(|| refused("the node has no such replica"))?;
     // On a full disk a flush may never end, and each request would keep a connection. What is on disk may be enough.
@@ -153,7 +156,7 @@ async fn give_snapshot(
 }
 
 async fn take_request(
-    host: &Arc<Host>,
+    peer_state: &Arc<PeerState>,
     frame: &Frame,
     guest: &mut Guest,
     replies: &Replies,
@@ -164,40 +167,42 @@ async fn take_request(
         Ok(request) => request,
         Err(fault) => return refuse_malformed(&fault, replies),
     };
-    let (node, name) = (host.me().node.as_u64(), host.me().name.clone());
+    let (node, name) = (peer_state.me().node.as_u64(), peer_state.me().name.clone());
     match &body {
         PeerBody::RosterAsk(_) => {
-            return replies.send(rpc, RosterReply { node, name, roster: host.roster() });
+            return replies.send(rpc, RosterReply { node, name, roster: peer_state.roster() });
         }
         PeerBody::MeetAsk(_) => {
-            let (met, roster) = (host.met(), host.roster());
+            let (met, roster) = (peer_state.met(), peer_state.roster());
             return replies.send(rpc, MeetReply { node, name, met, roster });
         }
         PeerBody::MapReply(MapReply { map: Some(map) }) => {
             // Not asked for, and not answered: this node may not know the peer.
             return match Map::from_bytes(map.as_slice()) {
-                Ok(map) if map.cluster == host.me().cluster => host.hear(map),
+                Ok(map) if map.cluster == peer_state.me().cluster => peer_state.hear(map),
                 _ => tracing::debug!(peer = %guest.node, "a peer sent a map that is none of this cluster"),
             };
         }
-        PeerBody::MapAsk(ask) if host.router().is_none() => {
-            return replies.send(rpc, newer_map(host, host.heard().as_ref(), guest.node, ask));
+        PeerBody::MapAsk(ask) if peer_state.router().is_none() => {
+            return replies.send(rpc, newer_map(peer_state, peer_state.heard().as_ref(), guest.node, ask));
         }
         PeerBody::JoinAsk(ask) if !guest.is(ask.node, &ask.name) => {
             let refusal = Refusal::definite(ErrorCode::Invalid, "a node joins under its own id and name");
             return replies.refuse(rpc, refusal);
         }
         PeerBody::FoundingAsk(ask) if guest.is(ask.state.node.as_u64(), &ask.state.name) => {
-            return replies.send(rpc, exchange::answer(host, ask));
+            return replies.send(rpc, exchange::answer(peer_state, ask));
         }
-        PeerBody::LivesAsk(ask) => return replies.send(rpc, guest.receive(host.lives(), &ask.lives).await),
-        body if !guest.may_ask(host.lives(), body) => {
+        PeerBody::BootReportAsk(ask) => {
+            return replies.send(rpc, guest.receive(peer_state.boot_records(), &ask.boot_records).await);
+        }
+        body if !guest.may_ask(peer_state.boot_records(), body) => {
             let why = "one of the two data directories is older than what its node has acknowledged";
             return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, why));
         }
         _ => {}
     }
-    let Some(router) = host.router() else {
+    let Some(router) = peer_state.router() else {
         return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, STARTING));
     };
     let replicas = Arc::clone(router.replicas());
@@ -218,7 +223,7 @@ async fn take_request(
         }
         PeerBody::Clock(ask) => {
             let times = replicas.shard_times(&ask.shards);
-            replies.send(rpc, ClockReply { wall_ms: host.env().clock.wall_ms(), times });
+            replies.send(rpc, ClockReply { wall_ms: peer_state.env().clock.wall_ms(), times });
         }
         PeerBody::ForwardCancel(cancel) => forwarded.cancel(rpc, &cancel.ids),
         PeerBody::DigestsAsk(ask) => replies.send(rpc, compare_digests::answer(&replicas, &ask)),
@@ -253,7 +258,7 @@ async fn take_request(
         PeerBody::MapAsk(ask) => {
             let map = &replicas.context().map;
             map.note(guest.node, ask.version);
-            replies.send(rpc, newer_map(host, Some(&map.now()), guest.node, &ask));
+            replies.send(rpc, newer_map(peer_state, Some(&map.now()), guest.node, &ask));
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
         other => {
@@ -266,8 +271,8 @@ async fn take_request(
 
 /// This node's map, if it is newer than the peer's. No member gets the map of a copy. A removed node does: it ends on it,
 /// and would otherwise start the replicas of a group that was recovered without it.
-fn newer_map(host: &Host, own: Option<&Map>, peer: NodeId, ask: &MapAsk) -> MapReply {
-    let is_withheld = |map: &Map| host.lives().may_be_copy() && map.node(peer).is_some();
+fn newer_map(peer_state: &PeerState, own: Option<&Map>, peer: NodeId, ask: &MapAsk) -> MapReply {
+    let is_withheld = |map: &Map| peer_state.boot_records().may_be_copy() && map.node(peer).is_some();
     let newer = own.filter(|map| map.version > ask.version && !is_withheld(map));
     MapReply { map: newer.and_then(|map| map.to_bytes().ok()).map(Into::into) }
 }

@@ -4,7 +4,7 @@
 use crate::base::codec;
 use crate::base::security::Stream;
 use crate::base::types::{SnapshotMeta, Vote};
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::shard::consensus::convert::{ballot, to_log_id, vote};
 use crate::shard::consensus::snapshot::SnapshotData;
 use crate::shard::replica::Replica;
@@ -29,13 +29,13 @@ const EARLIER: Duration = Duration::from_secs(1);
 /// # Errors
 /// When the connection fails; what was received is then discarded.
 pub async fn receive(
-    host: &Host,
+    peer_state: &PeerState,
     open: SnapshotOpen,
     rpc: u64,
     read: &mut ReadHalf<Stream>,
     decoder: &mut Decoder,
 ) -> io::Result<SnapshotReply> {
-    let router = host.router();
+    let router = peer_state.router();
     let replica = router.as_ref().and_then(|router| router.replicas().by_id(open.shard, open.to));
     let (Some(router), Some(replica)) = (router, replica) else {
         return Ok(refused(Ballot::default(), "the node has no such replica"));

@@ -4,7 +4,7 @@ use crate::base::config::NodeConfig;
 use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
 use crate::base::read_permits::ReadPermits;
-use crate::boot_record::Lives;
+use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
 use crate::log_time::clock_file::ClockFile;
 use crate::log_time::readings::Readings;
@@ -39,7 +39,7 @@ pub struct Context {
     /// The health of this node and its peers.
     pub health: Health,
     /// Detects data directories that are not the newest.
-    pub lives: Arc<Lives>,
+    pub boot_records: Arc<BootRecords>,
     /// The founding of the cluster, and whether it has stopped for another one.
     pub founding: Arc<Keeper>,
     /// Replicas that stay stopped because their digests differ.

@@ -1,14 +1,16 @@
 //! Compares the lives of two nodes, which comes first on each connection.
 
 use crate::base::security::Stream;
-use crate::boot_record::{Lives, Standing};
+use crate::boot_record::{BootRecords, Standing};
 use crate::transport::connection::{next_frame, write_out};
 use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_store::log::LogError;
 use hapax_wire::Decoder;
 use hapax_wire::ids::NodeId;
-use hapax_wire::peer::{Lives as Report, LivesAsk, LivesReply, PeerBody, PeerFrame, PeerHello, Refused};
+use hapax_wire::peer::{
+    BootReport as Report, BootReportAsk, BootReportReply, PeerBody, PeerFrame, PeerHello, Refused,
+};
 use std::io;
 
 /// The refusal of a peer that has to wait. Peers compare this text, so it must not change.
@@ -43,12 +45,12 @@ pub enum GreetError {
 /// # Errors
 /// [`GreetError`]: nothing else may be sent.
 pub async fn greet(
-    lives: &Lives,
+    boot_records: &BootRecords,
     peer: NodeId,
     stream: &mut Stream,
     decoder: &mut Decoder,
 ) -> Result<Option<u64>, GreetError> {
-    let body = LivesAsk { lives: lives.report().await? };
+    let body = BootReportAsk { boot_records: boot_records.report().await? };
     let mut out = BytesMut::new();
     let confused = |fault: &dyn std::fmt::Display| GreetError::Refused(fault.to_string());
     (PeerFrame { rpc: 0, body: body.into() }).put(&mut out).map_err(|fault| confused(&fault))?;
@@ -56,7 +58,7 @@ pub async fn greet(
     let frame =
         next_frame(stream, decoder).await?.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
     match PeerFrame::take(&frame).map_err(|fault| confused(&fault))?.body {
-        PeerBody::LivesReply(reply) => match lives.receive(peer, &reply.lives).await {
+        PeerBody::BootReportReply(reply) => match boot_records.receive(peer, &reply.boot_records).await {
             Standing::Newest(life) => Ok(Some(life)),
             Standing::Taken => Err(GreetError::Taken),
             Standing::Lacks => Err(GreetError::Lacks),
@@ -93,23 +95,23 @@ impl Guest {
     }
 
     /// Handles its report of lives, and returns the answer.
-    pub async fn receive(&mut self, lives: &Lives, report: &Report) -> PeerBody {
-        let standing = lives.receive(self.node, report).await;
+    pub async fn receive(&mut self, boot_records: &BootRecords, report: &Report) -> PeerBody {
+        let standing = boot_records.receive(self.node, report).await;
         self.lacks = standing == Standing::Lacks;
         // A node whose record was damaged has yet to learn which life it is in.
         self.life = report.own.first().filter(|own| own.start > 0).map(|own| own.id);
         let refused = |code, text: String| Refused { refusal: Refusal::definite(code, text) }.into();
-        match (standing, lives.report().await) {
+        match (standing, boot_records.report().await) {
             (Standing::Taken, _) => refused(ErrorCode::Unavailable, TAKEN.to_owned()),
             // Also if it lacks something: it finds its own newest life in the reply.
-            (_, Ok(lives)) => LivesReply { lives }.into(),
+            (_, Ok(boot_records)) => BootReportReply { boot_records }.into(),
             (_, Err(error)) => refused(ErrorCode::Unavailable, error.to_string()),
         }
     }
 
     /// Whether it may send this request. Requests that are not part of the consensus are always allowed.
     #[must_use]
-    pub fn may_ask(&self, lives: &Lives, body: &PeerBody) -> bool {
+    pub fn may_ask(&self, boot_records: &BootRecords, body: &PeerBody) -> bool {
         let is_harmless = matches!(
             body,
             PeerBody::Forward(_)
@@ -122,10 +124,12 @@ impl Guest {
                 | PeerBody::JoinAsk(_)
                 | PeerBody::PeerStatusAsk(_)
         );
-        is_harmless || self.is_admitted(lives)
+        is_harmless || self.is_admitted(boot_records)
     }
 
-    fn is_admitted(&self, lives: &Lives) -> bool {
-        !self.lacks && !lives.is_refused() && self.life.is_none_or(|life| lives.is_newest(self.node, life))
+    fn is_admitted(&self, boot_records: &BootRecords) -> bool {
+        !self.lacks
+            && !boot_records.is_refused()
+            && self.life.is_none_or(|life| boot_records.is_newest(self.node, life))
     }
 }

@@ -25,7 +25,7 @@ const BURST: Duration = Duration::from_millis(250);
 const WAIT: Duration = Duration::from_secs(2);
 
 /// The places of one port.
-pub struct Greetings {
+pub struct HandshakeLimit {
     addresses: Mutex<HashMap<IpAddr, Address>>,
     next: Mutex<Instant>,
     /// Closes each greeting, the oldest first.
@@ -39,11 +39,11 @@ struct Address {
 
 /// Counts a connection of an address until it is dropped.
 struct Leaving {
-    greetings: Arc<Greetings>,
+    greetings: Arc<HandshakeLimit>,
     from: IpAddr,
 }
 
-impl Greetings {
+impl HandshakeLimit {
     /// With all places free.
     #[must_use]
     pub fn new() -> Arc<Self> {
@@ -151,14 +151,14 @@ mod tests {
     }
 
     /// A connection that sends nothing until it is closed.
-    fn silent(greetings: &Arc<Greetings>, from: IpAddr) -> tokio::task::JoinHandle<Option<()>> {
+    fn silent(greetings: &Arc<HandshakeLimit>, from: IpAddr) -> tokio::task::JoinHandle<Option<()>> {
         let greetings = Arc::clone(greetings);
         tokio::spawn(async move { greetings.greet(from, silence()).await })
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_address_has_few_places_and_does_not_affect_the_others() {
-        let greetings = Greetings::new();
+        let greetings = HandshakeLimit::new();
         let mut inside: Vec<_> = (0..OF_ONE_ADDRESS).map(|_| silent(&greetings, address(1))).collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
         let greet = async |last| greetings.greet(address(last), async { Some(()) }).await;
@@ -175,7 +175,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn connections_beyond_the_queue_are_closed_at_once() {
-        let greetings = Greetings::new();
+        let greetings = HandshakeLimit::new();
         let waiting: Vec<_> =
             (0..OF_ONE_ADDRESS + WAITING_OF_ONE_ADDRESS).map(|_| silent(&greetings, address(1))).collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
@@ -187,7 +187,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn silent_connections_give_way_to_one_that_sends_something() {
-        let greetings = Greetings::new();
+        let greetings = HandshakeLimit::new();
         let all: Vec<_> = (0..=255).map(|last| silent(&greetings, address(last))).collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
         assert!(all.iter().all(|one| !one.is_finished()));
@@ -200,7 +200,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn more_than_a_burst_is_paced() {
-        let (greetings, begun) = (Greetings::new(), Instant::now());
+        let (greetings, begun) = (HandshakeLimit::new(), Instant::now());
         for last in (0..=255).chain(0..=255) {
             greetings.greet(address(last), async { Some(()) }).await;
         }
@@ -210,7 +210,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_flood_leaves_no_debt_behind() {
-        let (greetings, local) = (Greetings::new(), IpAddr::from([127, 0, 0, 1]));
+        let (greetings, local) = (HandshakeLimit::new(), IpAddr::from([127, 0, 0, 1]));
         let flood: Vec<_> = (0..20_000).map(|_| silent(&greetings, local)).collect();
         tokio::time::sleep(WAIT).await;
         assert_eq!(greetings.greet(address(1), async { Some(()) }).await, Some(()));

@@ -5,7 +5,7 @@
 //! connection breaks, every unanswered request fails: no caller waits for a reply that cannot come.
 
 use crate::base::security::Stream;
-use crate::boot_record::Lives;
+use crate::boot_record::BootRecords;
 use crate::transport::boot_check::{GreetError, greet};
 use crate::transport::bundle::{Bundle, Waiter};
 use crate::transport::connection::{HandshakeError, Introduction, dial, next_frame, write_out};
@@ -133,7 +133,7 @@ impl PeerLink {
         peer: NodeId,
         (addr, configured): (String, Option<String>),
         me: Introduction,
-        (lives, map): (Arc<Lives>, SharedMap),
+        (boot_records, map): (Arc<BootRecords>, SharedMap),
         queued_bytes_max: usize,
         connect: Duration,
     ) -> (Arc<Self>, impl Future<Output = ()> + Send) {
@@ -153,7 +153,7 @@ impl PeerLink {
             configured,
             reached_at: Arc::clone(&reached_at),
             me,
-            lives,
+            boot_records,
             map,
             connect,
             up: Arc::clone(&up),
@@ -357,7 +357,7 @@ struct LinkTask {
     configured: Option<String>,
     reached_at: Arc<Mutex<String>>,
     me: Introduction,
-    lives: Arc<Lives>,
+    boot_records: Arc<BootRecords>,
     map: SharedMap,
     connect: Duration,
     up: Arc<AtomicBool>,
@@ -388,9 +388,9 @@ impl LinkTask {
                         *self.reached_at.lock() = addr;
                         self.refuses_version.store(false, Ordering::Relaxed);
                         self.knows_lives.store(life.is_some(), Ordering::Relaxed);
-                        self.lives.set_connected(self.peer, life);
+                        self.boot_records.set_connected(self.peer, life);
                         let served = self.serve(stream, decoder, &mut outgoing, &mut rpc).await;
-                        self.lives.set_connected(self.peer, None);
+                        self.boot_records.set_connected(self.peer, None);
                         if served.is_none() { return }
                     }
                     Err(error) => {
@@ -430,7 +430,7 @@ impl LinkTask {
     /// The address to dial: in turn the one that the peer has moved to, the map's, the configured one, and the one that
     /// was suggested. When all nodes move at once, only their configurations know.
     fn addr(&self, attempt: usize) -> String {
-        let moved = self.lives.moved(self.peer).map(|moved| moved.peer);
+        let moved = self.boot_records.moved(self.peer).map(|moved| moved.peer);
         let mut known: Vec<String> =
             moved.into_iter().chain([self.addr.clone()]).chain(self.configured.clone()).collect();
         known.extend(self.whereabouts.suggested().filter(|addr| !known.contains(addr)));
@@ -441,10 +441,10 @@ impl LinkTask {
     async fn connect(&self, addr: &str) -> Result<(Stream, Decoder, Option<u64>), ConnectError> {
         let dialled = dial(addr, &self.me, Channel::Control, self.connect).await;
         let (mut stream, mut decoder, welcome) =
-            dialled.inspect_err(|_| self.lives.set_unreachable(self.peer))?;
+            dialled.inspect_err(|_| self.boot_records.set_unreachable(self.peer))?;
         let found = NodeId::from_u64(welcome.node);
         if found != self.peer {
-            self.lives.set_unreachable(self.peer);
+            self.boot_records.set_unreachable(self.peer);
             self.tell(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
@@ -452,14 +452,15 @@ impl LinkTask {
         spoken
             .agree(Versions { min: welcome.version, max: welcome.version })
             .map_err(HandshakeError::Stranger)?;
-        let greeted = timeout(self.connect, greet(&self.lives, self.peer, &mut stream, &mut decoder)).await;
+        let greeted =
+            timeout(self.connect, greet(&self.boot_records, self.peer, &mut stream, &mut decoder)).await;
         match greeted {
-            Ok(Err(GreetError::Displaced)) => self.lives.set_displaced(self.peer, true),
+            Ok(Err(GreetError::Displaced)) => self.boot_records.set_displaced(self.peer, true),
             // The peer has accepted this process, whatever this one makes of the peer.
             Ok(Ok(_) | Err(GreetError::Taken | GreetError::Lacks)) => {
-                self.lives.set_displaced(self.peer, false)
+                self.boot_records.set_displaced(self.peer, false)
             }
-            Ok(Err(_)) | Err(_) => self.lives.set_unreachable(self.peer),
+            Ok(Err(_)) | Err(_) => self.boot_records.set_unreachable(self.peer),
         }
         let life = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
@@ -473,7 +474,7 @@ impl LinkTask {
     /// Sends the map unasked. A node that answers in another one's place may have lost its disk, and be about to found a cluster
     /// beside the one that there is. A process that may be a copy sends nothing: its map may never have been published.
     async fn tell(&self, stream: &mut Stream, version: u16) {
-        if self.lives.may_be_copy() {
+        if self.boot_records.may_be_copy() {
             return;
         }
         let map = self.map.read().as_ref().and_then(|map| map.to_bytes().ok());
@@ -517,12 +518,12 @@ impl LinkTask {
         let (read, write) = tokio::io::split(stream);
         self.knows_follows.store(true, Ordering::Relaxed);
         self.up.store(true, Ordering::Release);
-        let mut refused = self.lives.refused();
+        let mut refused = self.boot_records.refused();
         let ended = tokio::select! {
             () = self.me.security.until_refused(peer) => Some(Err(io::ErrorKind::PermissionDenied.into())),
             result = self.read_replies(read, decoder, &waiting) => Some(result),
             result = self.write_requests(write, outgoing, &waiting, rpc) => result,
-            // This node must not send anything more: see `lives`.
+            // This node must not send anything more: see `boot_records`.
             () = refused.wait() => None,
         };
         self.whereabouts.note_seen();

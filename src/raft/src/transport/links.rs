@@ -1,7 +1,7 @@
 //! The links to all peers of a node.
 
 use crate::base::config::{NodeConfig, PeerConfig};
-use crate::boot_record::Lives;
+use crate::boot_record::BootRecords;
 use crate::transport::connection::Introduction;
 use crate::transport::link::PeerLink;
 use crate::transport::transfers::Transfers;
@@ -20,7 +20,7 @@ pub struct Links {
     nodes: RwLock<BTreeMap<NodeId, Known>>,
     configured: Vec<PeerConfig>,
     me: Introduction,
-    lives: Arc<Lives>,
+    boot_records: Arc<BootRecords>,
     /// The map that the links follow.
     map: Arc<RwLock<Option<Arc<Map>>>>,
     queue_bytes: usize,
@@ -40,12 +40,12 @@ struct Known {
 impl Links {
     /// For a node that knows no others yet.
     #[must_use]
-    pub fn new(config: &NodeConfig, lives: &Arc<Lives>) -> Arc<Self> {
+    pub fn new(config: &NodeConfig, boot_records: &Arc<BootRecords>) -> Arc<Self> {
         Arc::new(Self {
             nodes: RwLock::default(),
             configured: config.peers.clone(),
             me: Introduction::of(config),
-            lives: Arc::clone(lives),
+            boot_records: Arc::clone(boot_records),
             map: Arc::default(),
             transfers: Arc::default(),
             queue_bytes: config.limits.peer_queue_bytes,
@@ -57,7 +57,7 @@ impl Links {
     /// From now on these are the nodes of the cluster. Where the map has no address of one, the configuration has. Links to
     /// others end once the messages under way are answered.
     pub fn follow(&self, map: &Map) {
-        self.lives.set_nodes(map.nodes.iter().map(|node| node.id));
+        self.boot_records.set_nodes(map.nodes.iter().map(|node| node.id));
         *self.map.write() = Some(Arc::new(map.clone()));
         self.transfers.set_limit(map.settings.snapshot_bytes_per_s);
         let mut known = self.nodes.write();
@@ -103,13 +103,13 @@ impl Links {
     }
 
     fn link(&self, node: NodeId, config: &PeerConfig) -> Arc<PeerLink> {
-        let (me, lives) = (self.me.clone(), Arc::clone(&self.lives));
+        let (me, boot_records) = (self.me.clone(), Arc::clone(&self.boot_records));
         let addr = config.peer_addr.clone();
         let configured =
             self.configured(&config.name).map(|peer| peer.peer_addr.clone()).filter(|it| *it != addr);
         let map = Arc::clone(&self.map);
         let (link, task) =
-            PeerLink::new(node, (addr, configured), me, (lives, map), self.queue_bytes, self.connect);
+            PeerLink::new(node, (addr, configured), me, (boot_records, map), self.queue_bytes, self.connect);
         hapax_host::task::spawn(task);
         link
     }
@@ -185,7 +185,7 @@ impl Links {
         if let Some(own) = self.configured(&self.me.name).filter(|_| node == self.me.node) {
             return Some(own.client_addr.clone());
         }
-        let moved = self.lives.moved(node).map(|moved| moved.client);
+        let moved = self.boot_records.moved(node).map(|moved| moved.client);
         moved.or_else(|| self.config_of(node).map(|config| config.client_addr))
     }
 

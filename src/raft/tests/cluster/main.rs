@@ -7,6 +7,7 @@
 )]
 
 mod asks;
+mod boot_records;
 mod chaos;
 mod clock;
 mod cold;
@@ -22,7 +23,6 @@ mod hostile;
 mod leaders;
 mod leading;
 mod leases;
-mod lives;
 mod membership;
 mod moves;
 mod node;

@@ -6,7 +6,7 @@ use hapax_host::net::TcpListener;
 use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
 use hapax_raft::base::layout::Layout;
 use hapax_raft::base::observe::{Anomaly, Observer};
-use hapax_raft::boot_record::Lives;
+use hapax_raft::boot_record::BootRecords;
 use hapax_raft::cluster::formation;
 use hapax_raft::inbound::acceptor::PeerAcceptor;
 use hapax_raft::node::{Node, Stored};
@@ -211,11 +211,11 @@ async fn open(
         std::thread::spawn(move || drop(record_writer.run_blocking(move || real.clock.boot_ms()))),
     ];
     let recalled = formation::recall(&config, &*disk, &dir, &log).unwrap();
-    let lives = Lives::open(&config, &env, &log).unwrap();
-    let acceptor = PeerAcceptor::start(listener, &config, env.clone(), lives);
+    let boot_records = BootRecords::open(&config, &env, &log).unwrap();
+    let acceptor = PeerAcceptor::start(listener, &config, env.clone(), boot_records);
     let shards = plan.shards;
     let place = move |nodes: &[(NodeId, String)]| place(nodes, shards);
-    let form = formation::form(acceptor.host(), &config, &*disk, &dir, recalled, &place, &|_| ());
+    let form = formation::form(acceptor.peer_state(), &config, &*disk, &dir, recalled, &place, &|_| ());
     let layout = tokio::time::timeout(Duration::from_secs(30), form).await.unwrap().unwrap();
     let stored = Stored { log: log.clone(), records: records.clone(), disk, dir: &dir };
     let node = Node::start(config, env, layout, stored, acceptor, observer).unwrap();

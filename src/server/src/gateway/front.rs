@@ -5,7 +5,7 @@ use super::hops::{self, KEY};
 use super::metrics::GatewayMetrics;
 use super::proxy::Proxy;
 use super::routes::{Routes, methods_of};
-use super::serve::Place;
+use super::serve::ConnectionSlot;
 use anyhow::Context as _;
 use axum::body::Bytes;
 use axum::http::header::{CONTENT_TYPE, EXPECT, ORIGIN};
@@ -55,14 +55,18 @@ impl Front {
         })
     }
 
-    pub(super) async fn answer(&self, request: Request<Incoming>, place: Arc<Place>) -> Response<Body> {
+    pub(super) async fn answer(
+        &self,
+        request: Request<Incoming>,
+        place: Arc<ConnectionSlot>,
+    ) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let mut answer = self.dispatch(request, place).await;
         self.origins.allow(origin.as_ref(), &mut answer);
         answer
     }
 
-    async fn dispatch(&self, mut request: Request<Incoming>, place: Arc<Place>) -> Response<Body> {
+    async fn dispatch(&self, mut request: Request<Incoming>, place: Arc<ConnectionSlot>) -> Response<Body> {
         let client_side = hyper::upgrade::on(&mut request);
         let (mut parts, body) = request.into_parts();
         let wishes = match hops::take(&mut parts) {

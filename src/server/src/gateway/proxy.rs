@@ -5,7 +5,7 @@
 
 use super::body_timeout::Moving;
 use super::hops::{self, OUTCOME, TOKEN, Wishes};
-use super::serve::Place;
+use super::serve::ConnectionSlot;
 use axum::http::header::{CONNECTION, EXPECT, UPGRADE};
 use axum::http::uri::{Authority, PathAndQuery, Scheme};
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri, Version};
@@ -56,7 +56,7 @@ impl Proxy {
         mut request: Request<Body>,
         wishes: &Wishes,
         client_side: OnUpgrade,
-        place: Arc<Place>,
+        place: Arc<ConnectionSlot>,
     ) -> Response<Body> {
         wishes.put(request.headers_mut());
         let request = request.map(|body| Body::new(Moving::new(body)));
@@ -147,7 +147,7 @@ fn stating(outcome: &'static str, problem: Problem) -> Response<Body> {
 }
 
 /// Copies data in both directions until both sides have ended.
-async fn tunnel(client_side: OnUpgrade, backend_side: OnUpgrade, place: Arc<Place>) {
+async fn tunnel(client_side: OnUpgrade, backend_side: OnUpgrade, place: Arc<ConnectionSlot>) {
     let ended = match tokio::try_join!(client_side, backend_side) {
         Ok((client, backend)) => {
             tokio::io::copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(backend))

@@ -35,12 +35,12 @@ const FIRST_WITHIN: Duration = Duration::from_secs(1);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The slot of one connection.
-pub(super) struct Place {
+pub(super) struct ConnectionSlot {
     open: IntGauge,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.open.dec();
     }
@@ -68,7 +68,7 @@ pub(super) async fn accept(
             Some(Ok((permit, stream))) => {
                 let open = front.metrics.connections("client");
                 open.inc();
-                let place = Arc::new(Place { open, _permit: permit });
+                let place = Arc::new(ConnectionSlot { open, _permit: permit });
                 hapax_host::task::spawn(serve(stream, Arc::clone(&front), place, stopped.clone()));
             }
             Some(Err(error)) => {
@@ -95,7 +95,12 @@ async fn place(places: &Arc<Semaphore>, front: &Front) -> Option<OwnedSemaphoreP
 }
 
 /// Serves one connection until it ends.
-async fn serve(stream: TcpStream, front: Arc<Front>, place: Arc<Place>, mut stopped: watch::Receiver<bool>) {
+async fn serve(
+    stream: TcpStream,
+    front: Arc<Front>,
+    place: Arc<ConnectionSlot>,
+    mut stopped: watch::Receiver<bool>,
+) {
     if let Err(error) = prepare(&stream) {
         tracing::debug!(%error, "a connection was gone before its first request");
         return;

@@ -11,7 +11,7 @@ use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::base::config::NodeConfig;
 use hapax_raft::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
-use hapax_raft::cluster::peer_state::Host;
+use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::Node;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
@@ -57,27 +57,29 @@ impl Front {
     }
 
     async fn carry_out(&self, request: &InitRequest) -> Result<InitReply, Refusal> {
-        let host = self.health.host().ok_or_else(|| self.not_yet())?;
+        let peer_state = self.health.peer_state().ok_or_else(|| self.not_yet())?;
         match request {
             InitRequest::Identify => return Ok(InitReply::Identity(self.identity())),
             InitRequest::Report | InitRequest::Survey => {}
-            InitRequest::Found(founders) => host.founding().set_permit(founders.clone()),
+            InitRequest::Found(founders) => peer_state.founding().set_permit(founders.clone()),
             InitRequest::Keep(winner) | InitRequest::Yield(winner) => {
-                let chosen = host.founding().choose(winner, matches!(request, InitRequest::Keep(_)));
+                let chosen = peer_state.founding().choose(winner, matches!(request, InitRequest::Keep(_)));
                 let late = Refusal::indefinite(ErrorCode::Unavailable, "the choice is not on disk yet");
                 timeout(CHOICE_TIMEOUT, chosen).await.unwrap_or(Err(late))?;
             }
         }
-        self.report(&host, *request == InitRequest::Survey).await.map(|it| InitReply::Report(Box::new(it)))
+        self.report(&peer_state, *request == InitRequest::Survey)
+            .await
+            .map(|it| InitReply::Report(Box::new(it)))
     }
 
-    async fn report(&self, host: &Host, asks_peers: bool) -> Result<Report, Refusal> {
+    async fn report(&self, peer_state: &PeerState, asks_peers: bool) -> Result<Report, Refusal> {
         let map = self.running.get().map(|(node, _)| node.map());
         let (mut peers, mut silent) = (Vec::new(), Vec::new());
         if asks_peers {
-            let known = map.as_deref().cloned().or_else(|| host.heard());
-            let addrs = exchange::addresses(host, &self.config, known.as_ref());
-            for (addr, answer) in exchange::ask_all(host, addrs, ANSWER_TIMEOUT).await {
+            let known = map.as_deref().cloned().or_else(|| peer_state.heard());
+            let addrs = exchange::addresses(peer_state, &self.config, known.as_ref());
+            for (addr, answer) in exchange::ask_all(peer_state, addrs, ANSWER_TIMEOUT).await {
                 match answer {
                     Ok(peer) => peers.push(peer),
                     Err(why) => silent.push((self.describe(addr), why)),
@@ -86,7 +88,7 @@ impl Front {
         }
         Ok(Report {
             cluster: self.config.cluster,
-            state: exchange::state(host).ok_or_else(|| self.not_yet())?,
+            state: exchange::state(peer_state).ok_or_else(|| self.not_yet())?,
             protocol_version: self.config.protocol_version,
             level: map.map_or(0, |map| map.level),
             not_ready: self.health.not_ready().into_iter().take(REASONS_MAX).collect(),

@@ -8,7 +8,7 @@ use crate::security::SecurityDir;
 use crate::service::{NodeService, Service};
 use crate::telemetry::metrics::{Families, Kind};
 use hapax_raft::cluster::founding::advice::advice;
-use hapax_raft::cluster::peer_state::Host;
+use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::{Node, Readiness};
 use hapax_store::disk::Disk;
 use hapax_wire::ids::NodeId;
@@ -37,7 +37,7 @@ pub(super) struct NodeHealth {
     /// Whether it is deliberately open to everyone.
     is_open: bool,
     audit: OnceLock<Arc<Audit>>,
-    host: OnceLock<Weak<Host>>,
+    peer_state: OnceLock<Weak<PeerState>>,
 }
 
 impl NodeHealth {
@@ -56,7 +56,7 @@ impl NodeHealth {
             security,
             is_open: config.security.open,
             audit: OnceLock::new(),
-            host: OnceLock::new(),
+            peer_state: OnceLock::new(),
         })
     }
 
@@ -72,18 +72,19 @@ impl NodeHealth {
     }
 
     /// Sets the state that the node shares with its peers.
-    pub(super) fn set_host(&self, host: &Arc<Host>) {
-        self.host.get_or_init(|| Arc::downgrade(host));
+    pub(super) fn set_host(&self, peer_state: &Arc<PeerState>) {
+        self.peer_state.get_or_init(|| Arc::downgrade(peer_state));
     }
 
     /// That state, once the peer port is open.
-    pub(super) fn host(&self) -> Option<Arc<Host>> {
-        self.host.get()?.upgrade()
+    pub(super) fn peer_state(&self) -> Option<Arc<PeerState>> {
+        self.peer_state.get()?.upgrade()
     }
 
     /// What is wrong with the node although it may be ready.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.host().map(|host| host.founding().rivals()).unwrap_or_default();
+        let mut warnings =
+            self.peer_state().map(|peer_state| peer_state.founding().rivals()).unwrap_or_default();
         let rejected = self.security.as_ref().and_then(|security| security.failure());
         warnings.extend(rejected.map(|why| {
             format!("its security directory was rejected, and the previous one is in force: {why}")

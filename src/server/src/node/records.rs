@@ -52,7 +52,7 @@ pub(super) async fn open(
     node: NodeId,
     (health, security): (&NodeHealth, &Arc<Security>),
 ) -> anyhow::Result<Opened> {
-    let place = Place::of(config, world, log);
+    let place = StoreLocation::of(config, world, log);
     let (peers, is_only_copy) = others(config, world, node, security)?;
     let mut was_damaged = place.ends_the_process()? && is_had_elsewhere(&peers, log).await;
     if was_damaged {
@@ -107,13 +107,13 @@ fn others(
 }
 
 /// The location and configuration of the record store.
-struct Place<'a> {
+struct StoreLocation<'a> {
     world: &'a World,
     dir: PathBuf,
     config: RecordConfig,
 }
 
-impl<'a> Place<'a> {
+impl<'a> StoreLocation<'a> {
     fn of(config: &Config, world: &'a World, log: &Log) -> Self {
         let kind = world.engine.clone().unwrap_or(match config.storage.engine {
             Engine::Fjall => EngineKind::Fjall,
@@ -226,7 +226,7 @@ async fn is_had_elsewhere(peers: &NodeConfig, log: &Log) -> bool {
 
 /// Returns once other nodes can supply everything that only the damaged store has.
 async fn until_replaceable(
-    place: &Place<'_>,
+    place: &StoreLocation<'_>,
     peers: &NodeConfig,
     wanted: &[(GroupId, LogPosition)],
     error: &StoreError,

@@ -20,7 +20,7 @@ use hapax_host::stop::StopFlag;
 use hapax_raft::base::config::NodeConfig;
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::security::Security;
-use hapax_raft::boot_record::Lives;
+use hapax_raft::boot_record::BootRecords;
 use hapax_raft::cluster::formation::{self, Progress};
 use hapax_raft::cluster::map_follow;
 use hapax_raft::inbound::acceptor::PeerAcceptor;
@@ -150,7 +150,7 @@ impl Running {
         if in_flight > 0 {
             tracing::warn!(calls = in_flight, "left these calls unanswered");
         }
-        let refusal = node.context().lives.refusal();
+        let refusal = node.context().boot_records.refusal();
         node.shutdown().await;
         tokio::join!(port.close(GOODBYE), api.close(GOODBYE));
         health.stopped();
@@ -174,10 +174,10 @@ impl Running {
 /// a restart does no harm. A copy that only waits for the original is not ended: at each start it would serve the shards whose
 /// only voter it has, until a peer answers.
 async fn stop_once_refused(context: Arc<Context>, stop: StopFlag) {
-    context.lives.refused().wait().await;
+    context.boot_records.refused().wait().await;
     loop {
         tokio::time::sleep(Duration::from_millis(context.config.timing.refused_ms)).await;
-        if context.lives.save().await.is_ok() {
+        if context.boot_records.save().await.is_ok() {
             return stop.raise();
         }
     }
@@ -218,9 +218,9 @@ async fn join(
     // Must happen before anything is written to the log, and before a peer is accepted.
     let recalled = formation::recall(told, disk, storage.dir.path(), &storage.log);
     let recalled = recalled.context("node.data_dir")?;
-    let lives = Lives::open(told, &world.env, &storage.log).context("node.data_dir")?;
-    let acceptor = PeerAcceptor::start(listener, told, world.env.clone(), lives);
-    health.set_host(acceptor.host());
+    let boot_records = BootRecords::open(told, &world.env, &storage.log).context("node.data_dir")?;
+    let acceptor = PeerAcceptor::start(listener, told, world.env.clone(), boot_records);
+    health.set_host(acceptor.peer_state());
     let formed = tokio::select! {
         formed = form(config, told, &acceptor, disk, storage, recalled, health) => formed.map(Some),
         () = stop.raised() => Ok(None),
@@ -261,7 +261,7 @@ async fn form(
     health.starting("connecting to the other nodes".to_owned());
     let dir = storage.dir.path();
     let formed =
-        formation::form(acceptor.host(), told, disk, dir, recalled.clone(), &place, &progress).await?;
+        formation::form(acceptor.peer_state(), told, disk, dir, recalled.clone(), &place, &progress).await?;
     if let Some(before) = &recalled {
         map_follow::create_logs(&storage.log, told.node, &formed, before);
     }

@@ -12,7 +12,7 @@ use hapax_host::stop::StopFlag;
 use hapax_raft::cluster::map_edit::EditError;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, SettingsUpdate};
-use hapax_wire::peer::{KnownLife, Life, Lives};
+use hapax_wire::peer::{BootRecord, BootReport, KnownBootRecord};
 use std::path::Path;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -255,9 +255,12 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
         if is_first {
             // A peer reports a later start of this node.
             let context = running.node().context();
-            let life = Life { start: 9, ..Life::default() };
-            let known = vec![KnownLife { node: context.config.node.as_u64(), life }];
-            context.lives.receive(NodeId::from_u64(7 << 20), &Lives { known, ..Lives::default() }).await;
+            let life = BootRecord { start: 9, ..BootRecord::default() };
+            let known = vec![KnownBootRecord { node: context.config.node.as_u64(), life }];
+            context
+                .boot_records
+                .receive(NodeId::from_u64(7 << 20), &BootReport { known, ..BootReport::default() })
+                .await;
         }
         tokio::time::timeout(Duration::from_secs(30), stop.raised()).await.expect("it stops itself");
         let text = format!("{:#}", running.stop().await.unwrap_err());

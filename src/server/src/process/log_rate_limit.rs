@@ -19,19 +19,19 @@ const SPAN: Duration = Duration::from_secs(10);
 
 /// A filter that counts.
 pub(super) struct Sparing<F> {
-    places: Mutex<HashMap<Identifier, Place>>,
+    places: Mutex<HashMap<Identifier, LogSite>>,
     /// Called with the place whose lines were omitted, and their number.
     tell: F,
 }
 
 /// The lines logged by one place.
 #[derive(Debug)]
-struct Place {
+struct LogSite {
     since: Instant,
     lines: u32,
 }
 
-impl Place {
+impl LogSite {
     fn new(since: Instant) -> Self {
         Self { since, lines: 0 }
     }
@@ -67,7 +67,7 @@ impl<S: Subscriber, F: Fn(&Metadata<'_>, u32) + 'static> Filter<S> for Sparing<F
         let (metadata, now) = (event.metadata(), Instant::now());
         let mut places = self.places.lock();
         let (is_taken, left_out) =
-            places.entry(metadata.callsite()).or_insert_with(|| Place::new(now)).take(now);
+            places.entry(metadata.callsite()).or_insert_with(|| LogSite::new(now)).take(now);
         drop(places);
         if left_out > 0 {
             (self.tell)(metadata, left_out);
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn what_is_left_out_is_counted_with_the_next_line() {
         let begun = Instant::now();
-        let mut place = Place::new(begun);
+        let mut place = LogSite::new(begun);
         assert!((0..LINES).all(|_| place.take(begun) == (true, 0)));
         assert!((0..9).all(|_| place.take(begun + SPAN / 2) == (false, 0)));
         assert_eq!(place.take(begun + SPAN), (true, 9));

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::format::{
-    self, FLAG_NONE, FLAG_REWRITTEN, Judged, Kind, Place, Previous, RecordHeader, Seeds, WriteHeader,
+    self, FLAG_NONE, FLAG_REWRITTEN, Judged, Kind, Previous, RecordHeader, Seeds, SegmentPosition,
+    WriteHeader,
 };
 use super::group::Group;
 use super::queue::Op;
@@ -43,7 +44,7 @@ pub(super) struct Records {
 pub(super) struct Outline {
     /// The length of the write: see [`Records::write_bytes`].
     pub(super) bytes: usize,
-    pub(super) synced_end: Place,
+    pub(super) synced_end: SegmentPosition,
     pub(super) first_segment: u64,
     pub(super) previous: Option<Previous>,
 }
@@ -117,7 +118,7 @@ impl Records {
     }
 
     pub(super) fn push_judged(&mut self, judged: Judged) {
-        let Place { segment: term, offset: index } = judged.up_to;
+        let SegmentPosition { segment: term, offset: index } = judged.up_to;
         let (seq, body) = (0, Bytes::new());
         self.push(Record { kind: Kind::Judged, flags: 0, group: None, term, index, seq, body });
     }

@@ -86,7 +86,7 @@ impl Seeds {
 
 /// A position in the log. Offsets increase within a segment, ids from segment to segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct SegmentPosition {
     pub(super) segment: u64,
     pub(super) offset: u64,
 }
@@ -126,7 +126,7 @@ pub(super) const FLAG_REWRITTEN: u16 = 2;
 pub(super) struct Judged {
     /// All groups known at this position have quarantine records. Groups created later have no records before it, so
     /// such damage does not affect them.
-    pub(super) up_to: Place,
+    pub(super) up_to: SegmentPosition,
 }
 
 impl Kind {
@@ -249,7 +249,7 @@ impl RecordHeader {
 pub(super) struct WriteHeader {
     /// The end of the last synced write. A write starts only after the previous one is synced, so everything before
     /// this position was durable.
-    pub(super) synced_end: Place,
+    pub(super) synced_end: SegmentPosition,
     /// Segments below this one are no longer needed.
     pub(super) first_segment: u64,
     /// The length of the whole write: write header, records and padding.
@@ -318,7 +318,7 @@ impl WriteHeader {
         if bytes.len() < WRITE_HEADER_BODY_BYTES {
             return None;
         }
-        let synced_end = Place { segment: bytes.get_u64_le(), offset: bytes.get_u64_le() };
+        let synced_end = SegmentPosition { segment: bytes.get_u64_le(), offset: bytes.get_u64_le() };
         let first_segment = bytes.get_u64_le();
         let (write_bytes, records) = (bytes.get_u32_le(), bytes.get_u32_le());
         let (groups_len, previous_len) = (bytes.get_u32_le() as usize, bytes.get_u32_le() as usize);
@@ -342,7 +342,7 @@ pub(super) struct SegmentHeader {
     pub(super) block_bytes: u32,
     pub(super) segment_bytes: u64,
     /// The previous segment and the end of its last synced write; zeros for the first segment of a log.
-    pub(super) previous_end: Place,
+    pub(super) previous_end: SegmentPosition,
     /// `None` in version 1.
     pub(super) nonce: Option<Nonce>,
 }
@@ -411,7 +411,7 @@ impl SegmentHeader {
         let version = rest.get_u32_le();
         let block_bytes = rest.get_u32_le();
         let found = rest.get_u64_le();
-        let previous_end = Place { segment: rest.get_u64_le(), offset: rest.get_u64_le() };
+        let previous_end = SegmentPosition { segment: rest.get_u64_le(), offset: rest.get_u64_le() };
         let segment_bytes = rest.get_u64_le();
         if found != segment {
             return Err(HeaderError::Damaged);
@@ -473,7 +473,7 @@ mod tests {
     #[test]
     fn the_bytes_of_a_mark_are_frozen() {
         let write_header = WriteHeader {
-            synced_end: Place { segment: 6, offset: 8192 },
+            synced_end: SegmentPosition { segment: 6, offset: 8192 },
             first_segment: 2,
             write_bytes: 4096,
             records: 1,
@@ -494,7 +494,7 @@ mod tests {
 
     #[test]
     fn the_bytes_of_a_segment_header_are_frozen() {
-        let previous_end = Place { segment: 6, offset: 8192 };
+        let previous_end = SegmentPosition { segment: 6, offset: 8192 };
         let old =
             SegmentHeader { segment: 7, block_bytes: 512, segment_bytes: 65536, previous_end, nonce: None };
         let bytes = old.encode();
@@ -519,7 +519,7 @@ mod tests {
 
     #[test]
     fn either_copy_of_a_segment_header_is_enough() {
-        let previous_end = Place { segment: 6, offset: 8192 };
+        let previous_end = SegmentPosition { segment: 6, offset: 8192 };
         let nonce = Some(NONCE);
         let header =
             SegmentHeader { segment: 7, block_bytes: 4096, segment_bytes: 65536, previous_end, nonce };

@@ -260,7 +260,7 @@ fn restore(shared: &Arc<Shared>, mut pool: Pool, recovered: Recovered) -> Result
 fn judge(
     shared: &Arc<Shared>,
     damages: &[scan::Damage],
-    end: format::Place,
+    end: format::SegmentPosition,
     replay: &mut replay::Replay,
 ) -> Result<(), LogError> {
     let before = replay.judged.as_ref().map(|judged| judged.value);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::disk::{Disk, DiskFile, OpenMode};
 
 use super::error::LogError;
-use super::format::{Place, Previous};
+use super::format::{Previous, SegmentPosition};
 use super::opened::{Opened, SEGMENT_BYTES_MAX};
 use super::replay::Replay;
 use super::scan::{self, Affected, Damage, Ending, Scan, scan};
@@ -39,7 +39,7 @@ pub(super) struct Recovered {
 #[derive(Clone, Debug, Default)]
 pub(super) struct End {
     /// The end of the last accepted write.
-    pub(super) place: Place,
+    pub(super) place: SegmentPosition,
     /// The last accepted write.
     pub(super) previous: Option<Previous>,
     /// Whether that write has records, so that nothing records its end yet.
@@ -75,7 +75,7 @@ pub(super) fn recover(disk: &dyn Disk, dir: &Path, refuse_unreadable: bool) -> R
         newest.scan.writes.iter().map(|write| write.write_header.first_segment).max().unwrap_or(0);
     let segments = logs.split_off(logs.partition_point(|segment| segment.id < first_segment));
     if first_segment > 0 && segments.first().map(|segment| segment.id) != Some(first_segment) {
-        reader.missing(Place { segment: first_segment, offset: 0 });
+        reader.missing(SegmentPosition { segment: first_segment, offset: 0 });
     }
     let empty = newest.empty.clone();
     let (segments, end) = reader.read_all(segments, newest)?;
@@ -113,7 +113,7 @@ struct Newest {
     /// Ids of newer segments whose only write was discarded: they were being created when power failed.
     empty: Vec<u64>,
     /// The last position known to have been synced.
-    synced_end: Place,
+    synced_end: SegmentPosition,
     /// Whether a crash tore the header off an otherwise complete first write.
     lacks_header: bool,
 }
@@ -147,7 +147,7 @@ impl Reader<'_> {
             newest.synced_end = newest.synced_end.max(found.synced_end());
             if found.is_lost {
                 // Nothing shows how far it was synced. The next segment will record this position as its end.
-                let end = Place { segment: segment.id, offset: (bytes.len() as u64).max(1) };
+                let end = SegmentPosition { segment: segment.id, offset: (bytes.len() as u64).max(1) };
                 newest.synced_end = newest.synced_end.max(end);
             }
             let (synced, torn): (Vec<_>, Vec<_>) =
@@ -167,7 +167,7 @@ impl Reader<'_> {
         Ok((logs, newest))
     }
 
-    fn missing(&mut self, at: Place) {
+    fn missing(&mut self, at: SegmentPosition) {
         self.damages.push(Damage { at, affected: Affected::All, what: "missing segment" });
     }
 
@@ -198,7 +198,7 @@ impl Reader<'_> {
     }
 
     /// What a segment's start says about its predecessor: its end and its last write.
-    fn previous_of(&self, segment: &Opened) -> Result<Option<(Place, Option<Previous>)>, LogError> {
+    fn previous_of(&self, segment: &Opened) -> Result<Option<(SegmentPosition, Option<Previous>)>, LogError> {
         let may_be_old = segment.id < self.new_from;
         let end_and_last = |scan: Scan| scan.previous_end().zip(Some(scan.previous_write()));
         let head = scan(segment.id, &segment.read(HEAD_BYTES, self.refuse_unreadable)?, None, may_be_old)?;
@@ -216,12 +216,12 @@ impl Reader<'_> {
         &mut self,
         id: u64,
         next: u64,
-        previous: Option<(Place, Option<Previous>)>,
+        previous: Option<(SegmentPosition, Option<Previous>)>,
     ) -> Option<Ending> {
         match previous {
             Some((end, last)) if end.segment == id => Some(Ending { offset: end.offset, last }),
             _ => {
-                self.missing(Place { segment: next, offset: 0 });
+                self.missing(SegmentPosition { segment: next, offset: 0 });
                 None
             }
         }
@@ -254,7 +254,7 @@ impl Reader<'_> {
         self.disk.sync_dir(self.dir).map_err(LogError::io("sync the log's directory"))?;
         let Some(last) = writes.last() else { return Ok(nothing) };
         Ok(End {
-            place: Place { segment: opened.id, offset: last.end },
+            place: SegmentPosition { segment: opened.id, offset: last.end },
             previous: Previous::new(last.write_header.write_bytes, last.write_header.groups.clone()),
             unnamed: last.write_header.records > 0,
         })
@@ -267,7 +267,7 @@ impl Reader<'_> {
 pub(super) fn quarantine_reasons(
     damages: &[Damage],
     known: &[GroupId],
-    judged_up_to: Place,
+    judged_up_to: SegmentPosition,
 ) -> (BTreeMap<GroupId, Arc<str>>, bool) {
     let mut affected = BTreeMap::new();
     let mut doubt = false;
@@ -281,7 +281,7 @@ pub(super) fn quarantine_reasons(
                 known
             }
         };
-        let Place { segment, offset } = damage.at;
+        let SegmentPosition { segment, offset } = damage.at;
         let reason = format!("damaged {} in segment {segment}, write at byte {offset}", damage.what);
         let reason: Arc<str> = reason.into();
         for group in groups {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::format::{FLAG_NONE, FLAG_REWRITTEN, Judged, Kind, Place, record_bytes};
+use super::format::{FLAG_NONE, FLAG_REWRITTEN, Judged, Kind, SegmentPosition, record_bytes};
 use super::group::{self, Group, Mem, Written};
 use super::scan::{Record, Write};
 use super::segment::{Located, Segments};
@@ -51,7 +51,7 @@ impl Replay {
         match header.kind {
             Kind::WriteHeader => return,
             Kind::Judged => {
-                let up_to = Place { segment: header.term, offset: header.index };
+                let up_to = SegmentPosition { segment: header.term, offset: header.index };
                 self.judged = Some(Written { value: Judged { up_to }, at });
                 return;
             }

@@ -7,7 +7,7 @@
 
 use super::error::LogError;
 use super::format::{
-    self, HeaderError, Kind, Place, Previous, RecordHeader, Seeds, SegmentHeader, WriteHeader,
+    self, HeaderError, Kind, Previous, RecordHeader, Seeds, SegmentHeader, SegmentPosition, WriteHeader,
 };
 use super::types::GroupId;
 
@@ -23,7 +23,7 @@ pub(super) enum Affected {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Damage {
     /// The start of the damaged write.
-    pub(super) at: Place,
+    pub(super) at: SegmentPosition,
     pub(super) affected: Affected,
     pub(super) what: &'static str,
 }
@@ -73,7 +73,7 @@ pub(super) struct Scan {
 
 impl Scan {
     /// The end of the previous segment, if this one records it.
-    pub(super) fn previous_end(&self) -> Option<Place> {
+    pub(super) fn previous_end(&self) -> Option<SegmentPosition> {
         let by_write_headers = self.writes.first().map(|write| write.write_header.synced_end);
         self.header.map(|header| header.previous_end).or(by_write_headers)
     }
@@ -97,7 +97,7 @@ impl Scan {
     }
 
     /// The last position that this segment records as synced.
-    pub(super) fn synced_end(&self) -> Place {
+    pub(super) fn synced_end(&self) -> SegmentPosition {
         let by_write_headers = self.writes.iter().map(|write| write.write_header.synced_end).max();
         by_write_headers.max(self.header.map(|header| header.previous_end)).unwrap_or_default()
     }
@@ -210,7 +210,7 @@ impl Scanner<'_> {
     }
 
     fn damage(&mut self, at: usize, affected: Affected, what: &'static str) {
-        let at = Place { segment: self.segment, offset: at as u64 };
+        let at = SegmentPosition { segment: self.segment, offset: at as u64 };
         self.scan.damages.push(Damage { at, affected, what });
     }
 

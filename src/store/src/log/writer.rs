@@ -18,7 +18,7 @@ use crate::disk::{self, DiskFile};
 
 use super::batch::{Encoded, Outline, Record, Records};
 use super::error::LogError;
-use super::format::{FLAG_NONE, Judged, Kind, Place, Previous, Seeds, SegmentHeader};
+use super::format::{FLAG_NONE, Judged, Kind, Previous, Seeds, SegmentHeader, SegmentPosition};
 use super::group::{self, Written};
 use super::queue::{Batch, Op, Queued};
 use super::recover::End;
@@ -112,7 +112,7 @@ pub struct LogWriter {
     pub(super) pool: Pool,
     pub(super) current: Option<Current>,
     /// The end of the last synced write.
-    synced_end: Place,
+    synced_end: SegmentPosition,
     /// The last synced write, to be described in the next write header.
     previous: Option<Previous>,
     pub(super) first_segment: u64,
@@ -374,7 +374,7 @@ impl LogWriter {
             self.pool.sync_dir()?;
         }
         let segment = current.id;
-        self.synced_end = Place { segment, offset: current.offset };
+        self.synced_end = SegmentPosition { segment, offset: current.offset };
         self.unnamed = !records.list.is_empty();
         self.previous = Previous::new(u32::try_from(len).unwrap_or(u32::MAX), records.groups());
         self.publish(segment, records, &encoded);
@@ -431,7 +431,7 @@ impl LogWriter {
     fn publish_record(&mut self, record: &Record, at: Located) {
         let segments = &self.shared.segments;
         let Some(group) = &record.group else {
-            let up_to = Place { segment: record.term, offset: record.index };
+            let up_to = SegmentPosition { segment: record.term, offset: record.index };
             group::replace(&mut self.judged, Judged { up_to }, at, segments);
             return;
         };

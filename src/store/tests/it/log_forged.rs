@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::log_support::bytes::{Place, vote};
+use crate::log_support::bytes::{SegmentPosition, vote};
 use crate::log_support::{IdleMark, Node, at, entry, gid, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
@@ -53,7 +53,8 @@ fn attack(nonce: Nonce, guess: Nonce) -> Result<Option<Bytes>, LogError> {
     // The last of them: it is the furthest from being overwritten.
     let needle = bytes.windows(NEEDLE.len()).rposition(|window| window == NEEDLE).expect("it is there");
     let start = needle.next_multiple_of(BLOCK);
-    let place = Place { segment, offset: start, synced_end: (segment, start as u64), first_segment: 1 };
+    let place =
+        SegmentPosition { segment, offset: start, synced_end: (segment, start as u64), first_segment: 1 };
     let forged = vote(&guess, &place, gid(VICTIM), b"forged");
     let at = 4000 + start - needle;
     payload[at..at + forged.len()].copy_from_slice(&forged);

@@ -1,6 +1,6 @@
 //! A log that the previous version wrote: its segments have no nonce, and their header came with their first write.
 
-use crate::log_support::bytes::{Place, vote};
+use crate::log_support::bytes::{SegmentPosition, vote};
 use crate::log_support::{IdleMark, Node, at, dir, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::{Disk, OpenMode, SimDisk};
@@ -74,7 +74,7 @@ fn what_a_crash_tore_off_the_previous_version_is_no_damage() {
     let (golden, path) = (old(), dir().join("000000000000000a.log"));
     let [first, _, last] = segments(&golden).try_into().expect("three segments");
     let synced_end = (8, golden.contents(&last).expect("it exists").len() as u64);
-    let place = Place { segment: 10, offset: 512, synced_end, first_segment: 4 };
+    let place = SegmentPosition { segment: 10, offset: 512, synced_end, first_segment: 4 };
     let mut headless = vec![0; 512];
     headless.extend(vote(&[], &place, gid(5), b"whole"));
     headless.resize(4096, 0);

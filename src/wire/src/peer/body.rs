@@ -3,9 +3,9 @@
 use super::content::{ContentAsk, ContentReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::{
-    Append, AppendReply, BeatReplies, Beats, Clock, ClockReply, Digests, DigestsAsk, FollowsAsk,
-    FollowsReply, Forward, ForwardCancel, ForwardReplies, FoundingAsk, FoundingReply, Health, HealthAsk,
-    JoinAsk, LivesAsk, LivesReply, Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus,
+    Append, AppendReply, BeatReplies, Beats, BootReportAsk, BootReportReply, Clock, ClockReply, Digests,
+    DigestsAsk, FollowsAsk, FollowsReply, Forward, ForwardCancel, ForwardReplies, FoundingAsk, FoundingReply,
+    Health, HealthAsk, JoinAsk, Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus,
     PeerStatusAsk, Refused, RosterAsk, RosterReply, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen,
     SnapshotReply, Transfer, TransferReply, Vote, VoteReply,
 };
@@ -211,9 +211,9 @@ bodies! {
     /// The roster.
     RosterReply,
     /// The lives known to the node, and a request for those known to the peer.
-    LivesAsk,
+    BootReportAsk,
     /// The lives known to the peer.
-    LivesReply,
+    BootReportReply,
     /// Asks a node of a cluster being formed which nodes it has met.
     MeetAsk,
     /// The nodes that it has met.

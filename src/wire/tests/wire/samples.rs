@@ -25,14 +25,14 @@ use hapax_wire::client::{
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, Site, Standing};
 use hapax_wire::peer::{
-    Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, Channel, Clock,
-    ClockReply, DigestPoint, Digests, DigestsAsk, DigestsOf, Entry, Follower, FollowsAsk, FollowsOf,
-    FollowsReply, Forward, ForwardCancel, ForwardReplies, Forwarded, ForwardedAnswer, Health, HealthAsk,
-    JoinAsk, KnownLife, Life, Lives, LivesAsk, LivesReply, Load, LoadAsk, MapAsk as PeerMapAsk, MapReply,
-    MeetAsk, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, PeerStatusAsk, PeerWelcome, Position,
-    Refused, Roster, RosterAsk, RosterNode, RosterReply, RosterShard, Setting, ShardDigests, ShardTime,
-    SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer, TransferReply, Vote,
-    VoteAnswer, VoteReply,
+    Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, BootRecord,
+    BootReport, BootReportAsk, BootReportReply, Channel, Clock, ClockReply, DigestPoint, Digests, DigestsAsk,
+    DigestsOf, Entry, Follower, FollowsAsk, FollowsOf, FollowsReply, Forward, ForwardCancel, ForwardReplies,
+    Forwarded, ForwardedAnswer, Health, HealthAsk, JoinAsk, KnownBootRecord, Load, LoadAsk,
+    MapAsk as PeerMapAsk, MapReply, MeetAsk, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus,
+    PeerStatusAsk, PeerWelcome, Position, Refused, Roster, RosterAsk, RosterNode, RosterReply, RosterShard,
+    Setting, ShardDigests, ShardTime, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply,
+    Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::peer::{ContentAsk, ContentReply, NodeSite, SitesAsk, SitesReply};
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
@@ -183,8 +183,8 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("forward_replies", forward_replies().into()),
         ("roster_ask", RosterAsk { node: 1, name: "node-1".into(), roster: Some(roster()) }.into()),
         ("roster_reply", RosterReply { node: 2, name: "node-2".into(), roster: None }.into()),
-        ("lives_ask", LivesAsk { lives: lives() }.into()),
-        ("lives_reply", LivesReply { lives: Lives::default() }.into()),
+        ("lives_ask", BootReportAsk { boot_records: boot_records() }.into()),
+        ("lives_reply", BootReportReply { boot_records: BootReport::default() }.into()),
         ("meet_ask", MeetAsk.into()),
         ("meet_reply", meet_reply().into()),
         ("map_ask", PeerMapAsk { version: 4 }.into()),
@@ -220,13 +220,13 @@ fn health() -> Health {
     Health { can_lead: true, settings: vec![Setting { name: "policies".into(), digest: [0xd2; 16] }] }
 }
 
-fn lives() -> Lives {
-    Lives {
+fn boot_records() -> BootReport {
+    BootReport {
         own: vec![
-            Life { start: 4, id: 0x1122_3344_5566_7788, written: 900 },
-            Life { start: 3, id: 7, written: 80 },
+            BootRecord { start: 4, id: 0x1122_3344_5566_7788, written: 900 },
+            BootRecord { start: 3, id: 7, written: 80 },
         ],
-        known: vec![KnownLife { node: 2 << 16, life: Life { start: 1, id: 9, written: 70 } }],
+        known: vec![KnownBootRecord { node: 2 << 16, life: BootRecord { start: 1, id: 9, written: 70 } }],
         peer_addr: "10.0.0.1:7411".into(),
         client_addr: "10.0.0.1:7401".into(),
     }

@@ -10,9 +10,9 @@ use hapax_wire::limits::{
     LIVES, NODES, PEER_FRAME_BYTES, REPLICAS,
 };
 use hapax_wire::peer::{
-    self, Append, AppendOutcome, Ballot, Beat, BeatReplies, BeatReply, Beats, Entry, Follower, FollowsAsk,
-    FollowsOf, FollowsReply, KnownLife, Life, Lives, LivesReply, MeetReply, PeerBody, PeerFrame, Position,
-    Roster, RosterNode, RosterReply, RosterShard, SnapshotChunk,
+    self, Append, AppendOutcome, Ballot, Beat, BeatReplies, BeatReply, Beats, BootRecord, BootReport,
+    BootReportReply, Entry, Follower, FollowsAsk, FollowsOf, FollowsReply, KnownBootRecord, MeetReply,
+    PeerBody, PeerFrame, Position, Roster, RosterNode, RosterReply, RosterShard, SnapshotChunk,
 };
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Decoder, EncodeFault, Message, limits};
@@ -277,16 +277,16 @@ fn the_widest_bodies_of_all_groups_fit_a_peer_frame() {
     };
     let asked = FollowsOf { shard: u32::MAX, to: u64::MAX, term: u64::MAX, leader: u64::MAX };
     let follower = Follower { shard: u32::MAX, to: u64::MAX, follows: true };
-    let life = Life { start: u64::MAX, id: u64::MAX, written: u64::MAX };
-    let lives = Lives {
+    let life = BootRecord { start: u64::MAX, id: u64::MAX, written: u64::MAX };
+    let boot_records = BootReport {
         own: vec![life; LIVES],
-        known: vec![KnownLife { node: u64::MAX, life }; NODES],
+        known: vec![KnownBootRecord { node: u64::MAX, life }; NODES],
         peer_addr: "h".repeat(260),
         client_addr: "h".repeat(260),
     };
     let met = roster.nodes.clone();
     let bodies: [PeerBody; 7] = [
-        LivesReply { lives }.into(),
+        BootReportReply { boot_records }.into(),
         MeetReply { node: u64::MAX, name: "n".repeat(64), met, roster: Some(roster.clone()) }.into(),
         Beats { beats: vec![beat; GROUPS] }.into(),
         BeatReplies { replies: vec![reply; GROUPS] }.into(),

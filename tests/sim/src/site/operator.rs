@@ -166,7 +166,7 @@ impl Site<'_> {
 
     fn needs_wipe(&self, id: NodeId, node: &Node) -> bool {
         // Damage to the last write looks like a torn write. If peers knew of that write, they refuse the node.
-        let lost_last_write = self.operator.damaged_logs.contains(&id) && node.context().lives.is_refused();
+        let lost_last_write = self.operator.damaged_logs.contains(&id) && node.context().boot_records.is_refused();
         lost_last_write || is_damaged_again(node)
     }
 

@@ -97,12 +97,12 @@ fn copy_anew(from: &Path, to: &Path) -> Result<()> {
 impl Field {
     /// Waits until all other nodes have heard that this one has written more since this was called.
     async fn writes_on(&self, node: usize) -> Result<()> {
-        let told = self.fleet.lives(node).await?;
+        let told = self.fleet.boot_records(node).await?;
         let own = told.own()?;
         until("the others to hear what a node writes", HEARD_WITHIN, async || {
             for other in self.fleet.network.others(node) {
                 let heard =
-                    self.fleet.lives(other).await.map_err(|error| format!("{error:#}"))?.of(told.node);
+                    self.fleet.boot_records(other).await.map_err(|error| format!("{error:#}"))?.of(told.node);
                 if !heard.is_some_and(|heard| heard.id == own.id && heard.written > own.written + MORE) {
                     return Err(format!("node {} has heard of {heard:?}, and it was {own:?}", other + 1));
                 }

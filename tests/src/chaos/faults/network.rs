@@ -1,7 +1,7 @@
 //! The network between nodes, and between clients and nodes.
 
 use super::Field;
-use crate::chaos::network::{Network, Place, Traffic, Way};
+use crate::chaos::network::{Location, Network, Traffic, Way};
 use crate::chaos::watch::leader_above;
 use crate::rng::Rng;
 use crate::until;
@@ -99,7 +99,7 @@ impl Field {
         let forward = |from: usize, to: usize| (from + 1) % nodes == to;
         let pairs = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
         let against = pairs.filter(|(from, to)| from != to && !forward(*from, *to));
-        let ways: Vec<Way> = against.map(|(from, to)| (Place::Node(from), Place::Node(to))).collect();
+        let ways: Vec<Way> = against.map(|(from, to)| (Location::Node(from), Location::Node(to))).collect();
         self.cut(&ways, rng.span(500, 4000)).await
     }
 
@@ -212,7 +212,7 @@ impl Field {
             let to = self.running(rng).await?;
             let other =
                 self.fleet.network.others(to).nth(rng.index(self.fleet.len() - 1)).context("no other")?;
-            let from = if of_clients { Place::Clients } else { Place::Node(other) };
+            let from = if of_clients { Location::Clients } else { Location::Node(other) };
             if !of_clients && !self.fleet.runs(other) {
                 sleep(Duration::from_millis(100)).await;
                 continue;

@@ -22,7 +22,7 @@ use crate::base::current_map::MapFileError;
 use crate::base::layout::{self, Layout, LayoutError};
 use crate::base::security::Stream;
 use crate::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::founding_record::record::Record;
 use crate::transport::connection::{dial, request};
 use futures_util::future::join_all;
@@ -33,7 +33,7 @@ use hapax_wire::Decoder;
 use hapax_wire::founding::{NodeState, Stage};
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapError};
-use hapax_wire::peer::{Channel, LivesAsk, MapAsk, PeerBody, PeerFrame};
+use hapax_wire::peer::{BootReportAsk, Channel, MapAsk, PeerBody, PeerFrame};
 use hapax_wire::version::VERSION_OF_MAPS;
 use search::{Entry, name_of, search};
 use std::io;
@@ -173,7 +173,7 @@ pub enum FormationError {
 }
 
 /// Computes the layout of the nodes, sorted by name; every node must compute the same.
-pub type Place<'a> = &'a (dyn Fn(&[(NodeId, String)]) -> Layout + Send + Sync);
+pub type LayoutFn<'a> = &'a (dyn Fn(&[(NodeId, String)]) -> Layout + Send + Sync);
 
 /// Reads the map, if this node is in a cluster; before anything is written to the log.
 ///
@@ -207,24 +207,24 @@ pub fn recall(
 /// # Errors
 /// [`FormationError`]. Peers that do not answer are waited for.
 pub async fn form(
-    host: &Host,
+    peer_state: &PeerState,
     config: &NodeConfig,
     disk: &dyn Disk,
     dir: &Path,
     recalled: Option<Map>,
-    place: Place<'_>,
+    place: LayoutFn<'_>,
     progress: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Map, FormationError> {
     let mut reporter = Reporter { to: progress, last: None };
     let map = match recalled {
-        Some(map) => resume(host, config, (disk, dir), map, &mut reporter).await?,
+        Some(map) => resume(peer_state, config, (disk, dir), map, &mut reporter).await?,
         None => {
-            host.lives().save().await?;
-            host.founding().open_empty();
+            peer_state.boot_records().save().await?;
+            peer_state.founding().open_empty();
             if config.founds_by_init {
                 reporter.report(Progress::Waiting { missing: Vec::new() });
             }
-            let (entry, record) = search(host, config, place, &mut reporter).await?;
+            let (entry, record) = search(peer_state, config, place, &mut reporter).await?;
             record.save(disk, dir)?;
             let map = match entry {
                 Entry::Founded(layout) => {
@@ -236,19 +236,19 @@ pub async fn form(
                     map
                 }
             };
-            host.founding().open(&map, record, Stage::Starting);
+            peer_state.founding().open(&map, record, Stage::Starting);
             map
         }
     };
-    host.set_roster(map.to_roster());
-    host.founding().follow(&map, Stage::Starting);
-    save_record(host, disk, dir)?;
+    peer_state.set_roster(map.to_roster());
+    peer_state.founding().follow(&map, Stage::Starting);
+    save_record(peer_state, disk, dir)?;
     Ok(map)
 }
 
 /// Goes on with the map of the data directory, or a newer one.
 async fn resume(
-    host: &Host,
+    peer_state: &PeerState,
     config: &NodeConfig,
     (disk, dir): (&dyn Disk, &Path),
     map: Map,
@@ -256,14 +256,14 @@ async fn resume(
 ) -> Result<Map, FormationError> {
     let record = Record::load(disk, dir)?;
     let awaits_init = record.is_fresh_restore && config.founds_by_init;
-    host.founding().open(&map, record, if awaits_init { Stage::Restored } else { Stage::Starting });
+    peer_state.founding().open(&map, record, if awaits_init { Stage::Restored } else { Stage::Starting });
     if awaits_init {
-        await_init(host, config, (disk, dir), reporter).await?;
+        await_init(peer_state, config, (disk, dir), reporter).await?;
     }
     // Peers that start at the same time, or have lost their disks, must find the cluster here.
-    host.set_roster(map.to_roster());
-    host.hear(map.clone());
-    let Some(newer) = newer_map(host, config, &map).await? else { return Ok(map) };
+    peer_state.set_roster(map.to_roster());
+    peer_state.hear(map.clone());
+    let Some(newer) = newer_map(peer_state, config, &map).await? else { return Ok(map) };
     current_map::save(disk, dir, &newer)?;
     check_membership(&newer, config)?;
     Ok(newer)
@@ -271,21 +271,22 @@ async fn resume(
 
 /// Waits until `hapax init` has seen every node, and this one as the only restored one.
 async fn await_init(
-    host: &Host,
+    peer_state: &PeerState,
     config: &NodeConfig,
     (disk, dir): (&dyn Disk, &Path),
     reporter: &mut Reporter<'_>,
 ) -> Result<(), FormationError> {
-    let mut changes = host.founding().changes();
+    let mut changes = peer_state.founding().changes();
     reporter.report(Progress::Restored { missing: Vec::new() });
     loop {
-        save_record(host, disk, dir)?;
-        if matches!(host.founding().permit().as_slice(), [only] if only.node == config.node) {
+        save_record(peer_state, disk, dir)?;
+        if matches!(peer_state.founding().permit().as_slice(), [only] if only.node == config.node) {
             return Ok(());
         }
         let ask = async {
             let answers =
-                exchange::ask_all(host, exchange::addresses(host, config, None), ANSWER_TIMEOUT).await;
+                exchange::ask_all(peer_state, exchange::addresses(peer_state, config, None), ANSWER_TIMEOUT)
+                    .await;
             let trouble = |(addr, answer): (String, Result<NodeState, String>)| {
                 let has_map = |peer: NodeState| peer.node != config.node && peer.side.is_some();
                 let why = answer.map(|peer| has_map(peer).then(|| "it has another cluster".to_owned()));
@@ -302,21 +303,25 @@ async fn await_init(
     }
 }
 
-fn save_record(host: &Host, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    if let Some(record) = host.founding().unsaved() {
+fn save_record(peer_state: &PeerState, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    if let Some(record) = peer_state.founding().unsaved() {
         record.save(disk, dir)?;
-        host.founding().set_saved(record);
+        peer_state.founding().set_saved(record);
     }
     Ok(())
 }
 
 /// Asks all peers for a newer map before any replica starts. Nodes that were given up for lost may come back together, as a
 /// quorum of a group that was recovered without them. The map of another founding is never taken: it would end this node's.
-async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option<Map>, FormationError> {
-    let Some(before) = host.founding().state().and_then(|state| state.side) else { return Ok(None) };
+async fn newer_map(
+    peer_state: &PeerState,
+    config: &NodeConfig,
+    own: &Map,
+) -> Result<Option<Map>, FormationError> {
+    let Some(before) = peer_state.founding().state().and_then(|state| state.side) else { return Ok(None) };
     let mut addrs = Vec::new();
     for (addr, answer) in
-        exchange::ask_all(host, exchange::addresses(host, config, Some(own)), NEWER_MAP).await
+        exchange::ask_all(peer_state, exchange::addresses(peer_state, config, Some(own)), NEWER_MAP).await
     {
         let Ok(peer) = answer else { continue };
         let Some(theirs) = &peer.side else { continue };
@@ -331,7 +336,8 @@ async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option
             return Err(FormationError::Diverged(addr));
         }
     }
-    let answers = join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(host, own, addr)))).await;
+    let answers =
+        join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(peer_state, own, addr)))).await;
     let mut newest: Option<Map> = None;
     for (addr, answer) in addrs.into_iter().zip(answers) {
         let Ok(Some(bytes)) = answer else { continue };
@@ -348,18 +354,20 @@ async fn newer_map(host: &Host, config: &NodeConfig, own: &Map) -> Result<Option
 }
 
 /// The map of the node at `addr`, if it answers and its cluster has ever changed.
-async fn changed_map(host: &Host, own: &Map, addr: &str) -> Option<Blob> {
-    let dialled = dial(addr, host.me(), Channel::Control, NEWER_MAP).await.ok();
+async fn changed_map(peer_state: &PeerState, own: &Map, addr: &str) -> Option<Blob> {
+    let dialled = dial(addr, peer_state.me(), Channel::Control, NEWER_MAP).await.ok();
     let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
     let bytes = ask_map(&mut stream, &mut decoder).await?;
     // A node that was removed reports nothing: what it knows must not stop a cluster that was recovered without it.
-    let is_next = |map: Map| map.version > own.version && map.node(host.me().node).is_some();
+    let is_next = |map: Map| map.version > own.version && map.node(peer_state.me().node).is_some();
     if !Map::from_bytes(bytes.as_slice()).is_ok_and(is_next) {
         return Some(bytes);
     }
     // If the peer is a copy, it learns so from this, and keeps its map to itself.
-    let lives = host.lives().report_of_others();
-    request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: LivesAsk { lives }.into() }).await.ok()?;
+    let boot_records = peer_state.boot_records().report_of_others();
+    request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: BootReportAsk { boot_records }.into() })
+        .await
+        .ok()?;
     ask_map(&mut stream, &mut decoder).await
 }
 

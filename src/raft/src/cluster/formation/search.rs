@@ -4,12 +4,12 @@
 //! nodes that `hapax init` has permitted; without it, with all nodes of its configuration, unless that has `join`.
 
 use super::meeting::Meeting;
-use super::{FormationError, Place, Progress, Reporter};
+use super::{FormationError, LayoutFn, Progress, Reporter};
 use crate::base::config::{NodeConfig, PeerConfig};
 use crate::base::layout::Layout;
 use crate::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
 use crate::cluster::join;
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::founding_record::record::Record;
 use crate::transport::connection::{dial, request};
 use hapax_core::ErrorCode;
@@ -42,19 +42,19 @@ type Missing = Vec<(String, String)>;
 
 /// Asks all known nodes in rounds, until this one is in a cluster.
 pub(super) async fn search(
-    host: &Host,
+    peer_state: &PeerState,
     config: &NodeConfig,
-    place: Place<'_>,
+    place: LayoutFn<'_>,
     reporter: &mut Reporter<'_>,
 ) -> Result<(Entry, Record), FormationError> {
     let mut founders = Founders::new(config);
-    let mut changes = host.founding().changes();
+    let mut changes = peer_state.founding().changes();
     loop {
-        let permit = host.founding().permit();
-        let mut addrs = exchange::addresses(host, config, host.heard().as_ref());
+        let permit = peer_state.founding().permit();
+        let mut addrs = exchange::addresses(peer_state, config, peer_state.heard().as_ref());
         addrs.extend(permit.iter().filter(|it| it.node != config.node).map(|it| it.peer_addr.clone()));
         let (mut answered, mut missing) = (Vec::new(), Missing::new());
-        for (addr, answer) in exchange::ask_all(host, addrs.clone(), ANSWER_TIMEOUT).await {
+        for (addr, answer) in exchange::ask_all(peer_state, addrs.clone(), ANSWER_TIMEOUT).await {
             match answer {
                 Ok(peer) => answered.push((addr, peer)),
                 Err(why) => missing.push((name_of(config, &addr), why)),
@@ -62,7 +62,7 @@ pub(super) async fn search(
         }
         check_own_name(config, &answered)?;
         answered.retain(|(_, peer)| peer.side.is_some());
-        if let Some(entered) = enter_best(host, config, &mut answered, &mut missing).await {
+        if let Some(entered) = enter_best(peer_state, config, &mut answered, &mut missing).await {
             return Ok(entered);
         }
         let may_found = match config.founds_by_init {
@@ -71,10 +71,11 @@ pub(super) async fn search(
         };
         if may_found
             && missing.is_empty()
-            && let Some(nodes) = founders.round(host, config, &permit, &mut missing).await
+            && let Some(nodes) = founders.round(peer_state, config, &permit, &mut missing).await
         {
-            if !may_have_missed_a_cluster(host, config, &addrs) {
-                let record = Record::founded(nodes.iter().map(|(id, _)| *id), host.env().clock.wall_ms());
+            if !may_have_missed_a_cluster(peer_state, config, &addrs) {
+                let record =
+                    Record::founded(nodes.iter().map(|(id, _)| *id), peer_state.env().clock.wall_ms());
                 return Ok((Entry::Founded(place(&nodes)), record));
             }
             missing.push(("a cluster".to_owned(), "one of its nodes has dialled this one".to_owned()));
@@ -100,11 +101,11 @@ pub(super) async fn search(
 }
 
 /// Whether a cluster has shown itself whose nodes are not all among the `asked` ones, which have answered that they are empty.
-fn may_have_missed_a_cluster(host: &Host, config: &NodeConfig, asked: &BTreeSet<String>) -> bool {
-    let heard = host.heard();
+fn may_have_missed_a_cluster(peer_state: &PeerState, config: &NodeConfig, asked: &BTreeSet<String>) -> bool {
+    let heard = peer_state.heard();
     let is_unknown = |node| !config.founds_by_init || PeerConfig::of(node, &config.peers).is_none();
     heard.iter().flat_map(|map| &map.nodes).any(is_unknown)
-        || !exchange::addresses(host, config, heard.as_ref()).is_subset(asked)
+        || !exchange::addresses(peer_state, config, heard.as_ref()).is_subset(asked)
 }
 
 /// The configured name of the node at a peer address; the address if there is none.
@@ -128,7 +129,7 @@ fn check_own_name(config: &NodeConfig, answered: &[(String, NodeState)]) -> Resu
 
 /// Enters the cluster of one of these peers. If there are rivals, it tries only the one that will go on.
 async fn enter_best(
-    host: &Host,
+    peer_state: &PeerState,
     config: &NodeConfig,
     peers: &mut [(String, NodeState)],
     missing: &mut Missing,
@@ -144,7 +145,7 @@ async fn enter_best(
             Some(side) if best.is_some_and(|best| best.is_rival_of(side)) => {
                 "it has a second cluster".to_owned()
             }
-            Some(side) => match enter(host, config, addr).await {
+            Some(side) => match enter(peer_state, config, addr).await {
                 Ok(entry) => return Some((entry, Record { rank: side.rank, ..Record::default() })),
                 Err(why) => format!("it has a cluster: {why}"),
             },
@@ -154,12 +155,12 @@ async fn enter_best(
     None
 }
 
-async fn enter(host: &Host, config: &NodeConfig, addr: &str) -> Result<Entry, String> {
-    let layout = exchange::roster(host, addr).await?.as_ref().map(Layout::from_roster);
+async fn enter(peer_state: &PeerState, config: &NodeConfig, addr: &str) -> Result<Entry, String> {
+    let layout = exchange::roster(peer_state, addr).await?.as_ref().map(Layout::from_roster);
     // The first one has each founder, and changes nothing.
     match layout.filter(|it| it.version == 1 && it.nodes.iter().any(|(node, _)| *node == config.node)) {
         Some(layout) => Ok(Entry::Founded(layout)),
-        None => join::ask(host.me(), config, addr).await.map(Entry::Joined),
+        None => join::ask(peer_state.me(), config, addr).await.map(Entry::Joined),
     }
 }
 
@@ -183,14 +184,14 @@ impl<'a> Founders<'a> {
     /// One round; returns the founders if they may found the cluster now.
     async fn round(
         &mut self,
-        host: &Host,
+        peer_state: &PeerState,
         config: &NodeConfig,
         permit: &[Founder],
         missing: &mut Missing,
     ) -> Option<Vec<(NodeId, String)>> {
         let is_permitted = |node: NodeId| !config.founds_by_init || permit.iter().any(|it| it.node == node);
         for (i, peer) in self.peers.iter().enumerate().filter(|(_, peer)| peer.name != config.name) {
-            let why = match timeout(ANSWER_TIMEOUT, ask(host, &peer.peer_addr)).await {
+            let why = match timeout(ANSWER_TIMEOUT, ask(peer_state, &peer.peer_addr)).await {
                 // That node will fail by itself, and may come back with the correct configuration.
                 Ok(Ok(met)) if met.name != peer.name => format!("{} answers at its address", met.name),
                 // The next round enters its cluster.
@@ -208,7 +209,7 @@ impl<'a> Founders<'a> {
         let agreed = self.meeting.end_round();
         let names = self.peers.iter().map(|peer| peer.name.clone());
         let met = self.meeting.announced().iter().zip(names.clone());
-        host.set_met(met.map(|(id, name)| RosterNode { id: id.as_u64(), name }).collect());
+        peer_state.set_met(met.map(|(id, name)| RosterNode { id: id.as_u64(), name }).collect());
         let nodes = agreed?.into_iter().zip(names).collect();
         // Without a command, only the silence of this time says that there is no cluster.
         let listened = self.agreed_since.get_or_insert_with(Instant::now).elapsed();
@@ -226,8 +227,8 @@ struct Met {
     has_roster: bool,
 }
 
-async fn ask(host: &Host, addr: &str) -> Result<Met, String> {
-    let dialled = dial(addr, host.me(), Channel::Control, ANSWER_TIMEOUT).await;
+async fn ask(peer_state: &PeerState, addr: &str) -> Result<Met, String> {
+    let dialled = dial(addr, peer_state.me(), Channel::Control, ANSWER_TIMEOUT).await;
     let (mut stream, mut decoder, welcome) = dialled.map_err(|error| error.to_string())?;
     let (node, name) = (NodeId::from_u64(welcome.node), welcome.name);
     match request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: MeetAsk.into() }).await? {
@@ -236,7 +237,7 @@ async fn ask(host: &Host, addr: &str) -> Result<Met, String> {
             Ok(Met { node, name, met: Some(met), has_roster: reply.roster.is_some() })
         }
         PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => {
-            Ok(Met { node, name, met: None, has_roster: exchange::roster(host, addr).await?.is_some() })
+            Ok(Met { node, name, met: None, has_roster: exchange::roster(peer_state, addr).await?.is_some() })
         }
         _ => Err("the reply does not match the request".to_owned()),
     }

@@ -4,7 +4,7 @@
 
 use crate::base::config::{NodeConfig, PeerConfig};
 use crate::base::security::Stream;
-use crate::cluster::peer_state::Host;
+use crate::cluster::peer_state::PeerState;
 use crate::router::Router;
 use crate::shard::tasks::health_watch::of_group;
 use crate::transport::connection::{dial, request};
@@ -30,9 +30,9 @@ const OPENING: &str = "the node has not read its data directory yet";
 
 /// This node's state; `None` before the data directory has been read.
 #[must_use]
-pub fn state(host: &Host) -> Option<NodeState> {
-    let mut state = host.founding().state()?;
-    if let (Some(side), Some(router)) = (&mut state.side, host.router()) {
+pub fn state(peer_state: &PeerState) -> Option<NodeState> {
+    let mut state = peer_state.founding().state()?;
+    if let (Some(side), Some(router)) = (&mut state.side, peer_state.router()) {
         side.has_quorum = has_quorum(&router);
     }
     Some(state)
@@ -42,7 +42,7 @@ fn has_quorum(router: &Router) -> bool {
     let context = router.context();
     // A leader without a quorum still sends heartbeats, so a follower must also reach a majority.
     let reaches_a_majority = context.links.reach_a_majority();
-    !context.lives.may_be_copy()
+    !context.boot_records.may_be_copy()
         && router.replicas().running().iter().any(|replica| {
             let leader = of_group(context, replica).leader;
             leader.is_some_and(|leader| leader == replica.placement().replica || reaches_a_majority)
@@ -50,10 +50,10 @@ fn has_quorum(router: &Router) -> bool {
 }
 
 /// Answers a peer that has proved to be the node that it reports on.
-pub(crate) fn answer(host: &Host, ask: &FoundingAsk) -> PeerBody {
-    host.founding().note_caller(&ask.state);
-    host.founding().observe(&ask.state);
-    match state(host) {
+pub(crate) fn answer(peer_state: &PeerState, ask: &FoundingAsk) -> PeerBody {
+    peer_state.founding().note_caller(&ask.state);
+    peer_state.founding().observe(&ask.state);
+    match state(peer_state) {
         Some(state) => FoundingReply { state: Box::new(state) }.into(),
         None => Refused { refusal: Refusal::definite(ErrorCode::Unavailable, OPENING) }.into(),
     }
@@ -62,22 +62,22 @@ pub(crate) fn answer(host: &Host, ask: &FoundingAsk) -> PeerBody {
 /// The peer addresses at which this node looks for clusters: those of its configuration, of peers that have dialled it, and
 /// of the nodes of `map`.
 #[must_use]
-pub fn addresses(host: &Host, config: &NodeConfig, map: Option<&Map>) -> BTreeSet<String> {
+pub fn addresses(peer_state: &PeerState, config: &NodeConfig, map: Option<&Map>) -> BTreeSet<String> {
     let mapped = map.iter().flat_map(|map| &map.nodes).filter_map(|node| PeerConfig::of(node, &config.peers));
     let others = mapped.chain(config.peers.iter().cloned()).filter(|peer| peer.name != config.name);
-    let mut addrs = host.founding().contacts();
+    let mut addrs = peer_state.founding().contacts();
     addrs.extend(others.map(|peer| peer.peer_addr).chain(config.join.iter().cloned()));
     addrs
 }
 
 /// Asks all these addresses at once; an error says why there is no answer.
 pub async fn ask_all(
-    host: &Host,
+    peer_state: &PeerState,
     addrs: BTreeSet<String>,
     within: Duration,
 ) -> Vec<(String, Result<NodeState, String>)> {
     let ask = async |addr: String| {
-        let answer = timeout(within, ask(host, &addr, within)).await;
+        let answer = timeout(within, ask(peer_state, &addr, within)).await;
         (addr, answer.unwrap_or_else(|_| Err("it does not answer".to_owned())))
     };
     join_all(addrs.into_iter().map(ask)).await
@@ -91,8 +91,8 @@ impl Connection {
         request(&mut self.0, &mut self.1, PeerFrame { rpc: 1, body: body.into() }).await
     }
 
-    async fn roster(&mut self, host: &Host) -> Result<Option<Roster>, String> {
-        let (node, name) = (host.me().node.as_u64(), host.me().name.clone());
+    async fn roster(&mut self, peer_state: &PeerState) -> Result<Option<Roster>, String> {
+        let (node, name) = (peer_state.me().node.as_u64(), peer_state.me().name.clone());
         match self.ask(RosterAsk { node, name, roster: None }).await? {
             PeerBody::RosterReply(reply) => Ok(reply.roster),
             other => Err(unexpected(other)),
@@ -100,46 +100,50 @@ impl Connection {
     }
 }
 
-async fn connect(host: &Host, addr: &str, within: Duration) -> Result<(Connection, PeerWelcome), String> {
-    let dialled = dial(addr, host.me(), Channel::Control, within).await;
+async fn connect(
+    peer_state: &PeerState,
+    addr: &str,
+    within: Duration,
+) -> Result<(Connection, PeerWelcome), String> {
+    let dialled = dial(addr, peer_state.me(), Channel::Control, within).await;
     dialled.map(|(stream, decoder, it)| (Connection(stream, decoder), it)).map_err(|error| error.to_string())
 }
 
 /// The roster of the node at `addr`, if it has one.
-pub(crate) async fn roster(host: &Host, addr: &str) -> Result<Option<Roster>, String> {
-    let ask = async { connect(host, addr, ANSWER_TIMEOUT).await?.0.roster(host).await };
+pub(crate) async fn roster(peer_state: &PeerState, addr: &str) -> Result<Option<Roster>, String> {
+    let ask = async { connect(peer_state, addr, ANSWER_TIMEOUT).await?.0.roster(peer_state).await };
     timeout(ANSWER_TIMEOUT, ask).await.unwrap_or_else(|_| Err("it does not answer".to_owned()))
 }
 
-async fn ask(host: &Host, addr: &str, within: Duration) -> Result<NodeState, String> {
-    let (mut connection, welcome) = connect(host, addr, within).await?;
-    let own = state(host).ok_or(OPENING)?;
+async fn ask(peer_state: &PeerState, addr: &str, within: Duration) -> Result<NodeState, String> {
+    let (mut connection, welcome) = connect(peer_state, addr, within).await?;
+    let own = state(peer_state).ok_or(OPENING)?;
     // A node that is held at an earlier version knows the request. One that runs that version logs a warning, which the
     // nodes of its own cluster spare it during an upgrade, unless they have something to tell.
     let is_spared = |side: &Side| {
         welcome.version < VERSION_OF_FOUNDINGS
-            && host.me().versions.max >= VERSION_OF_FOUNDINGS
+            && peer_state.me().versions.max >= VERSION_OF_FOUNDINGS
             && side.members.contains(&NodeId::from_u64(welcome.node))
             && (side.rank.kept_ms, &side.yielded_to) == (0, &None)
     };
     let peer = if own.side.as_ref().is_some_and(is_spared) {
-        ask_earlier_version(host, &mut connection, &welcome, addr).await?
+        ask_earlier_version(peer_state, &mut connection, &welcome, addr).await?
     } else {
         match connection.ask(FoundingAsk { state: Box::new(own) }).await? {
             PeerBody::FoundingReply(reply) if reply.state.node.as_u64() == welcome.node => *reply.state,
             PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => {
-                ask_earlier_version(host, &mut connection, &welcome, addr).await?
+                ask_earlier_version(peer_state, &mut connection, &welcome, addr).await?
             }
             other => return Err(unexpected(other)),
         }
     };
-    host.founding().observe(&peer);
+    peer_state.founding().observe(&peer);
     Ok(peer)
 }
 
 /// Puts the state of a peer together from the requests that it knows.
 async fn ask_earlier_version(
-    host: &Host,
+    peer_state: &PeerState,
     connection: &mut Connection,
     welcome: &PeerWelcome,
     addr: &str,
@@ -156,7 +160,7 @@ async fn ask_earlier_version(
         permit: Vec::new(),
         side: None,
     };
-    let Some(roster) = connection.roster(host).await? else { return Ok(state) };
+    let Some(roster) = connection.roster(peer_state).await? else { return Ok(state) };
     let mut side = Side {
         node,
         rank: Rank::default(),

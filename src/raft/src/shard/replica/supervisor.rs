@@ -108,9 +108,9 @@ impl Supervision {
     /// Starts the replica, and runs it until it ends.
     async fn attempt(&mut self) -> Next {
         let placement = &self.supervisor.placement;
-        let mut refused = self.context.lives.refused();
+        let mut refused = self.context.boot_records.refused();
         // Permanently: this node has forgotten what it acknowledged.
-        if self.context.lives.is_refused() {
+        if self.context.boot_records.is_refused() {
             self.report("the data directory is not the newest");
             return Next::StayStopped;
         }
@@ -168,7 +168,7 @@ impl Supervision {
         replica.stop().await;
         let ended = ended?;
         tokio::select! {
-            () = replica.released() => Some(if context.lives.is_refused() { Ended::Refused } else { ended }),
+            () = replica.released() => Some(if context.boot_records.is_refused() { Ended::Refused } else { ended }),
             () = stop.wait() => None,
         }
     }
@@ -181,7 +181,7 @@ impl Supervision {
             Ended::Displaced => {
                 self.report(DISPLACED);
                 tokio::select! {
-                    () = self.context.lives.wait_for_displacement(false) => Next::Retry,
+                    () = self.context.boot_records.wait_for_displacement(false) => Next::Retry,
                     () = self.stop.wait() => Next::StayStopped,
                 }
             }
@@ -213,7 +213,7 @@ impl Supervision {
 async fn wait_until_displaced_alone(context: &Context, replica: &Replica) {
     let mut metrics = replica.raft().server_metrics();
     loop {
-        context.lives.wait_for_displacement(true).await;
+        context.boot_records.wait_for_displacement(true).await;
         if replica.voters().is_quorum(|voter| voter == replica.placement().replica) {
             return;
         }

@@ -1,11 +1,11 @@
 //! Exchanges lives between nodes regularly, so that each knows how much the others have written.
 
-use crate::boot_record::Lives;
+use crate::boot_record::BootRecords;
 use crate::shard::context::Context;
 use crate::transport::link::PeerLink;
 use futures_util::future::join_all;
 use hapax_host::stop::Stopping;
-use hapax_wire::peer::{LivesAsk, PeerBody};
+use hapax_wire::peer::{BootReportAsk, PeerBody};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -35,25 +35,27 @@ pub async fn last_round(context: &Context) {
 }
 
 async fn round(context: &Context, entries: &mut u64) {
-    let (lives, links) = (&context.lives, &context.links);
+    let (boot_records, links) = (&context.boot_records, &context.links);
     let written = context.log.stats().entries;
-    if *entries != written && lives.count_growth() {
+    if *entries != written && boot_records.count_growth() {
         *entries = written;
     }
     // Peers learn only what is durable, so that they never know more of this node than its next process will.
-    match lives.save().await {
-        Ok(()) => drop(join_all(links.all().iter().map(|link| exchange_with(lives, link))).await),
+    match boot_records.save().await {
+        Ok(()) => drop(join_all(links.all().iter().map(|link| exchange_with(boot_records, link))).await),
         Err(error) => tracing::debug!(%error, "could not save what peers have reported of their lives"),
     }
 }
 
-async fn exchange_with(lives: &Lives, link: &Arc<PeerLink>) {
-    let Ok(report) = lives.report().await else { return };
+async fn exchange_with(boot_records: &BootRecords, link: &Arc<PeerLink>) {
+    let Ok(report) = boot_records.report().await else { return };
     if !link.knows_lives() {
         return;
     }
     let size = 64 + 32 * (report.own.len() + report.known.len());
-    if let Ok(PeerBody::LivesReply(reply)) = link.ask(LivesAsk { lives: report }, size, 2 * EVERY).await {
-        lives.receive(link.peer(), &reply.lives).await;
+    if let Ok(PeerBody::BootReportReply(reply)) =
+        link.ask(BootReportAsk { boot_records: report }, size, 2 * EVERY).await
+    {
+        boot_records.receive(link.peer(), &reply.boot_records).await;
     }
 }

@@ -30,7 +30,7 @@ pub enum Readiness {
 /// The readiness of the node with these replicas.
 pub(crate) fn of(replicas: &Replicas) -> Readiness {
     let context = replicas.context();
-    if let Some(why) = context.lives.refusal() {
+    if let Some(why) = context.boot_records.refusal() {
         return Readiness::NotReady { reasons: vec![why] };
     }
     let map = context.map.now();
@@ -65,7 +65,7 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
         reasons.extend(trouble.map(|trouble| format!("{name}: {trouble}")));
     }
     // If everything is served, a peer has merely not noticed yet that an earlier process has ended.
-    if let (Some(why), false) = (context.lives.displacement(), reasons.is_empty()) {
+    if let (Some(why), false) = (context.boot_records.displacement(), reasons.is_empty()) {
         reasons.insert(0, why.to_owned());
     }
     if !reasons.is_empty() && context.links.all().iter().any(|link| link.refuses_version()) {

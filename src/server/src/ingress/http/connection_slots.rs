@@ -73,14 +73,14 @@ impl Stranger {
 }
 
 /// The connection slots of a port.
-pub(super) struct Places {
+pub(super) struct ConnectionSlots {
     /// The total number of slots.
     pub(super) count: usize,
     free: Arc<Semaphore>,
     strangers: Mutex<VecDeque<Stranger>>,
 }
 
-impl Places {
+impl ConnectionSlots {
     pub(super) fn new(count: usize) -> Self {
         Self { count, free: Arc::new(Semaphore::new(count)), strangers: Mutex::default() }
     }
@@ -124,7 +124,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_oldest_stranger_gives_way_and_who_is_known_stays() {
-        let (places, security) = (Places::new(2), Security::open());
+        let (places, security) = (ConnectionSlots::new(2), Security::open());
         let open = || Connection::new(([127, 0, 0, 1], 1).into(), None, 2);
         let know = |it: &Connection, name: &str| it.belongs_to(&Principal::new(name).unwrap(), &security);
         let [known, stranger, third] = [open(), open(), open()];

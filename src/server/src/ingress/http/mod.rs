@@ -46,7 +46,7 @@ use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::{Denied, Security};
-use hapax_raft::transport::handshake_limit::Greetings;
+use hapax_raft::transport::handshake_limit::HandshakeLimit;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use members::Members;
@@ -67,7 +67,7 @@ struct Api {
     env: Env,
     room: Room,
     security: Arc<Security>,
-    greetings: Arc<Greetings>,
+    greetings: Arc<HandshakeLimit>,
     /// Whether only this machine can reach the port.
     is_local: bool,
 }

@@ -23,7 +23,7 @@ const ROWS: u32 = 100;
 const READS: usize = 64;
 
 /// The position from which a listing continues.
-struct Place {
+struct ListCursor {
     shard: u32,
     after: Option<Address>,
 }
@@ -34,7 +34,7 @@ struct Query {
     operation: Option<Operation>,
     state: Option<StateKind>,
     limit: u32,
-    place: Place,
+    place: ListCursor,
 }
 
 /// Serves `GET /v1/records`.
@@ -76,15 +76,15 @@ async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
         let Reply::Page(page) = &answer.reply else { return Err(answer) };
         rows.extend(page.rows.iter().map(Row::from));
         place = match &page.next {
-            Some(next) => Place { shard: place.shard, after: Some(next.clone()) },
-            None => Place { shard: place.shard + 1, after: None },
+            Some(next) => ListCursor { shard: place.shard, after: Some(next.clone()) },
+            None => ListCursor { shard: place.shard + 1, after: None },
         };
     }
     let next_page = (place.shard < shards).then(|| place.show());
     Ok(Page { rows, more: next_page.is_some(), failed_shards: None, next_page })
 }
 
-impl Place {
+impl ListCursor {
     fn show(&self) -> String {
         let after = self.after.as_ref().map_or(&[][..], Address::canonical);
         BASE64_URL_SAFE_NO_PAD.encode([&self.shard.to_be_bytes(), after].concat())
@@ -118,7 +118,8 @@ impl Query {
         let limit = limit.map(|text| rows(text).ok_or_else(|| invalid("limit", "is not between 1 and 1000")));
         // The first page of a client that always sends the parameter.
         let page = page.filter(|text| !text.is_empty());
-        let place = page.map(|text| Place::read(&text).ok_or_else(|| invalid("page", "is not a next_page")));
+        let place =
+            page.map(|text| ListCursor::read(&text).ok_or_else(|| invalid("page", "is not a next_page")));
         Ok(Self {
             tenant: Tenant::new(tenant.as_deref().unwrap_or(TENANT))?,
             operation: operation.map(Operation::new).transpose()?,
@@ -127,7 +128,7 @@ impl Query {
                 .transpose()
                 .map_err(|_| invalid("state", "is not claimed, open, in_doubt, completed or spent"))?,
             limit: limit.transpose()?.unwrap_or(ROWS),
-            place: place.transpose()?.unwrap_or(Place { shard: 0, after: None }),
+            place: place.transpose()?.unwrap_or(ListCursor { shard: 0, after: None }),
         })
     }
 }

@@ -5,7 +5,7 @@
 //! limits. A shutdown lets running requests finish.
 
 use super::body::Room;
-use super::connection_slots::{Connection, Places};
+use super::connection_slots::{Connection, ConnectionSlots};
 use super::timeouts::{Paced, Requests};
 use super::{Api, Backend, answer, problems, router};
 use crate::telemetry::metrics::Metrics;
@@ -17,7 +17,7 @@ use hapax_host::arrivals::{Arrival, Arrivals, PortLimits};
 use hapax_host::env::Env;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::{Security, Stream};
-use hapax_raft::transport::handshake_limit::Greetings;
+use hapax_raft::transport::handshake_limit::HandshakeLimit;
 use hapax_tls::Port as Secured;
 use hapax_wire::limits;
 use hyper::body::Incoming;
@@ -63,7 +63,7 @@ impl Port {
         security: Arc<Security>,
     ) -> Self {
         let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let (room, greetings) = (Room::new(), Greetings::new());
+        let (room, greetings) = (Room::new(), HandshakeLimit::new());
         let api = Arc::new(Api { backend, metrics, env, room, security, greetings, is_local });
         Self::serving(listener, api, limits)
     }
@@ -105,7 +105,7 @@ async fn accept(
     limits: PortLimits,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let places = Arc::new(Places::new(limits.connections));
+    let places = Arc::new(ConnectionSlots::new(limits.connections));
     // The sockets without a connection slot are handshakes with TLS, and refusals without it.
     let mut arrivals = Arrivals::new(limits.arrivals);
     let refused = Arc::new(Semaphore::new(REFUSED.min(limits.arrivals)));
@@ -164,7 +164,7 @@ async fn secure(
     (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
     api: Arc<Api>,
     router: Router,
-    places: &Places,
+    places: &ConnectionSlots,
     stopped: watch::Receiver<bool>,
 ) {
     let greeting = async {

@@ -48,7 +48,7 @@ pub(super) async fn serve(
     (router, open): (Router, IntGauge),
     stop: impl Future<Output = ()> + Send,
 ) {
-    let mut places = Places::new(limits.connections);
+    let mut places = MonitorSlots::new(limits.connections);
     tokio::pin!(stop);
     loop {
         let accepted = tokio::select! {
@@ -123,13 +123,13 @@ fn sender<B>(
 }
 
 /// The connection slots.
-struct Places {
+struct MonitorSlots {
     free: Arc<Semaphore>,
     /// Closes an open connection when sent; the oldest first.
     ends: VecDeque<oneshot::Sender<()>>,
 }
 
-impl Places {
+impl MonitorSlots {
     fn new(count: usize) -> Self {
         Self { free: Arc::new(Semaphore::new(count)), ends: VecDeque::new() }
     }

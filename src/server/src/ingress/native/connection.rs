@@ -36,7 +36,7 @@ const PART_TIMEOUT: Duration = Duration::from_secs(5);
 const PART_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The slots of a connection, held until it ends.
-struct Place {
+struct ConnectionPermits {
     _of_the_node: OwnedSemaphorePermit,
     _of_the_client: Option<Used>,
 }
@@ -45,7 +45,7 @@ struct Place {
 struct Opened {
     stream: Stream,
     origin: Origin,
-    greeted: Greeted<Place>,
+    greeted: Greeted<ConnectionPermits>,
 }
 
 /// Serves the connection until it ends.
@@ -141,7 +141,7 @@ async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<
 }
 
 /// Reserves a slot for an identified client.
-fn enter<S>(shared: &Shared<S>, caller: &Identified) -> Result<Place, Refusal> {
+fn enter<S>(shared: &Shared<S>, caller: &Identified) -> Result<ConnectionPermits, Refusal> {
     let full = |text: &str| Refusal::definite(ErrorCode::Overloaded, text);
     let own = match shared.settings.security.usage(&caller.principal) {
         Some(usage) => Some(
@@ -152,7 +152,7 @@ fn enter<S>(shared: &Shared<S>, caller: &Identified) -> Result<Place, Refusal> {
         None => None,
     };
     match Arc::clone(&shared.places).try_acquire_owned() {
-        Ok(place) => Ok(Place { _of_the_node: place, _of_the_client: own }),
+        Ok(place) => Ok(ConnectionPermits { _of_the_node: place, _of_the_client: own }),
         Err(_) => Err(full("the node has reached its connection limit")),
     }
 }

@@ -20,7 +20,7 @@ use crate::telemetry::metrics::Metrics;
 use hapax_host::arrivals::{Arrival, Arrivals};
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::Security;
-use hapax_raft::transport::handshake_limit::Greetings;
+use hapax_raft::transport::handshake_limit::HandshakeLimit;
 use hapax_wire::ClusterId;
 use outbox::Waiting;
 use std::net::SocketAddr;
@@ -77,7 +77,7 @@ struct Shared<S> {
     in_flight: AtomicUsize,
     open: AtomicUsize,
     waiting: Arc<Waiting>,
-    greetings: Arc<Greetings>,
+    greetings: Arc<HandshakeLimit>,
     /// The slots for identified connections.
     places: Arc<Semaphore>,
 }
@@ -101,7 +101,7 @@ impl<S: Service> Port<S> {
             in_flight: AtomicUsize::new(0),
             open: AtomicUsize::new(0),
             waiting,
-            greetings: Greetings::new(),
+            greetings: HandshakeLimit::new(),
             places,
         });
         hapax_host::task::spawn(accept(listener, Arc::clone(&shared), phases));

@@ -4,7 +4,7 @@ use bytes::BufMut;
 use hapax_store::log::GroupId;
 
 /// Where a write stands, and what it says of the log before it.
-pub(crate) struct Place {
+pub(crate) struct SegmentPosition {
     pub(crate) segment: u64,
     pub(crate) offset: usize,
     pub(crate) synced_end: (u64, u64),
@@ -12,7 +12,7 @@ pub(crate) struct Place {
 }
 
 /// The write, shorter than a block of 512 bytes. A segment of version 1 has no nonce.
-pub(crate) fn vote(nonce: &[u8], place: &Place, group: GroupId, vote: &[u8]) -> Vec<u8> {
+pub(crate) fn vote(nonce: &[u8], place: &SegmentPosition, group: GroupId, vote: &[u8]) -> Vec<u8> {
     let mut mark = Vec::new();
     mark.put_u64_le(place.synced_end.0);
     mark.put_u64_le(place.synced_end.1);

@@ -113,7 +113,7 @@ async fn start_with(fake: Option<Arc<Fake>>, places: usize) -> (Port, SocketAddr
         env: Env::real(),
         room: Room::new(),
         security: Security::open(),
-        greetings: Greetings::new(),
+        greetings: HandshakeLimit::new(),
         is_local: true,
     };
     (Port::serving(listener, Arc::new(api), hapax_host::arrivals::PortLimits::of(places)), address)

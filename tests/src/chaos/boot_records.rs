@@ -6,7 +6,7 @@ use hapax_raft::base::security::Security;
 use hapax_raft::transport::connection::{Introduction, dial, next_frame};
 use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
-use hapax_wire::peer::{Channel, Life, Lives, LivesAsk, PeerBody, PeerFrame};
+use hapax_wire::peer::{BootRecord, BootReport, BootReportAsk, Channel, PeerBody, PeerFrame};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
@@ -19,7 +19,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 pub struct Told {
     /// The id of the node that answers.
     pub node: u64,
-    lives: Lives,
+    boot_records: BootReport,
 }
 
 impl Told {
@@ -27,14 +27,14 @@ impl Told {
     ///
     /// # Errors
     /// When it tells none.
-    pub fn own(&self) -> Result<Life> {
-        self.lives.own.first().copied().context("a node without a life")
+    pub fn own(&self) -> Result<BootRecord> {
+        self.boot_records.own.first().copied().context("a node without a life")
     }
 
     /// The newest life of another node that it has heard of.
     #[must_use]
-    pub fn of(&self, node: u64) -> Option<Life> {
-        self.lives.known.iter().find(|known| known.node == node).map(|known| known.life)
+    pub fn of(&self, node: u64) -> Option<BootRecord> {
+        self.boot_records.known.iter().find(|known| known.node == node).map(|known| known.life)
     }
 }
 
@@ -52,12 +52,12 @@ pub async fn ask(addr: &str, cluster: &str) -> Result<Told> {
     };
     let (mut stream, mut decoder, welcome) = dial(addr, &me, Channel::Control, WITHIN).await?;
     let mut out = BytesMut::new();
-    PeerFrame { rpc: 1, body: LivesAsk::default().into() }.put(&mut out)?;
+    PeerFrame { rpc: 1, body: BootReportAsk::default().into() }.put(&mut out)?;
     stream.write_all(&out).await?;
     let frame =
         timeout(WITHIN, next_frame(&mut stream, &mut decoder)).await.context("no answer in time")??;
     match PeerFrame::take(&frame.context("closed instead of an answer")?)?.body {
-        PeerBody::LivesReply(reply) => Ok(Told { node: welcome.node, lives: reply.lives }),
+        PeerBody::BootReportReply(reply) => Ok(Told { node: welcome.node, boot_records: reply.boot_records }),
         other => bail!("a message of kind {} instead of an answer", other.kind()),
     }
 }

@@ -10,7 +10,7 @@ use crate::limits::{ADDR_BYTES, LIVES, NODES};
 
 /// One life of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Life {
+pub struct BootRecord {
     /// The number of starts on the data directory, from 1; 0 if the count was lost through damage.
     pub start: u64,
     /// Random for each start, to distinguish two processes with copies of one directory.
@@ -18,46 +18,46 @@ pub struct Life {
     /// Increases over all lives as the node's log grows: a directory with a lower number lacks some entries.
     pub written: u64,
 }
-fields!(Life { start, id, written });
+fields!(BootRecord { start, id, written });
 
 /// The newest life of a node that another node knows of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KnownLife {
+pub struct KnownBootRecord {
     /// The node.
     pub node: u64,
     /// Its life.
-    pub life: Life,
+    pub life: BootRecord,
 }
-fields!(KnownLife { node, life });
+fields!(KnownBootRecord { node, life });
 
 /// The lives that a node knows of, and its current addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Lives {
+pub struct BootReport {
     /// Its own lives, the current one first; at most 32.
-    pub own: Vec<Life>,
+    pub own: Vec<BootRecord>,
     /// The lives of all nodes that it knows of, including what others report about itself.
-    pub known: Vec<KnownLife>,
+    pub known: Vec<KnownBootRecord>,
     /// Its address for peers, from its own configuration.
     pub peer_addr: String,
     /// Its address for clients, from its own configuration.
     pub client_addr: String,
 }
-fields!(Lives { own: LIVES, known: NODES, peer_addr: ADDR_BYTES, client_addr: ADDR_BYTES });
+fields!(BootReport { own: LIVES, known: NODES, peer_addr: ADDR_BYTES, client_addr: ADDR_BYTES });
 
 /// Reports the lives known to the requesting node, and requests those known to the peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LivesAsk {
+pub struct BootReportAsk {
     /// What the requesting node knows.
-    pub lives: Lives,
+    pub boot_records: BootReport,
 }
-fields!(LivesAsk { lives });
-body!(LivesAsk, LIVES_ASK);
+fields!(BootReportAsk { boot_records });
+body!(BootReportAsk, LIVES_ASK);
 
-/// The reply to a [`LivesAsk`].
+/// The reply to a [`BootReportAsk`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LivesReply {
+pub struct BootReportReply {
     /// What the replying node knows.
-    pub lives: Lives,
+    pub boot_records: BootReport,
 }
-fields!(LivesReply { lives });
-body!(LivesReply, LIVES_REPLY);
+fields!(BootReportReply { boot_records });
+body!(BootReportReply, LIVES_REPLY);

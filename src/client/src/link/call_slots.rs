@@ -38,14 +38,14 @@ impl Purpose {
 
 /// The available places.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Places {
+pub(super) struct CallSlots {
     /// For calls.
     calls: usize,
     /// For calls and holders together.
     all: usize,
 }
 
-impl Places {
+impl CallSlots {
     /// The places for a node that accepts `in_flight` calls on a connection, from a client that wants at most `calls`
     /// besides those of its holders.
     pub(super) fn new(in_flight: usize, calls: usize) -> Self {
@@ -69,10 +69,10 @@ pub(super) struct Taken {
 }
 
 impl Taken {
-    pub(super) fn has_room(&self, purpose: Purpose, places: Places) -> bool {
-        let within_all = self.calls + self.holders < places.all;
+    pub(super) fn has_room(&self, purpose: Purpose, call_slots: CallSlots) -> bool {
+        let within_all = self.calls + self.holders < call_slots.all;
         match purpose {
-            Purpose::Call => within_all && self.calls < places.calls,
+            Purpose::Call => within_all && self.calls < call_slots.calls,
             Purpose::Holder => within_all,
             Purpose::Question => self.questions < QUESTIONS,
         }
@@ -99,9 +99,9 @@ impl Taken {
 mod tests {
     use super::*;
 
-    fn fill(taken: &mut Taken, purpose: Purpose, places: Places) -> usize {
+    fn fill(taken: &mut Taken, purpose: Purpose, call_slots: CallSlots) -> usize {
         let mut count = 0;
-        while taken.has_room(purpose, places) {
+        while taken.has_room(purpose, call_slots) {
             taken.take(purpose);
             count += 1;
         }
@@ -113,13 +113,13 @@ mod tests {
         for (in_flight, wanted, calls, holders) in
             [(4096, 4096, 3584, 512), (4096, 8, 8, 4088), (8, 4096, 7, 1), (2, 4096, 1, 1), (1, 4096, 1, 0)]
         {
-            let places = Places::new(in_flight, wanted);
+            let call_slots = CallSlots::new(in_flight, wanted);
             let mut taken = Taken::default();
-            assert_eq!(fill(&mut taken, Purpose::Call, places), calls, "{places:?}");
-            assert_eq!(fill(&mut taken, Purpose::Holder, places), holders, "{places:?}");
-            assert_eq!(fill(&mut taken, Purpose::Question, places), QUESTIONS);
+            assert_eq!(fill(&mut taken, Purpose::Call, call_slots), calls, "{call_slots:?}");
+            assert_eq!(fill(&mut taken, Purpose::Holder, call_slots), holders, "{call_slots:?}");
+            assert_eq!(fill(&mut taken, Purpose::Question, call_slots), QUESTIONS);
             taken.give_back(Purpose::Call);
-            assert!(taken.has_room(Purpose::Holder, places));
+            assert!(taken.has_room(Purpose::Holder, call_slots));
         }
     }
 }

@@ -12,7 +12,7 @@ use hapax_raft::boot_record::Standing;
 use hapax_raft::node::Readiness;
 use hapax_raft::shard::tasks::boot_exchange;
 use hapax_wire::map::{Change, SettingsUpdate};
-use hapax_wire::peer::Life;
+use hapax_wire::peer::BootRecord;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,8 +52,8 @@ fn is_refused(cluster: &Cluster, i: usize) -> bool {
 
 /// How much node `of` has written, as far as node `i` knows.
 fn written_by(cluster: &Cluster, i: usize, of: usize) -> u64 {
-    let lives = &cluster.node(i).node.context().lives;
-    lives.life_of(cluster.homes[of].id).map_or(0, |life| life.written)
+    let boot_records = &cluster.node(i).node.context().boot_records;
+    boot_records.boot_record_of(cluster.homes[of].id).map_or(0, |life| life.written)
 }
 
 /// Writes until the others know that node 1 has written more since this was called.
@@ -186,12 +186,12 @@ async fn the_only_voter_stays_stopped_from_an_early_refusal_until_a_peer_accepts
     cluster.start(0).await;
     // A node of the map: the refusal of any other is dropped whenever the map is applied.
     let refusing = cluster.homes[1].id;
-    let lives = Arc::clone(&cluster.node(0).node.context().lives);
-    lives.set_displaced(refusing, true);
+    let boot_records = Arc::clone(&cluster.node(0).node.context().boot_records);
+    boot_records.set_displaced(refusing, true);
     cluster.wait("the replica has stopped", |cluster| is_displaced(cluster.node(0))).await;
 
-    lives.set_unreachable(refusing);
-    assert!(lives.displacement().is_some(), "a partition must not restart a copy");
+    boot_records.set_unreachable(refusing);
+    assert!(boot_records.displacement().is_some(), "a partition must not restart a copy");
 
     cluster.start(2).await;
     cluster.wait("the replica leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
@@ -280,7 +280,8 @@ async fn a_node_that_went_on_is_not_refused_for_a_copy_that_a_peer_met_first() {
     cluster.peer_addr(2).clone_into(&mut plan.peers[2].peer_addr);
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let twin = TestNode::start(&twin, plan, listener).await;
-    let life = |cluster: &Cluster, i: usize| cluster.node(i).node.context().lives.life_of(id).unwrap();
+    let life =
+        |cluster: &Cluster, i: usize| cluster.node(i).node.context().boot_records.boot_record_of(id).unwrap();
     cluster
         .wait("the copy is taken for the node", |cluster| life(cluster, 2).id != life(cluster, 0).id)
         .await;
@@ -324,19 +325,20 @@ async fn a_node_that_comes_back_at_another_address_is_found_there() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_greeting_ends_before_a_new_life_is_stored() {
     let mut cluster = Cluster::form(3).await;
-    let mut report = cluster.node(1).node.context().lives.report().await.unwrap();
+    let mut report = cluster.node(1).node.context().boot_records.report().await.unwrap();
     cluster.stop(1).await;
-    let (peer, lives) = (cluster.homes[1].id, &cluster.node(0).node.context().lives);
-    let last = Life { written: report.own[0].written + 100, ..report.own[0] };
-    report.own = vec![Life { start: last.start + 1, id: 77, ..last }, last];
-    lives.set_connected(peer, None);
+    let (peer, boot_records) = (cluster.homes[1].id, &cluster.node(0).node.context().boot_records);
+    let last = BootRecord { written: report.own[0].written + 100, ..report.own[0] };
+    report.own = vec![BootRecord { start: last.start + 1, id: 77, ..last }, last];
+    boot_records.set_connected(peer, None);
 
     let Storage::Simulated(disk, _) = &cluster.homes[0].storage else { panic!("a simulated disk") };
     let gate = Arc::new(Gate::default());
     let held = Arc::clone(&gate);
     disk.stall_with(move |_| held.pass());
     gate.set(true);
-    let (mut first, mut second) = (pin!(lives.receive(peer, &report)), pin!(lives.receive(peer, &report)));
+    let (mut first, mut second) =
+        (pin!(boot_records.receive(peer, &report)), pin!(boot_records.receive(peer, &report)));
     let waits = [first.as_mut().now_or_never().is_none(), second.as_mut().now_or_never().is_none()];
     gate.set(false);
     assert_eq!(waits, [true; 2]);
