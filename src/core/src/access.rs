@@ -328,12 +328,12 @@ impl Grants<'_> {
                 ],
             ),
             Ask::List(ask) => {
-                let place = AccessTarget {
+                let target = AccessTarget {
                     tenant: ask.tenant.as_str().as_bytes(),
                     operation: ask.operation.as_ref().map(|operation| operation.as_str().as_bytes()),
                 };
                 client.reads(
-                    &place,
+                    &target,
                     &[(Role::Reader, ReadRights::READER), (Role::Operator, ReadRights::OPERATOR)],
                 )
             }
@@ -346,24 +346,24 @@ impl Client {
         self.scopes.iter().filter(move |(own, _)| *own == role).map(|(_, scope)| scope)
     }
 
-    fn has(&self, role: Role, place: &AccessTarget<'_>) -> bool {
-        self.scopes_of(role).any(|scope| scope.covers(place.tenant, place.operation))
+    fn has(&self, role: Role, target: &AccessTarget<'_>) -> bool {
+        self.scopes_of(role).any(|scope| scope.covers(target.tenant, target.operation))
     }
 
-    fn needs(&self, role: Role, place: &AccessTarget<'_>) -> Result<(), Refusal> {
-        if self.has(role, place) { Ok(()) } else { Err(uncovered(role, self.scopes_of(role), place)) }
+    fn needs(&self, role: Role, target: &AccessTarget<'_>) -> Result<(), Refusal> {
+        if self.has(role, target) { Ok(()) } else { Err(uncovered(role, self.scopes_of(role), target)) }
     }
 
-    /// The combined read rights of all roles that cover the place.
-    fn reads(&self, place: &AccessTarget<'_>, roles: &[(Role, ReadRights)]) -> Result<Permit, Refusal> {
+    /// The combined read rights of all roles that cover the target.
+    fn reads(&self, target: &AccessTarget<'_>, roles: &[(Role, ReadRights)]) -> Result<Permit, Refusal> {
         let mut found: Option<Permit> = None;
-        for (role, reads) in roles.iter().filter(|(role, _)| self.has(*role, place)) {
+        for (role, reads) in roles.iter().filter(|(role, _)| self.has(*role, target)) {
             let reads = found.map_or(*reads, |found| found.reads.and(*reads));
             found = Some(Permit { role: *role, reads });
         }
         found.ok_or_else(|| {
             let role = roles.first().map_or(Role::Reader, |(role, _)| *role);
-            uncovered(role, roles.iter().flat_map(|(role, _)| self.scopes_of(*role)), place)
+            uncovered(role, roles.iter().flat_map(|(role, _)| self.scopes_of(*role)), target)
         })
     }
 
@@ -373,15 +373,15 @@ impl Client {
     }
 }
 
-/// The refusal for a place that no scope covers, naming the field at fault.
-fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, place: &AccessTarget<'_>) -> Refusal {
+/// The refusal for a target that no scope covers, naming the field at fault.
+fn uncovered<'a>(role: Role, scopes: impl Iterator<Item = &'a Scope>, target: &AccessTarget<'_>) -> Refusal {
     let (role, mut scopes) = (role.name(), scopes.peekable());
     if scopes.peek().is_none() {
         forbidden("verb", &format!("this needs the role {role}"))
-    } else if !scopes.any(|scope| scope.covers_tenant(place.tenant)) {
-        let tenant = String::from_utf8_lossy(place.tenant);
+    } else if !scopes.any(|scope| scope.covers_tenant(target.tenant)) {
+        let tenant = String::from_utf8_lossy(target.tenant);
         forbidden("tenant", &format!("the role {role} is not granted for the tenant {tenant}"))
-    } else if place.operation.is_none() {
+    } else if target.operation.is_none() {
         forbidden("operation", &format!("the role {role} is not granted for all operations: name one"))
     } else {
         forbidden("operation", &format!("the role {role} is not granted for this operation"))

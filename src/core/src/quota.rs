@@ -30,7 +30,7 @@ const RUNNING_SLOT_MS: u64 = 1000;
 /// The slot width for records, ms.
 const RECORD_SLOT_MS: u64 = 10 * 60 * 1000;
 /// How many tenants' operations are swept each time a slot of running claims ends.
-const SWEEP: usize = 256;
+const SWEEP_SCOPES_MAX: usize = 256;
 
 /// The quotas of a policy; `None` for no quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -136,7 +136,8 @@ impl QuotaLedger {
 
     fn sweep(&mut self) {
         let rest = (Bound::Excluded(self.swept.clone()), Bound::Unbounded);
-        let due: Vec<_> = self.scopes.range(rest).take(SWEEP).map(|(prefix, _)| prefix.clone()).collect();
+        let due: Vec<_> =
+            self.scopes.range(rest).take(SWEEP_SCOPES_MAX).map(|(prefix, _)| prefix.clone()).collect();
         for prefix in &due {
             if let Some(scope) = self.scopes.get_mut(prefix) {
                 scope.drop_ended(self.now);
@@ -145,8 +146,11 @@ impl QuotaLedger {
                 }
             }
         }
-        self.swept =
-            if due.len() < SWEEP { Box::default() } else { due.into_iter().last().unwrap_or_default() };
+        self.swept = if due.len() < SWEEP_SCOPES_MAX {
+            Box::default()
+        } else {
+            due.into_iter().last().unwrap_or_default()
+        };
     }
 
     /// Counts the effect of a command.

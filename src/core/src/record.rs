@@ -4,10 +4,10 @@
 //! [`Record::settle`]): a deadline takes effect as soon as it passes, whether or not anything was written or reclaimed.
 
 mod bytes;
-mod settle;
+mod expiry;
 mod show;
 
-pub use settle::Settled;
+pub use expiry::Settled;
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;

@@ -85,7 +85,7 @@ pub struct Step<'a> {
     pub at: At,
     /// The command.
     pub command: &'a Command,
-    /// The record as stored, not settled.
+    /// The record as stored, without expiry applied.
     pub found: Option<&'a Record>,
     /// The answer.
     pub reply: &'a Reply,

@@ -1,6 +1,6 @@
 //! Applies one command to one record: the heart of the state machine.
 //!
-//! [`transition`] is total and depends only on its arguments. It first settles the record at the command's log time,
+//! [`transition`] is total and depends only on its arguments. It first applies expiry up to the command's log time,
 //! then tries the verb's rows in the order of the protocol's tables.
 
 use crate::command::{Command, FORMAT, FORMAT_OLDEST, Verb};
@@ -94,7 +94,7 @@ pub(crate) fn known_format(command: &Command) -> Result<(), UnknownFormat> {
 }
 
 /// Like [`transition`], but counts the remaining lease from `stamp`, which for a read is later than the log time at
-/// which the record is settled.
+/// which expiry is applied to the record.
 pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: LogTime) -> Transition {
     let too_late = command.not_after.is_some_and(|not_after| at.time > not_after);
     if too_late {
@@ -117,7 +117,7 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
 
 /// The input of a verb.
 pub(crate) struct Scene<'a> {
-    /// The record, settled at the log time; `None` if absent.
+    /// The record as of the log time, with expiry applied; `None` if absent.
     pub(crate) found: Option<&'a Record>,
     /// The command's format, which decides which rules apply.
     pub(crate) format: u8,

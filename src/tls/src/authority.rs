@@ -16,7 +16,7 @@ use webpki::EndEntityCert;
 
 const DAY_S: u64 = 24 * 3600;
 /// Certificates are backdated by this much, because clocks differ.
-const EARLIER_S: u64 = 3600;
+const BACKDATE_S: u64 = 3600;
 /// The lifetime of an authority.
 const CA_DAYS: u64 = 3650;
 
@@ -54,7 +54,7 @@ impl Authority {
     pub fn new(cluster: [u8; 16], now_s: u64) -> Result<Self, AuthorityError> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let mut params = authority_of(cluster)?;
-        params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s.saturating_sub(EARLIER_S));
+        params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s.saturating_sub(BACKDATE_S));
         params.not_after = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s + CA_DAYS * DAY_S);
         let pem = params.self_signed(&key)?.pem();
         Ok(Self { cluster, key, pem })
@@ -112,7 +112,7 @@ impl Authority {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let identity = Identity { cluster: self.cluster, kind, name: name.to_owned() };
         let mut params = CertificateParams::default();
-        params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s.saturating_sub(EARLIER_S));
+        params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s.saturating_sub(BACKDATE_S));
         params.not_after = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_s + days * DAY_S);
         params.distinguished_name = named(name);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];

@@ -72,11 +72,11 @@ pub struct Peer {
     verified: Arc<Mutex<Verified>>,
 }
 
-/// The credentials under which a chain was last found valid, and the period of [`VERIFIED_S`] in which that was.
+/// The credentials under which a chain was last found valid, and the period of [`REVERIFY_INTERVAL_S`] in which that was.
 type Verified = (Weak<Configs>, u64);
 
 /// How long a verified chain is not verified again, seconds: that takes longer than a whole call.
-const VERIFIED_S: u64 = 10;
+const REVERIFY_INTERVAL_S: u64 = 10;
 
 impl Peer {
     pub(crate) fn new(chain: Option<&[CertificateDer<'static>]>) -> Option<Self> {
@@ -192,7 +192,7 @@ impl Tls {
         let (Some(now), Some((own, others))) = (self.time.current_time(), peer.chain.split_first()) else {
             return false;
         };
-        let (configs, period) = (self.configs(), now.as_secs() / VERIFIED_S);
+        let (configs, period) = (self.configs(), now.as_secs() / REVERIFY_INTERVAL_S);
         let mut verified = peer.verified.lock();
         if verified.0.as_ptr() == Arc::as_ptr(&configs) && verified.1 == period {
             return now.as_secs() <= peer.expires_s;

@@ -1,8 +1,8 @@
-//! Foundings: which cluster of a cluster id a node belongs to, and which one goes on when there are two.
+//! Foundings: which cluster of a cluster id a node belongs to, and which one continues when there are two.
 //!
 //! Contract: pure. Each founding and each restore has an id of its own. Two nodes are *rivals* if their clusters could both
 //! grant the same key: they come from different foundings, or from different recoveries of one. Of two rivals at most one
-//! [outranks](Side::outranks) the other, and both come to the same answer.
+//! [outranks](Side::outranks) the other, and both reach the same answer.
 
 use crate::ids::NodeId;
 use crate::map::Map;
@@ -135,11 +135,11 @@ impl Side {
     /// Whether both come from one founding.
     #[must_use]
     pub fn shares_founding(&self, other: &Self) -> bool {
-        // A node that came to its cluster under an earlier version has not been told the id. One shared node proves
+        // A node that joined its cluster under an earlier version does not know the id. One shared node proves
         // nothing the other way round: a node may be in the map of a cluster whose reply it never got.
-        let belongs = |untold: &Self, told: &Self| {
-            untold.id() == FoundingId::FIRST
-                && (told.members.contains(&untold.node) || self.shared_members(other) > 1)
+        let belongs = |without_id: &Self, with_id: &Self| {
+            without_id.id() == FoundingId::FIRST
+                && (with_id.members.contains(&without_id.node) || self.shared_members(other) > 1)
         };
         self.id() == other.id() || belongs(self, other) || belongs(other, self)
     }
@@ -161,7 +161,7 @@ impl Side {
             || are_unrelated
     }
 
-    /// Whether this cluster goes on, and its rival stops. Of two without founding ids neither may.
+    /// Whether this cluster continues, and its rival stops. Of two without founding ids neither may.
     #[must_use]
     pub fn outranks(&self, rival: &Self) -> bool {
         if !self.shares_founding(rival) {
@@ -224,7 +224,7 @@ pub struct Founder {
     pub peer_addr: String,
 }
 
-/// What a node says about itself and its cluster.
+/// What a node reports about itself and its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct NodeState {
     /// Its id.

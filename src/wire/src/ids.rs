@@ -55,7 +55,7 @@ impl ReplicaId {
         u16::try_from(self.0 & INCARNATION_MASK).unwrap_or(u16::MAX)
     }
 
-    /// The node that it lives on.
+    /// The node that hosts it.
     #[must_use]
     pub fn node(self) -> NodeId {
         NodeId::from_u64(self.0)

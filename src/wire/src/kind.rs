@@ -108,9 +108,9 @@ pub const FOLLOWS_REPLY: u8 = 92;
 pub const HEALTH_ASK: u8 = 96;
 /// Peers: the node's health.
 pub const HEALTH: u8 = 97;
-/// Peers: the lives known to the node, and a request for those known to the peer.
+/// Peers: the boot records known to the node, and a request for those known to the peer.
 pub const LIVES_ASK: u8 = 98;
-/// Peers: the lives known to the peer.
+/// Peers: the boot records known to the peer.
 pub const LIVES_REPLY: u8 = 99;
 /// Peers: asks a node of a cluster being formed which nodes it has met.
 pub const MEET_ASK: u8 = 100;
@@ -120,7 +120,7 @@ pub const MEET_REPLY: u8 = 101;
 pub const MAP_ASK: u8 = 102;
 /// Peers: the map, if there is a newer one.
 pub const MAP_REPLY: u8 = 103;
-/// Peers: asks for a place in the cluster.
+/// Peers: asks to join the cluster.
 pub const JOIN_ASK: u8 = 104;
 /// Peers: requests the node's load.
 pub const LOAD_ASK: u8 = 105;

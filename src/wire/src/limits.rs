@@ -33,7 +33,7 @@ pub const SOFTWARE_BYTES: usize = 64;
 
 /// Nodes of a cluster.
 pub const NODES: usize = 256;
-/// The number of its own lives that a node reports.
+/// The number of its own boot records that a node reports.
 pub const LIVES: usize = 32;
 /// Replicas of one shard, learners included.
 pub const REPLICAS: usize = 16;

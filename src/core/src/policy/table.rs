@@ -16,7 +16,7 @@ pub const RULES_MAX: usize = 100_000;
 
 /// The reason why a policy table is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}{field}: {why}", place = RulePath(*rule), field = invalid.field, why = invalid.why)]
+#[error("{path}{field}: {why}", path = RulePath(*rule), field = invalid.field, why = invalid.why)]
 pub struct PolicyError {
     /// The invalid rule, counted from 0; `None` for the default policy.
     pub rule: Option<usize>,

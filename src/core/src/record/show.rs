@@ -21,11 +21,11 @@ impl Record {
     /// The visible part of this record at `now`.
     #[must_use]
     pub fn view(&self, now: LogTime, level: ViewLevel) -> View {
-        self.settle(now).map_or_else(View::absent, |settled| settled.view_settled(level))
+        self.settle(now).map_or_else(View::absent, |settled| settled.view_as_stored(level))
     }
 
     /// The visible part of a record whose deadlines have already been applied.
-    fn view_settled(&self, level: ViewLevel) -> View {
+    fn view_as_stored(&self, level: ViewLevel) -> View {
         let (since, until, marked, class) = match &self.state {
             State::Claimed(claimed) => (claimed.claimed_at, Some(claimed.deadline), claimed.marked, None),
             State::Open(open) => (open.since, Some(self.open_ends_at(open)), open.marked, None),

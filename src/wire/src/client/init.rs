@@ -34,11 +34,11 @@ pub enum InitRequest {
     Identify,
     /// Changes nothing.
     Report,
-    /// Has the node ask every address that it knows of.
+    /// Makes the node ask every address that it knows of.
     Survey,
     /// Permits these nodes to found the cluster, or this restored one to serve.
     Found(Vec<Founder>),
-    /// Has the node's cluster go on, as the winner.
+    /// Lets the node's cluster continue, as the winner.
     Keep(Winner),
     /// Stops the node's cluster for the winner.
     Yield(Winner),

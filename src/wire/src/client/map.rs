@@ -1,4 +1,4 @@
-//! The map of the cluster, for those who look after it.
+//! The map of the cluster, for operators.
 
 use crate::map::Change;
 use crate::message::message;

@@ -43,13 +43,13 @@ impl Decoder {
 
     /// The buffer to read into, with space for at least one useful read. Must only be appended to.
     pub fn buffer(&mut self) -> &mut BytesMut {
-        let held = self.buffer.len();
-        let spare = self.buffer.capacity() - held;
-        if spare == 0 && held > 0 {
+        let buffered = self.buffer.len();
+        let spare = self.buffer.capacity() - buffered;
+        if spare == 0 && buffered > 0 {
             self.read_bytes = READ_MAX_BYTES.min(self.read_bytes * 2);
         }
         // For a large frame, allocate at most as much as has already arrived.
-        let wanted = self.missing().min(held.max(READ_MAX_BYTES)).max(self.read_bytes / 4);
+        let wanted = self.missing().min(buffered.max(READ_MAX_BYTES)).max(self.read_bytes / 4);
         if spare < wanted {
             self.buffer.reserve(wanted.max(self.read_bytes));
         }

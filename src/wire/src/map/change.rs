@@ -1,7 +1,7 @@
 //! Changes of the map.
 //!
-//! Contract: a change is judged against the map that it is made from, and made as a whole or not at all. Made twice it
-//! changes nothing the second time, so an editor that does not know whether it succeeded may try again.
+//! Contract: a change is checked against the map that it is applied to, and applies completely or not at all. Applying
+//! it again has no effect, so a caller that does not know whether it succeeded may try again.
 
 use super::{
     Map, MapError, MapNode, Member, PackedPolicies, Row, Seed, SettingsUpdate, Site, Standing, rule,
@@ -56,7 +56,7 @@ pub enum Change {
         /// The node.
         id: NodeId,
     },
-    /// A replica takes the place of another one.
+    /// A replica replaces another one.
     Move {
         /// The shard.
         shard: u32,
@@ -90,7 +90,7 @@ pub enum Change {
         /// The time, ms since 1970.
         at_ms: u64,
     },
-    /// A replica that was leaving stays after all. Its log is whole as long as the row names it.
+    /// A replica that was leaving stays after all. Its log is complete as long as the row names it.
     Keep {
         /// The shard.
         shard: u32,
@@ -109,7 +109,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// Whether a person may order it. Some changes are reports of what the cluster has done: made too early, they would
+    /// Whether an operator may request it. Some changes are reports of what the cluster has done: made too early, they would
     /// destroy a replica that still counts.
     #[must_use]
     pub fn is_order(&self) -> bool {

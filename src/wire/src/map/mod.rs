@@ -135,7 +135,7 @@ pub enum MapError {
     /// The bytes are of a newer program.
     #[error("the map has format {0}; this program reads {FORMAT}")]
     Format(u8),
-    /// The cluster has left this program's version behind.
+    /// The cluster needs a newer protocol version than this program supports.
     #[error("the cluster needs protocol version {0}, and this program speaks up to {VERSION}: upgrade it")]
     Level(u16),
     /// The bytes are no map.

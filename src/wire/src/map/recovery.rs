@@ -1,6 +1,6 @@
-//! What the map says about shards that have lost their quorum, and about clusters restored from a backup.
+//! How the map records shards that have lost their quorum, and clusters restored from a backup.
 //!
-//! Contract: such a shard begins again as a group of one new replica, the *seed*, in the next token epoch. The replicas
+//! Contract: such a shard restarts as a group of one new replica, the *seed*, in the next token epoch. The replicas
 //! that it had are *old*: stopped, and kept until an operator drops them. No replica id is used twice, including the ids that
 //! only lost versions of the map have named.
 
@@ -12,7 +12,7 @@ use bincode::{Decode, Encode};
 use hapax_core::{LogTime, META_SHARD, Token, shard_name};
 
 /// Incarnations that a recovery of the meta shard skips in each row: lost versions of the map may have used them.
-const SKIPPED: u16 = 100;
+const INCARNATIONS_SKIPPED: u16 = 100;
 /// Versions that it skips at least, for the same reason.
 const VERSIONS_SKIPPED: u64 = 1 << 32;
 
@@ -62,8 +62,9 @@ impl Row {
     /// Whether a node must keep the data of a replica: the row names it, or knows nothing about it.
     #[must_use]
     pub fn keeps(&self, replica: ReplicaId) -> bool {
-        let was_skipped =
-            |first: &u16| (*first..first.saturating_add(SKIPPED)).contains(&replica.incarnation());
+        let was_skipped = |first: &u16| {
+            (*first..first.saturating_add(INCARNATIONS_SKIPPED)).contains(&replica.incarnation())
+        };
         self.members.iter().any(|member| member.replica == replica)
             || self.lineage.old.contains(&replica)
             || self.lineage.skipped.iter().any(was_skipped)
@@ -139,7 +140,7 @@ impl Map {
         let mut next = self.beginning(random);
         for row in &mut next.rows {
             row.lineage.skipped.push(row.next);
-            row.use_incarnations(SKIPPED)?;
+            row.use_incarnations(INCARNATIONS_SKIPPED)?;
             if row.shard == META_SHARD {
                 row.begin_with(row.next_seed(node, None, at))?;
             }

@@ -210,9 +210,9 @@ bodies! {
     RosterAsk,
     /// The roster.
     RosterReply,
-    /// The lives known to the node, and a request for those known to the peer.
+    /// The boot records known to the node, and a request for those known to the peer.
     BootReportAsk,
-    /// The lives known to the peer.
+    /// The boot records known to the peer.
     BootReportReply,
     /// Asks a node of a cluster being formed which nodes it has met.
     MeetAsk,
@@ -222,7 +222,7 @@ bodies! {
     MapAsk,
     /// The map, if there is a newer one.
     MapReply,
-    /// Asks for a place in the cluster.
+    /// Asks to join the cluster.
     JoinAsk,
     /// Requests the node's status.
     PeerStatusAsk,

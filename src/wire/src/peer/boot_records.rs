@@ -1,41 +1,41 @@
-//! The lives of nodes, which reveal a node that returns with an older data directory.
+//! The boot records of nodes, which reveal a node that returns with an older data directory.
 //!
-//! Each start of a node's process on its data directory begins a new life. Nodes exchange these messages before any
-//! consensus messages, and repeatedly while they are connected. A peer of a version that does not support the request
-//! replies with [`super::Refused`], and is accepted without this check.
+//! Each start of a node's process on its data directory creates a boot record. Nodes exchange these messages before
+//! any consensus messages, and repeatedly while they are connected. A peer of a version that does not support the
+//! request replies with [`super::Refused`], and is accepted without this check.
 
 use super::body::body;
 use crate::codec::fields;
 use crate::limits::{ADDR_BYTES, LIVES, NODES};
 
-/// One life of a node.
+/// The record of one start of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BootRecord {
     /// The number of starts on the data directory, from 1; 0 if the count was lost through damage.
     pub start: u64,
     /// Random for each start, to distinguish two processes with copies of one directory.
     pub id: u64,
-    /// Increases over all lives as the node's log grows: a directory with a lower number lacks some entries.
+    /// Increases over all starts as the node's log grows: a directory with a lower number lacks some entries.
     pub written: u64,
 }
 fields!(BootRecord { start, id, written });
 
-/// The newest life of a node that another node knows of.
+/// The newest boot record of a node that another node knows of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownBootRecord {
     /// The node.
     pub node: u64,
-    /// Its life.
+    /// Its boot record.
     pub life: BootRecord,
 }
 fields!(KnownBootRecord { node, life });
 
-/// The lives that a node knows of, and its current addresses.
+/// The boot records that a node knows of, and its current addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootReport {
-    /// Its own lives, the current one first; at most 32.
+    /// Its own boot records, the current one first; at most 32.
     pub own: Vec<BootRecord>,
-    /// The lives of all nodes that it knows of, including what others report about itself.
+    /// The boot records of all nodes that it knows of, including what others report about itself.
     pub known: Vec<KnownBootRecord>,
     /// Its address for peers, from its own configuration.
     pub peer_addr: String,
@@ -44,7 +44,7 @@ pub struct BootReport {
 }
 fields!(BootReport { own: LIVES, known: NODES, peer_addr: ADDR_BYTES, client_addr: ADDR_BYTES });
 
-/// Reports the lives known to the requesting node, and requests those known to the peer.
+/// Reports the boot records known to the requesting node, and requests those known to the peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootReportAsk {
     /// What the requesting node knows.

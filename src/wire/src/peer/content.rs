@@ -16,7 +16,7 @@ pub struct ContentAsk {
     pub after: Option<Blob>,
     /// The last address of the range; absent to the end.
     pub through: Option<Blob>,
-    /// The log time at which the records are settled.
+    /// The log time up to which expiry is applied to the records.
     pub at: LogTime,
     /// The log index that the replica must have applied.
     pub least_index: u64,

@@ -1,4 +1,4 @@
-//! A node's load, which decides with those of its peers where leaders are.
+//! A node's load. The loads of all nodes decide where the leaders are.
 //!
 //! A peer of a version that does not support the request replies with [`super::Refused`].
 

@@ -14,7 +14,7 @@ pub struct MapAsk {
 fields!(MapAsk { version });
 body!(MapAsk, MAP_ASK);
 
-/// Asks for a place in the cluster, for a node that is not in its map, or has moved since.
+/// Asks to join the cluster, for a node that is not in its map, or has moved since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinAsk {
     /// The node's id.

@@ -1,8 +1,8 @@
-//! The state of a stored record at a log time.
+//! Expiry: the state of a stored record at a log time.
 //!
 //! A record is stored as of its last change. Deadlines that have passed since then take effect here, in order, however
-//! many there are. The result depends only on the stored record and τ, and settling twice gives the same result as
-//! settling once, so it does not matter whether a replica has already reclaimed or shrunk what a deadline ended.
+//! many there are. The result depends only on the stored record and τ, and [`Record::settle`] is idempotent, so it
+//! does not matter whether a replica has already reclaimed or shrunk what a deadline ended.
 
 use super::{Claimed, Completed, InDoubt, Open, OpenCause, Record, Spent, State};
 use crate::bytes::Blob;
@@ -80,7 +80,8 @@ impl Record {
         }
     }
 
-    /// This record in another state, to which the reason of a release does not apply. (Built field by field: a clone would copy the old state too.)
+    /// This record in another state, to which the reason of a release does not apply. Built field by field: a clone
+    /// would copy the old state too.
     pub(crate) fn with_state(&self, state: State) -> Self {
         Self {
             fingerprint: self.fingerprint,
