@@ -37,9 +37,9 @@ struct Fields {
     format: u8,
 }
 
-/// Encodes `meta` for the key `place`.
+/// Encodes `meta` for storage under `key`.
 #[must_use]
-pub fn encode_meta(meta: &AppliedMeta, place: &[u8]) -> Vec<u8> {
+pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
     let mut out = unsealed(64 + meta.membership.len());
     let fields = Fields {
         position: meta.position.map(|position| (position.term, position.index)),
@@ -50,7 +50,7 @@ pub fn encode_meta(meta: &AppliedMeta, place: &[u8]) -> Vec<u8> {
         format: meta.format,
     };
     encode_plain(&fields, &mut out);
-    seal(&mut out, place);
+    seal(&mut out, key);
     out
 }
 
@@ -58,8 +58,8 @@ pub fn encode_meta(meta: &AppliedMeta, place: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// [`CodecError`] if any bit has changed, or if another version wrote it.
-pub fn decode_meta(bytes: &[u8], place: &[u8]) -> Result<AppliedMeta, CodecError> {
-    let fields: Fields = decode_plain(unseal(bytes, place, WHAT)?, WHAT)?;
+pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> {
+    let fields: Fields = decode_plain(unseal(bytes, key, WHAT)?, WHAT)?;
     Ok(AppliedMeta {
         position: fields.position.map(|(term, index)| LogPosition { term, index }),
         time: fields.time,

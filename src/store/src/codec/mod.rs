@@ -104,10 +104,10 @@ fn unsealed(capacity: usize) -> Vec<u8> {
     out
 }
 
-/// Fills in the checksum. It covers the version byte, everything after the checksum, and `place`, the key under which
+/// Fills in the checksum. It covers the version byte, everything after the checksum, and the `key` under which
 /// the value is stored, so a value found under another key is rejected.
-fn seal(out: &mut [u8], place: &[u8]) {
-    let sum = checksum(out, place);
+fn seal(out: &mut [u8], key: &[u8]) {
+    let sum = checksum(out, key);
     out[1..SEAL_BYTES].copy_from_slice(&sum.to_le_bytes());
 }
 
@@ -116,12 +116,12 @@ fn seal(out: &mut [u8], place: &[u8]) {
 /// The checksum is verified first and covers the version byte. A flipped bit in that byte is thus damage, which may be
 /// repaired from a peer, while an intact value of another version is valid data that must not be touched. Every version
 /// must therefore keep its checksum in this position.
-fn unseal<'a>(bytes: &'a [u8], place: &[u8], what: &'static str) -> Result<&'a [u8], CodecError> {
+fn unseal<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<&'a [u8], CodecError> {
     let Some((head, body)) = bytes.split_first_chunk::<SEAL_BYTES>() else {
         return Err(CodecError::Short(what));
     };
     let [found, sum @ ..] = *head;
-    if u32::from_le_bytes(sum) != checksum(bytes, place) {
+    if u32::from_le_bytes(sum) != checksum(bytes, key) {
         return Err(CodecError::Checksum(what));
     }
     if found != VERSION {
@@ -130,29 +130,29 @@ fn unseal<'a>(bytes: &'a [u8], place: &[u8], what: &'static str) -> Result<&'a [
     Ok(body)
 }
 
-fn checksum(bytes: &[u8], place: &[u8]) -> u32 {
-    let sum = crc32c::crc32c(place);
+fn checksum(bytes: &[u8], key: &[u8]) -> u32 {
+    let sum = crc32c::crc32c(key);
     let sum = crc32c::crc32c_append(sum, &bytes[..1]);
     crc32c::crc32c_append(sum, &bytes[SEAL_BYTES..])
 }
 
 /// Encodes numbers as a sealed row: `[version: u8][crc32c: u32][u64]…`, little-endian.
-pub(crate) fn encode_numbers(numbers: &[u64], place: &[u8]) -> Vec<u8> {
+pub(crate) fn encode_numbers(numbers: &[u64], key: &[u8]) -> Vec<u8> {
     let mut out = unsealed(numbers.len() * 8);
     for number in numbers {
         out.extend_from_slice(&number.to_le_bytes());
     }
-    seal(&mut out, place);
+    seal(&mut out, key);
     out
 }
 
 /// Decodes all numbers of a row.
 pub(crate) fn decode_all_numbers(
     bytes: &[u8],
-    place: &[u8],
+    key: &[u8],
     what: &'static str,
 ) -> Result<Vec<u64>, CodecError> {
-    let (numbers, rest) = unseal(bytes, place, what)?.as_chunks::<8>();
+    let (numbers, rest) = unseal(bytes, key, what)?.as_chunks::<8>();
     if !rest.is_empty() {
         return Err(CodecError::Undecodable(what));
     }
@@ -162,20 +162,20 @@ pub(crate) fn decode_all_numbers(
 /// Decodes a row of exactly `N` numbers.
 pub(crate) fn decode_numbers<const N: usize>(
     bytes: &[u8],
-    place: &[u8],
+    key: &[u8],
     what: &'static str,
 ) -> Result<[u64; N], CodecError> {
-    let numbers = decode_all_numbers(bytes, place, what)?;
+    let numbers = decode_all_numbers(bytes, key, what)?;
     numbers.try_into().map_err(|_| CodecError::Undecodable(what))
 }
 
 /// Encodes one number as a sealed row.
-pub(crate) fn encode_number(number: u64, place: &[u8]) -> Vec<u8> {
-    encode_numbers(&[number], place)
+pub(crate) fn encode_number(number: u64, key: &[u8]) -> Vec<u8> {
+    encode_numbers(&[number], key)
 }
 
 /// Decodes a row of one number.
-pub(crate) fn decode_number(bytes: &[u8], place: &[u8], what: &'static str) -> Result<u64, CodecError> {
-    let [number] = decode_numbers(bytes, place, what)?;
+pub(crate) fn decode_number(bytes: &[u8], key: &[u8], what: &'static str) -> Result<u64, CodecError> {
+    let [number] = decode_numbers(bytes, key, what)?;
     Ok(number)
 }

@@ -50,26 +50,26 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Renames within one directory, replacing `to` if it exists. Durable after [`Disk::sync_dir`].
     ///
     /// # Errors
-    /// `NotFound`, or what the file system says.
+    /// `NotFound`, or any other file system error.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file. Open handles can still read it. Durable after [`Disk::sync_dir`].
     ///
     /// # Errors
-    /// `NotFound`, or what the file system says.
+    /// `NotFound`, or any other file system error.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
     /// The names of the files and directories in a directory, sorted.
     ///
     /// # Errors
-    /// `NotFound`, or what the file system says.
+    /// `NotFound`, or any other file system error.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
 
     /// Creates a directory and its missing parents; succeeds if it exists. Durable after [`Disk::sync_dir`]
     /// of its parent.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
 
     /// Makes the names in a directory durable.
@@ -81,7 +81,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// The number of bytes that an unprivileged process may still write to the file system of `dir`.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn free_bytes(&self, dir: &Path) -> io::Result<u64>;
 
     /// Takes the exclusive lock file at `path`, creating it if needed. The lock is released when the guard is dropped
@@ -97,13 +97,13 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The length in bytes.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn len(&self) -> io::Result<u64>;
 
     /// Whether the file is empty.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
@@ -111,7 +111,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// Reads up to `buf.len()` bytes from `offset` and returns the number read; 0 at or past the end.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
 
     /// Writes the slices one after another from `offset` and returns the number of bytes written, which may be less
@@ -124,7 +124,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
     /// Extends the file to `len` with zeros, reserving the space if the file system supports it.

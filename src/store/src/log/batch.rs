@@ -143,7 +143,7 @@ impl Records {
     }
 
     /// Flags all current records as copies of older ones.
-    pub(super) fn mark_rewritten(&mut self) {
+    pub(super) fn flag_rewritten(&mut self) {
         self.list.iter_mut().for_each(|record| record.flags |= FLAG_REWRITTEN);
     }
 

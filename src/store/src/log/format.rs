@@ -111,7 +111,7 @@ pub(super) enum Kind {
     Remove = 7,
     /// The group is quarantined; the body contains the reason.
     Quarantine = 8,
-    /// Damage before the place in `term` (segment) and `index` (offset) has been dealt with: see [`Judged`].
+    /// Damage before the position in `term` (segment) and `index` (offset) has been dealt with: see [`Judged`].
     Judged = 9,
 }
 

@@ -208,18 +208,18 @@ impl Mem {
         }
     }
 
-    /// Removes everything except a quarantine, and marks its records on disk as dead.
+    /// Removes everything except a quarantine, and counts its records on disk as dead.
     pub(super) fn clear(&mut self, segments: &Segments) {
         self.truncate_from(0, segments);
         self.slots.clear();
         self.cached_bytes = 0;
         self.cached_from = 0;
-        let places = [
+        let locations = [
             self.written_vote.take().map(|written| written.at),
             self.written_purge.take().map(|written| written.at),
             self.written_committed.take().map(|written| written.at),
         ];
-        places.into_iter().flatten().for_each(|at| segments.dead(at));
+        locations.into_iter().flatten().for_each(|at| segments.dead(at));
         self.committed_dirty = false;
         (self.vote, self.purged, self.committed) = (None, None, None);
     }

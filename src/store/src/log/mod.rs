@@ -244,9 +244,9 @@ fn restore(shared: &Arc<Shared>, mut pool: Pool, recovered: Recovered) -> Result
     for damage in &damages {
         tracing::error!(what = damage.what, at = ?damage.at, affected = ?damage.affected, "the log is damaged");
     }
-    let (place, unnamed) = (end.place, end.unnamed);
+    let (position, unnamed) = (end.position, end.unnamed);
     let mut writer = LogWriter::new(Arc::clone(shared), pool, end, first_segment);
-    judge(shared, &damages, place, &mut replay)?;
+    judge(shared, &damages, position, &mut replay)?;
     if let Some(judged) = replay.judged {
         group::replace(&mut writer.judged, judged.value, judged.at, &shared.segments);
     }

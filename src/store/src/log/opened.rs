@@ -34,8 +34,8 @@ const BLOCK_BYTES: usize = 4096;
 
 /// The maximum number of unreadable blocks in a segment.
 const BAD_BLOCKS_MAX: usize = 32;
-/// How often they are retried.
-const ATTEMPTS: usize = 5;
+/// How often an unreadable block is tried.
+const READ_ATTEMPTS_MAX: usize = 5;
 
 impl Opened {
     pub(super) fn open(disk: &dyn Disk, dir: &Path, id: u64) -> Result<Self, LogError> {
@@ -64,7 +64,7 @@ impl Opened {
     fn read_around(&self, bytes: &mut [u8]) -> io::Result<usize> {
         let len = bytes.len();
         let mut bad = self.find_bad(bytes, 0..len, PIECE_BYTES)?;
-        for _ in 0..ATTEMPTS {
+        for _ in 0..READ_ATTEMPTS_MAX {
             if bad.is_empty() {
                 break;
             }

@@ -105,7 +105,7 @@ impl Drop for Room<'_> {
     }
 }
 
-/// Marks a queue as relayed while it lives.
+/// Flags a queue as relayed until this guard is dropped.
 struct Relaying<'a>(&'a Queue);
 
 impl<'a> Relaying<'a> {
@@ -205,7 +205,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Wakes the writer's thread for appends, in place of those who queue them, until the queue is closed.
+    /// Wakes the writer's thread for appends, on behalf of their callers, until the queue is closed.
     pub(super) async fn relay(&self) {
         let _relaying = Relaying::begin(self);
         while !self.is_closed() {

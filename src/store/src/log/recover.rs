@@ -39,7 +39,7 @@ pub(super) struct Recovered {
 #[derive(Clone, Debug, Default)]
 pub(super) struct End {
     /// The end of the last accepted write.
-    pub(super) place: SegmentPosition,
+    pub(super) position: SegmentPosition,
     /// The last accepted write.
     pub(super) previous: Option<Previous>,
     /// Whether that write has records, so that nothing records its end yet.
@@ -230,7 +230,7 @@ impl Reader<'_> {
     /// Replays the newest segment and makes the accepted writes durable: a write may be readable only because the
     /// machine did not crash with the process, or although its sync failed.
     fn read_newest(&mut self, opened: Option<&Opened>, newest: Newest) -> Result<End, LogError> {
-        let nothing = End { place: newest.synced_end, previous: None, unnamed: opened.is_some() };
+        let nothing = End { position: newest.synced_end, previous: None, unnamed: opened.is_some() };
         let Some(opened) = opened else { return Ok(nothing) };
         self.damages.extend(newest.damages);
         self.replay.apply(opened.id, &newest.bytes, &newest.scan.writes);
@@ -254,7 +254,7 @@ impl Reader<'_> {
         self.disk.sync_dir(self.dir).map_err(LogError::io("sync the log's directory"))?;
         let Some(last) = writes.last() else { return Ok(nothing) };
         Ok(End {
-            place: SegmentPosition { segment: opened.id, offset: last.end },
+            position: SegmentPosition { segment: opened.id, offset: last.end },
             previous: Previous::new(last.write_header.write_bytes, last.write_header.groups.clone()),
             unnamed: last.write_header.records > 0,
         })

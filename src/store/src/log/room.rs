@@ -12,7 +12,7 @@ use super::queue::Op;
 use super::writer::LogWriter;
 
 /// How often the writer checks a full disk for space.
-pub(super) const LOOK_FOR_ROOM_EVERY: Duration = Duration::from_millis(100);
+pub(super) const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl LogWriter {
     pub(super) fn room_is_missing(&self) {

@@ -11,7 +11,7 @@ use super::format::{
 };
 use super::types::GroupId;
 
-/// The groups that may have had a record in a damaged place.
+/// The groups that may have had a record in a damaged range.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Affected {
     /// None: the damaged data is also stored elsewhere.

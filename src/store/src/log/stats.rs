@@ -42,7 +42,7 @@ pub struct LogStats {
     pub waits_for_room: bool,
     /// Quarantined groups, which must not take part any more.
     pub quarantined_groups: u64,
-    /// Damaged places found in synced writes, at opening and since then.
+    /// Damaged ranges found in synced writes, at opening and since then.
     pub damages: u64,
     /// Whether a write or sync has failed, so that the log accepts nothing more.
     pub failed: bool,

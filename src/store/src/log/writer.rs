@@ -23,7 +23,7 @@ use super::group::{self, Written};
 use super::queue::{Batch, Op, Queued};
 use super::recover::End;
 use super::rewrite::Rewriter;
-use super::room::LOOK_FOR_ROOM_EVERY;
+use super::room::SPACE_CHECK_INTERVAL;
 use super::segment::{Begun, Located, Pool, is_no_room};
 use super::shared::Shared;
 use super::stats::add;
@@ -125,7 +125,7 @@ pub struct LogWriter {
     pub(super) judged: Option<Written<Judged>>,
     pub(super) rewriter: Rewriter,
     /// Work that waits for disk space.
-    held: Option<Work>,
+    waiting_work: Option<Work>,
     /// Whether to allocate a segment in advance.
     pub(super) spare_due: bool,
     finished: bool,
@@ -133,7 +133,7 @@ pub struct LogWriter {
 
 impl LogWriter {
     pub(super) fn new(shared: Arc<Shared>, pool: Pool, end: End, first_segment: u64) -> Self {
-        let End { place: synced_end, previous, unnamed } = end;
+        let End { position: synced_end, previous, unnamed } = end;
         Self {
             shared,
             pool,
@@ -146,7 +146,7 @@ impl LogWriter {
             unnamed,
             judged: None,
             rewriter: Rewriter::default(),
-            held: None,
+            waiting_work: None,
             spare_due: false,
             finished: false,
         }
@@ -163,7 +163,7 @@ impl LogWriter {
                     }
                 }
                 Step::NoRoom => {
-                    if self.shared.queue.wait_stop_blocking(LOOK_FOR_ROOM_EVERY) {
+                    if self.shared.queue.wait_stop_blocking(SPACE_CHECK_INTERVAL) {
                         self.stop_without_room();
                     }
                 }
@@ -202,7 +202,7 @@ impl LogWriter {
                     }
                 }
                 Step::NoRoom => {
-                    if finishes_before(self.shared.queue.wait_stop(), sleep(LOOK_FOR_ROOM_EVERY)).await {
+                    if finishes_before(self.shared.queue.wait_stop(), sleep(SPACE_CHECK_INTERVAL)).await {
                         self.stop_without_room();
                     }
                 }
@@ -221,7 +221,7 @@ impl LogWriter {
 
     /// Writes what is queued, or the work that was waiting.
     fn step(&mut self) -> Step {
-        let work = match self.held.take() {
+        let work = match self.waiting_work.take() {
             Some(work) => work,
             None => {
                 let batch = self.shared.queue.take(self.shared.config.write_bytes_max);
@@ -234,7 +234,7 @@ impl LogWriter {
         match self.carry_out(&work) {
             Ok(true) => self.room_is_there(),
             Ok(false) => {
-                self.held = Some(work);
+                self.waiting_work = Some(work);
                 self.room_is_missing();
                 return Step::NoRoom;
             }
@@ -271,8 +271,8 @@ impl LogWriter {
     pub(super) fn end(&mut self, error: &LogError) {
         self.finished = true;
         let rest = self.shared.queue.close(error);
-        let held = self.held.take().map(|work| work.batch.ops).unwrap_or_default();
-        for queued in held.into_iter().chain(rest) {
+        let waiting_work = self.waiting_work.take().map(|work| work.batch.ops).unwrap_or_default();
+        for queued in waiting_work.into_iter().chain(rest) {
             self.finish(queued, Err(error.clone()));
         }
     }
@@ -295,7 +295,7 @@ impl LogWriter {
         let queued_bytes = batch.ops.iter().map(|queued| queued.record_bytes).sum();
         let current = self.current.as_ref().map(|current| current.id);
         self.rewriter.gather(&self.shared, self.judged.as_ref(), current, queued_bytes, &mut records);
-        records.mark_rewritten();
+        records.flag_rewritten();
         add(&self.shared.counters.rewritten_bytes, records.record_bytes() as u64);
         let mut needed = false;
         let mut advance = None;

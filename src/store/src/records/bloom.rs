@@ -19,17 +19,17 @@ use std::hash::BuildHasher;
 
 /// The bits of a block: one processor cache line.
 const BLOCK_BITS: usize = 512;
-const WORDS: usize = BLOCK_BITS / 64;
+const BLOCK_WORDS: usize = BLOCK_BITS / 64;
 /// The bits set for each address, all in one block; nine bits of the hash select each.
-const PROBES: u32 = 6;
+const PROBES_PER_ADDRESS: u32 = 6;
 const PROBE_BITS: u32 = 9;
 /// The capacity of a block in addresses: with 12 bits each, about one look-up in a hundred is a false positive.
 const BLOCK_KEYS: usize = 42;
 /// The number of blocks in the first layer (64 KiB), and the growth factor for each further one.
 const FIRST_BLOCKS: usize = 1024;
-const GROWTH: usize = 4;
+const LAYER_GROWTH_FACTOR: usize = 4;
 
-type Block = [u64; WORDS];
+type Block = [u64; BLOCK_WORDS];
 
 /// The filter.
 pub(crate) struct BloomFilter {
@@ -60,7 +60,7 @@ struct Layer {
 
 impl Layer {
     fn new(blocks: usize) -> Self {
-        Self { blocks: vec![[0; WORDS]; blocks], keys: 0 }
+        Self { blocks: vec![[0; BLOCK_WORDS]; blocks], keys: 0 }
     }
 
     fn is_full(&self) -> bool {
@@ -68,19 +68,21 @@ impl Layer {
     }
 
     /// The block of a hash: the hash scaled to the number of blocks.
-    fn place(&self, hash: u64) -> usize {
+    fn block_index(&self, hash: u64) -> usize {
         let scaled = (u128::from(hash) * self.blocks.len() as u128) >> 64;
         usize::try_from(scaled).unwrap_or(0)
     }
 
     fn holds(&self, hash: u64) -> bool {
         let mask = mask(hash);
-        self.blocks.get(self.place(hash)).is_some_and(|block| block.iter().zip(mask).all(|(b, m)| b & m == m))
+        self.blocks
+            .get(self.block_index(hash))
+            .is_some_and(|block| block.iter().zip(mask).all(|(b, m)| b & m == m))
     }
 
     fn set(&mut self, hash: u64) {
-        let place = self.place(hash);
-        if let Some(block) = self.blocks.get_mut(place) {
+        let block_index = self.block_index(hash);
+        if let Some(block) = self.blocks.get_mut(block_index) {
             block.iter_mut().zip(mask(hash)).for_each(|(word, mask)| *word |= mask);
             self.keys += 1;
         }
@@ -91,8 +93,8 @@ impl Layer {
 fn mask(hash: u64) -> Block {
     let mut bits =
         hash.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32).wrapping_mul(0xD6E8_FEB8_6659_FD93);
-    let mut mask = [0; WORDS];
-    for _ in 0..PROBES {
+    let mut mask = [0; BLOCK_WORDS];
+    for _ in 0..PROBES_PER_ADDRESS {
         let bit = usize::try_from(bits & (BLOCK_BITS as u64 - 1)).unwrap_or(0);
         mask[bit / 64] |= 1 << (bit % 64);
         bits >>= PROBE_BITS;
@@ -154,7 +156,8 @@ impl BloomFilter {
             && last.is_full()
             && used < self.blocks_max
         {
-            self.layers.push(Layer::new((last.blocks.len() * GROWTH).min(self.blocks_max - used)));
+            self.layers
+                .push(Layer::new((last.blocks.len() * LAYER_GROWTH_FACTOR).min(self.blocks_max - used)));
         }
         if let Some(last) = self.layers.last_mut() {
             last.set(hash);

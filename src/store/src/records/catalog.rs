@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub(super) const CATALOG: &str = "catalog";
 
 /// The first byte of a row's key: reserved, so that compaction skips it.
-const ROW: u8 = RESERVED_FROM;
+const ROW_KEY_PREFIX: u8 = RESERVED_FROM;
 
 /// A replica and one generation of its records.
 pub(super) type Generation = (GroupId, u64);
@@ -49,14 +49,14 @@ pub(super) fn generation_of(name: &str) -> Option<Generation> {
 }
 
 fn key(id: GroupId) -> Bytes {
-    let mut key = vec![ROW];
+    let mut key = vec![ROW_KEY_PREFIX];
     key.extend_from_slice(&id.shard.to_be_bytes());
     key.extend_from_slice(&id.replica.to_be_bytes());
     key.into()
 }
 
 fn id_of(key: &[u8]) -> Option<GroupId> {
-    let (shard, replica) = key.strip_prefix(&[ROW])?.split_first_chunk::<4>()?;
+    let (shard, replica) = key.strip_prefix(&[ROW_KEY_PREFIX])?.split_first_chunk::<4>()?;
     Some(GroupId { shard: u32::from_be_bytes(*shard), replica: u64::from_be_bytes(replica.try_into().ok()?) })
 }
 

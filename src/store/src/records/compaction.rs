@@ -1,6 +1,6 @@
 //! The parts of a stored row that may be removed after its record has ended.
 //!
-//! Contract: settled at `before` or any later time, the reduced record equals the full one. A replica therefore gives
+//! Contract: as of `before` or any later log time, the reduced record equals the full one. A replica therefore gives
 //! the same answers whether it reclaims early, late or never.
 
 use super::engine::RESERVED_FROM;

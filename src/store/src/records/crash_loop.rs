@@ -13,7 +13,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// The seed of the file's checksum.
-const PLACE: &[u8] = b"attempts";
+const CHECKSUM_KEY: &[u8] = b"attempts";
 
 /// The counter of one store.
 pub(super) struct CrashLoop<'a> {
@@ -30,7 +30,7 @@ impl<'a> CrashLoop<'a> {
     pub(super) fn earlier(&self) -> Result<u64, StoreError> {
         match read_file(self.disk, &self.path, 64) {
             // An unreadable number counts as zero.
-            Ok(bytes) => Ok(codec::decode_number(&bytes, PLACE, "the attempts").unwrap_or(0)),
+            Ok(bytes) => Ok(codec::decode_number(&bytes, CHECKSUM_KEY, "the attempts").unwrap_or(0)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
             Err(error) if error.kind() == ErrorKind::FileTooLarge || is_unreadable(&error) => Ok(0),
             Err(error) => Err(StoreError::io("read the attempts", error)),
@@ -41,7 +41,7 @@ impl<'a> CrashLoop<'a> {
     /// with a full disk must be able to start, vote and serve reads.
     pub(super) fn begin(&self) -> Result<(), StoreError> {
         let attempts = self.earlier()?.saturating_add(1);
-        match replace_file(self.disk, &self.path, &codec::encode_number(attempts, PLACE)) {
+        match replace_file(self.disk, &self.path, &codec::encode_number(attempts, CHECKSUM_KEY)) {
             Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
                 tracing::warn!(%error, "no disk space to record this start");
                 Ok(())

@@ -21,10 +21,10 @@ pub(crate) const REPLICAS_MAX: usize = 4096;
 pub(crate) const FILE_NAME: &str = "marks";
 
 /// The numbers for each replica in the file: shard, replica, generation, term, index.
-const NUMBERS: usize = 5;
+const NUMBERS_PER_REPLICA: usize = 5;
 
 /// The maximum size of the file.
-const FILE_BYTES_MAX: usize = 64 + REPLICAS_MAX * NUMBERS * 8;
+const FILE_BYTES_MAX: usize = 64 + REPLICAS_MAX * NUMBERS_PER_REPLICA * 8;
 
 /// How much of one replica's records is known to be on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub(crate) struct DurablePositions {
 }
 
 /// The seed of the file's checksum.
-const PLACE: &[u8] = b"marks";
+const CHECKSUM_KEY: &[u8] = b"marks";
 
 impl DurablePositions {
     /// Reads the file in `dir`. If it is missing or damaged, there are no positions: the log's purge position then
@@ -126,13 +126,13 @@ fn encode(positions: &BTreeMap<GroupId, DurablePosition>) -> Vec<u8> {
             ]
         })
         .collect();
-    codec::encode_numbers(&numbers, PLACE)
+    codec::encode_numbers(&numbers, CHECKSUM_KEY)
 }
 
 fn decode(bytes: &[u8]) -> Result<BTreeMap<GroupId, DurablePosition>, StoreError> {
-    let numbers = codec::decode_all_numbers(bytes, PLACE, "the durable positions")?;
-    let (positions, rest) = numbers.as_chunks::<NUMBERS>();
-    let read = |[shard, replica, generation, term, index]: &[u64; NUMBERS]| {
+    let numbers = codec::decode_all_numbers(bytes, CHECKSUM_KEY, "the durable positions")?;
+    let (positions, rest) = numbers.as_chunks::<NUMBERS_PER_REPLICA>();
+    let read = |[shard, replica, generation, term, index]: &[u64; NUMBERS_PER_REPLICA]| {
         let id = GroupId { shard: u32::try_from(*shard).ok()?, replica: *replica };
         let position = LogPosition { term: *term, index: *index };
         Some((id, DurablePosition { generation: *generation, position }))

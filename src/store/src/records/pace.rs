@@ -5,7 +5,7 @@
 //! it processes rows.
 
 /// The number of rows between two pauses: a quarter of a millisecond of work if they are small.
-const ROWS: usize = 64;
+const ROWS_BETWEEN_PAUSES: usize = 64;
 
 /// Counts rows, and pauses.
 pub(crate) struct Pace<'a> {
@@ -28,7 +28,7 @@ impl<'a> Pace<'a> {
     pub(crate) fn rows(&mut self, rows: usize) {
         let Some(rest) = self.rest else { return };
         self.rows += rows;
-        if self.rows >= ROWS {
+        if self.rows >= ROWS_BETWEEN_PAUSES {
             rest();
             self.rows = 0;
         }
@@ -44,10 +44,10 @@ mod tests {
         let rests = std::cell::Cell::new(0);
         let rest = || rests.set(rests.get() + 1);
         let mut pace = Pace::resting(&rest);
-        (0..ROWS * 10).for_each(|_| pace.rows(1));
+        (0..ROWS_BETWEEN_PAUSES * 10).for_each(|_| pace.rows(1));
         assert_eq!(rests.get(), 10);
-        pace.rows(ROWS * 3);
+        pace.rows(ROWS_BETWEEN_PAUSES * 3);
         assert_eq!(rests.get(), 11, "a part that passes at once is followed by one rest");
-        (0..ROWS * 10).for_each(|_| Pace::steady().rows(1));
+        (0..ROWS_BETWEEN_PAUSES * 10).for_each(|_| Pace::steady().rows(1));
     }
 }

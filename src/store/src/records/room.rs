@@ -5,14 +5,14 @@
 //! there was space, it would wait for something that waits for it.
 //!
 //! A shard's pending changes can only be written together. Claims therefore leave room for them ([`batch_needs`]). If
-//! something else has taken that room, the writer leaves out the records that end meanwhile, so the batch can fit at last.
+//! something else has taken that room, the writer leaves out the records that end meanwhile, so the batch finally fits.
 //! Records end only as entries are applied: a replica that has too much pending to apply any needs space from outside.
 
 /// Below this, not even a position is written: it takes one or two blocks in several files.
-const LEAST_BYTES: u64 = 1 << 20;
+const FREE_BYTES_MIN: u64 = 1 << 20;
 
 /// How many copies of a batch must fit once the reserve is in use: in the journal, in a table, and in a merged table.
-const COPIES: u64 = 4;
+const BATCH_COPIES: u64 = 4;
 
 /// The space that claims leave for pending changes of this size: for a table, and for its merge.
 pub(super) fn batch_needs(bytes: usize) -> u64 {
@@ -49,7 +49,7 @@ impl Room {
 
     /// Whether anything may be written at all.
     pub(super) fn is_there(self) -> bool {
-        self.is_enough() || self.free_bytes >= LEAST_BYTES
+        self.is_enough() || self.free_bytes >= FREE_BYTES_MIN
     }
 
     /// Whether a batch with this many bytes of records may be written; 0 means only a position.
@@ -59,8 +59,8 @@ impl Room {
 
     /// Whether a batch may be written. It leaves a quarter of the reserve, unless it frees more than it writes.
     pub(super) fn takes_batch(self, size: BatchSize) -> bool {
-        let written = (size.bytes as u64).saturating_mul(if self.is_enough() { 1 } else { COPIES });
-        let left = if size.ended_bytes > size.bytes { LEAST_BYTES } else { self.reserve_bytes / 4 };
+        let written = (size.bytes as u64).saturating_mul(if self.is_enough() { 1 } else { BATCH_COPIES });
+        let left = if size.ended_bytes > size.bytes { FREE_BYTES_MIN } else { self.reserve_bytes / 4 };
         self.is_there() && (size.bytes == 0 || self.free_bytes >= written.saturating_add(left))
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// One page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPage {
-    /// Records as stored (not settled), in canonical order.
+    /// Records as stored (without expiry applied), in canonical order.
     pub rows: Vec<(Address, Arc<Record>)>,
     /// Where the next page starts (exclusive, canonical); `None` at the end. A page may be short without being the
     /// last.

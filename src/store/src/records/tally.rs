@@ -50,7 +50,7 @@ impl Counts {
 /// The change of each count.
 type Change = [i64; 5];
 
-fn place(kind: StateKind) -> Option<usize> {
+fn index_of(kind: StateKind) -> Option<usize> {
     match kind {
         StateKind::Absent => None,
         StateKind::Claimed => Some(0),
@@ -62,7 +62,7 @@ fn place(kind: StateKind) -> Option<usize> {
 }
 
 /// Counts without a due time, such as those of an older version, end after the longest default lifetime of a record.
-const LONGEST_MS: u64 = 8 * 24 * 3_600_000;
+const DEFAULT_LIFETIME_MAX_MS: u64 = 8 * 24 * 3_600_000;
 
 /// The counts of one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -149,7 +149,7 @@ impl Tally {
         // Records in doubt never end by themselves.
         left[2] = 0;
         if left != Change::default() {
-            let then = tally.due.entry(LogTime(time.0.saturating_add(LONGEST_MS))).or_default();
+            let then = tally.due.entry(LogTime(time.0.saturating_add(DEFAULT_LIFETIME_MAX_MS))).or_default();
             then.iter_mut().zip(left).for_each(|(due, left)| *due -= left);
         }
         tally.advance(time);
@@ -158,8 +158,8 @@ impl Tally {
 }
 
 fn change(counts: &mut Change, kind: StateKind, by: i64) {
-    if let Some(place) = place(kind) {
-        counts[place] += by;
+    if let Some(index) = index_of(kind) {
+        counts[index] += by;
     }
 }
 

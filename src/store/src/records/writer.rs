@@ -53,16 +53,16 @@ struct Sweep {
 }
 
 /// How long the writer waits if a shard is pinned by a reader, or if there is nothing to do, ms.
-const PINNED_MS: u64 = 10;
-const IDLE_MS: u64 = 1_000;
+const PINNED_BACKOFF_MS: u64 = 10;
+const IDLE_INTERVAL_MS: u64 = 1_000;
 /// The length of a pause between rows of a batch, unless the writer must hurry.
-const REST: Duration = Duration::from_millis(1);
+const BATCH_PAUSE_MAX: Duration = Duration::from_millis(1);
 /// The approximate number of bytes that a sweep writes for each reclaimed row.
 const SWEPT_ROW_BYTES: usize = 256;
 /// How often the writer checks the engine's merges, ms.
-const LOOK_AT_MERGES_MS: u64 = 250;
+const MERGE_CHECK_INTERVAL_MS: u64 = 250;
 /// The pause after a step that filled a Bloom filter, ms.
-const LEARN_MS: u64 = 1;
+const BLOOM_FILL_INTERVAL_MS: u64 = 1;
 
 impl RecordWriter {
     pub(super) fn new(shared: Arc<Shared>, shards: OpenShards) -> Self {
@@ -140,9 +140,9 @@ impl RecordWriter {
         let shards = self.open_shards();
         self.look_at_merges(&shards, room, now_ms)?;
         if !room.is_there() {
-            return Ok((!closing).then_some(Duration::from_millis(IDLE_MS)));
+            return Ok((!closing).then_some(Duration::from_millis(IDLE_INTERVAL_MS)));
         }
-        let mut wait_ms = IDLE_MS;
+        let mut wait_ms = IDLE_INTERVAL_MS;
         let (mut sync_wanted, mut unsynced, mut unwritten) = (closing, false, false);
         for shard in &shards {
             match self.write_if_due(shard, now_ms, closing)? {
@@ -170,7 +170,7 @@ impl RecordWriter {
             self.sweep_if_due(&shards, now_ms)?;
         }
         if !closing && self.learn(&shards) {
-            wait_ms = wait_ms.min(LEARN_MS);
+            wait_ms = wait_ms.min(BLOOM_FILL_INTERVAL_MS);
         }
         Ok(Some(Duration::from_millis(wait_ms.max(1))))
     }
@@ -198,7 +198,7 @@ impl RecordWriter {
         if now_ms < self.merges_next_ms {
             return Ok(());
         }
-        self.merges_next_ms = now_ms + LOOK_AT_MERGES_MS;
+        self.merges_next_ms = now_ms + MERGE_CHECK_INTERVAL_MS;
         self.shared.engine.check()?;
         // The engine merges one space after another.
         let largest = shards.iter().map(|shard| shard.space().merge_bytes()).max();
@@ -229,17 +229,17 @@ impl RecordWriter {
         // Checked before each batch: the previous one may have used up the space.
         if !self.has_room_for(shard, &pending, now_ms) {
             // A full disk must not delay a shutdown.
-            return Ok(if closing { Due::No } else { Due::In(IDLE_MS) });
+            return Ok(if closing { Due::No } else { Due::In(IDLE_INTERVAL_MS) });
         }
         let rest = || {
             if !self.hurries() {
-                self.shared.signal.rest(REST);
+                self.shared.signal.rest(BATCH_PAUSE_MAX);
             }
         };
         let mut pace = if self.rests { Pace::resting(&rest) } else { Pace::steady() };
         match shard.write_batch(&mut pace) {
             Ok(bytes) => self.unsynced_bytes += bytes,
-            Err(StoreError::Pinned) => return Ok(Due::In(PINNED_MS)),
+            Err(StoreError::Pinned) => return Ok(Due::In(PINNED_BACKOFF_MS)),
             Err(error) => return Err(error),
         }
         self.waiting_since_ms.remove(&shard.id());
@@ -254,7 +254,7 @@ impl RecordWriter {
             return true;
         }
         // It reads all changes under the shard's lock: not in every step.
-        if self.reclaimed_at_ms.is_some_and(|at| at < now_ms && now_ms < at + IDLE_MS) {
+        if self.reclaimed_at_ms.is_some_and(|at| at < now_ms && now_ms < at + IDLE_INTERVAL_MS) {
             return false;
         }
         self.reclaimed_at_ms = Some(now_ms);

@@ -1,13 +1,13 @@
 //! What the log promises its callers while nothing goes wrong.
 
-use crate::log_support::{IdleMark, Node, append, at, enqueue, entries, entry, gid, read_all, small};
+use crate::log_support::{IdleWrite, Node, append, at, enqueue, entries, entry, gid, read_all, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupState, LogConfig, LogError};
 
 fn fresh() -> (SimDisk, Node) {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("a fresh log opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("a fresh log opens");
     (disk, node)
 }
 
@@ -32,7 +32,7 @@ fn everything_saved_is_there_after_a_clean_restart() {
     drop((a, b));
     node.stop().expect("stopped");
 
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens again");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens again");
     assert!(!node.log.is_new());
     assert_eq!(node.log.groups(), vec![gid(1), gid(2)]);
     let (a, b) = (node.group(gid(1)), node.group(gid(2)));
@@ -55,7 +55,7 @@ fn entries_are_readable_before_they_are_durable_and_durable_when_told_so() {
     disk.crash(0);
     drop((group, node));
     for disk in [disk, copy] {
-        let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
         assert_eq!(read_all(&node.group(gid(1))).expect("read"), entries(gid(1), 1, 1..3, 50));
     }
 }
@@ -145,7 +145,7 @@ fn one_append_may_be_longer_than_a_write_and_than_the_queue() {
     assert!(node.log.stats().writes > 8);
     drop(group);
     node.stop().expect("stopped");
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     assert_eq!(read_all(&node.group(gid(1))).expect("read"), all);
 }
 
@@ -184,7 +184,7 @@ fn a_purge_beyond_the_end_restarts_the_log_behind_it() {
     node.run(group.truncate_after(Some(100))).expect("all after the purge point");
     drop(group);
     node.stop().expect("stopped");
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     assert_eq!(node.group(gid(1)).state().expect("state"), state);
 }
 
@@ -203,7 +203,7 @@ fn commit_hints_are_written_along_and_never_trusted_beyond_the_log() {
         node.run(group.save_vote(Bytes::from_static(b"carries the hint"))).expect("saved");
         drop((group, node));
         disk.crash(3);
-        let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
         assert_eq!(node.group(gid(1)).state().expect("state").committed, found, "{hint:?}");
     }
 }
@@ -221,7 +221,7 @@ fn a_removed_group_is_gone_and_the_others_are_not() {
     assert_eq!(node.log.groups(), vec![gid(2)]);
     drop((a, b));
     node.stop().expect("stopped");
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     assert_eq!(node.log.groups(), vec![gid(2)]);
     assert_eq!(node.group(gid(1)).state().expect("state"), GroupState::default());
 }

@@ -1,7 +1,7 @@
 //! The power goes at every point, and nothing that was acknowledged is lost, nothing unasked appears.
 
 use crate::log_support::model::{History, Raw, World, observe};
-use crate::log_support::{IdleMark, Node, dir, segments, small};
+use crate::log_support::{IdleWrite, Node, dir, segments, small};
 use hapax_store::disk::{DiskOp, SimDisk};
 use hapax_store::log::LogConfig;
 use proptest::prelude::*;
@@ -25,7 +25,7 @@ fn script() -> Vec<Vec<Raw>> {
 }
 
 /// Runs the script until it is through or something fails.
-fn run(disk: &SimDisk, config: &LogConfig, idle: IdleMark) -> (History, bool) {
+fn run(disk: &SimDisk, config: &LogConfig, idle: IdleWrite) -> (History, bool) {
     let mut history = History::starting_with(World::new());
     let Ok(node) = Node::open(disk, config.clone(), idle) else { return (history, false) };
     let finished = script().iter().all(|batch| history.run_batch(&node, batch));
@@ -37,7 +37,7 @@ fn run(disk: &SimDisk, config: &LogConfig, idle: IdleMark) -> (History, bool) {
 fn the_script_does_what_it_is_for() {
     let disk = SimDisk::new();
     let mut history = History::starting_with(World::new());
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     let mut recycled = 0;
     for batch in script() {
         assert!(history.run_batch(&node, &batch));
@@ -54,7 +54,7 @@ fn the_script_does_what_it_is_for() {
 
 #[test]
 fn a_crash_at_every_call_to_the_disk_keeps_what_was_acknowledged() {
-    for idle in [IdleMark::Never, IdleMark::AtOnce] {
+    for idle in [IdleWrite::Never, IdleWrite::AtOnce] {
         let disk = SimDisk::new();
         let (_, finished) = run(&disk, &small(), idle);
         assert!(finished, "without faults it runs through");
@@ -80,14 +80,14 @@ fn a_crash_at_every_call_of_the_recovery_itself_loses_nothing() {
     for call in [40, 41, 42, 57, 58, 59, 60, 61] {
         let disk = SimDisk::new();
         disk.power_off_at(call);
-        let (history, _) = run(&disk, &small(), IdleMark::Never);
+        let (history, _) = run(&disk, &small(), IdleWrite::Never);
         disk.crash(call);
         let crashed = disk.fork();
         let found = history.check(&crashed, &small(), "the first crash");
         for call in 0..12 {
             let disk = disk.fork();
             disk.power_off_at(call);
-            if let Ok(node) = Node::open(&disk, small(), IdleMark::AtOnce) {
+            if let Ok(node) = Node::open(&disk, small(), IdleWrite::AtOnce) {
                 node.settle();
             }
             disk.crash(call);
@@ -101,7 +101,7 @@ fn a_crash_at_every_call_of_the_recovery_itself_loses_nothing() {
 fn a_killed_process_loses_nothing_that_reached_the_kernel() {
     // SIGKILL keeps the page cache: whatever was written is there, acknowledged or not.
     let disk = SimDisk::new();
-    let (history, finished) = run(&disk, &small(), IdleMark::Never);
+    let (history, finished) = run(&disk, &small(), IdleWrite::Never);
     assert!(finished);
     let found = history.check(&disk.fork(), &small(), "killed");
     let last = History::starting_with(history.worlds.last().cloned().expect("worlds"));
@@ -112,7 +112,7 @@ fn a_killed_process_loses_nothing_that_reached_the_kernel() {
 fn short_writes_are_carried_on_with() {
     let disk = SimDisk::new();
     disk.limit_writes(Some(700));
-    let (history, finished) = run(&disk, &small(), IdleMark::Never);
+    let (history, finished) = run(&disk, &small(), IdleWrite::Never);
     assert!(finished);
     let last = History::starting_with(history.worlds.last().cloned().expect("worlds"));
     disk.crash(1);
@@ -123,10 +123,10 @@ fn short_writes_are_carried_on_with() {
 fn a_write_whose_sync_failed_is_written_again_before_it_counts() {
     // The process ends by the failed sync, the machine does not: the next one reads pages that the kernel calls
     // clean and that never reached the disk. What builds on them must survive the power cut that comes later.
-    // With idle marks, the write that failed is as often one without a record.
+    // With idle writes, the write that failed is as often one without a record.
     let cases = (0..9).flat_map(|passes| (0..8).map(move |seed| (passes, seed)));
     for (idle, (passes, seed)) in
-        cases.flat_map(|case| [IdleMark::Never, IdleMark::AtOnce].map(|idle| (idle, case)))
+        cases.flat_map(|case| [IdleWrite::Never, IdleWrite::AtOnce].map(|idle| (idle, case)))
     {
         let disk = SimDisk::new();
         let mut history = History::starting_with(World::new());
@@ -159,32 +159,32 @@ fn raw() -> impl Strategy<Value = Raw> {
 }
 
 /// Batches, and after how many calls to the disk the power goes.
-fn life() -> impl Strategy<Value = (Vec<Vec<Raw>>, u64, u64)> {
+fn run_until_crash() -> impl Strategy<Value = (Vec<Vec<Raw>>, u64, u64)> {
     (prop::collection::vec(prop::collection::vec(raw(), 1..6), 1..40), 0..160_u64, any::<u64>())
 }
 
-/// Lives one after another on one disk, each ended by a loss of power and checked against the model.
-fn live(lives: Vec<(Vec<Vec<Raw>>, u64, u64)>, idle: IdleMark) {
+/// Runs one after another on one disk, each ended by a loss of power and checked against the model.
+fn check_runs(runs: Vec<(Vec<Vec<Raw>>, u64, u64)>, idle: IdleWrite) {
     let disk = SimDisk::new();
     let mut world = World::new();
-    for (batches, power_off_after, seed) in lives {
+    for (batches, power_off_after, seed) in runs {
         let mut history = History::starting_with(world);
         disk.power_off_at(disk.ops() + power_off_after);
         if let Ok(node) = Node::open(&disk, small(), idle) {
             let _through = batches.iter().all(|batch| history.run_batch(&node, batch));
         }
         disk.crash(seed);
-        world = history.check(&disk, &small(), "a life");
+        world = history.check(&disk, &small(), "a run");
     }
 }
 
 #[test]
 fn a_segment_whose_first_write_was_torn_is_not_missed_later() {
-    // The random lives found this: the mark of the very first write survived, its record did not. The write
+    // The random runs found this: the header of the very first write survived, its record did not. The write
     // was cut, but its segment was still counted, and the next one did not name it as its predecessor.
     let one = || vec![vec![Raw { group: 0, kind: 0, amount: 0, len: 600 }]];
     for seed in 0..256 {
-        live(vec![(one(), 4, seed), (one(), 9, 0), (one(), 40, 0)], IdleMark::Never);
+        check_runs(vec![(one(), 4, seed), (one(), 9, 0), (one(), 40, 0)], IdleWrite::Never);
     }
 }
 
@@ -192,7 +192,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_calls_and_any_crashes_agree_with_the_model(lives in prop::collection::vec(life(), 1..5), idle: bool) {
-        live(lives, if idle { IdleMark::AtOnce } else { IdleMark::Never });
+    fn any_calls_and_any_crashes_agree_with_the_model(runs in prop::collection::vec(run_until_crash(), 1..5), idle: bool) {
+        check_runs(runs, if idle { IdleWrite::AtOnce } else { IdleWrite::Never });
     }
 }

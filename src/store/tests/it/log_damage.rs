@@ -1,7 +1,7 @@
 //! Bad blocks, lost files and torn tails: a damaged record is found, charged to whom it harms, and never cut.
 
 use crate::log_support::model::{Expected, World, observe_group};
-use crate::log_support::{IdleMark, Node, at, dir, entries, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleWrite, Node, at, dir, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::{Disk, OpenMode, SimDisk};
 use hapax_store::log::{GroupId, LogConfig, LogError};
@@ -12,12 +12,12 @@ const BLOCK: usize = 512;
 /// Where the first write of a segment starts: behind the header and its copy at byte 4096.
 const FIRST: usize = 4608;
 const RECORD_HEADER: usize = 48;
-/// A mark that names one group, behind a write of none: header and 56 bytes of body. The very first mark has 4 less, and
+/// A write header that names one group, after a write of none, with its 56 bytes of body. The very first has 4 less, and
 /// padding instead.
-const MARK_ONE_GROUP: usize = 104;
+const WRITE_HEADER_ONE_GROUP: usize = 104;
 
 fn open(disk: &SimDisk) -> Node {
-    Node::open(disk, small(), IdleMark::AtOnce).expect("damage is no reason not to open")
+    Node::open(disk, small(), IdleWrite::AtOnce).expect("damage is no reason not to open")
 }
 
 fn flip(disk: &SimDisk, path: &std::path::Path, byte: usize, bit: usize) -> SimDisk {
@@ -26,8 +26,8 @@ fn flip(disk: &SimDisk, path: &std::path::Path, byte: usize, bit: usize) -> SimD
     copy
 }
 
-/// Two writes in a row have no readable mark: nothing tells any more whose records the first one held.
-fn without_two_marks(disk: &SimDisk, path: &std::path::Path) -> SimDisk {
+/// Two writes in a row have no readable header: nothing shows any more whose records the first one held.
+fn without_two_write_headers(disk: &SimDisk, path: &std::path::Path) -> SimDisk {
     let first = flip(disk, path, FIRST + 5, 1);
     flip(&first, path, FIRST + 2 * BLOCK + 5, 1)
 }
@@ -81,13 +81,13 @@ fn every_flipped_bit_of_every_kind_of_record_stops_its_group_and_only_those_it_m
         drop(node);
         let after = disk.contents(&path).expect("it exists");
         let start = (0..after.len()).find(|at| before[*at] != after[*at]).expect("a write") / BLOCK * BLOCK;
-        for byte in start..start + MARK_ONE_GROUP + RECORD_HEADER + body {
+        for byte in start..start + WRITE_HEADER_ONE_GROUP + RECORD_HEADER + body {
             for bit in 0..8 {
                 let node = open(&flip(&disk, &path, byte, bit));
                 let context = format!("{kind}: byte {} bit {bit}", byte - start);
                 assert!(is_quarantined(&node, gid(1)), "{context}");
                 assert_eq!(node.log.stats().damages, 1, "{context}");
-                // Where the mark is unreadable, the next one tells whose write it was.
+                // Where the write header is unreadable, the next one shows whose write it was.
                 assert_eq!(outcome(&node, gid(2)), Some(other.clone()), "{context}");
             }
         }
@@ -105,7 +105,7 @@ fn a_damaged_commit_record_stops_its_group() {
     drop(node);
     let after = disk.contents(&path).expect("it exists");
     let start = (0..after.len()).find(|at| before[*at] != after[*at]).expect("a write") / BLOCK * BLOCK;
-    // The mark names two groups, and a write of none before; then the vote of ten bytes, then the commit record.
+    // The write header names two groups, and a write of none before; then the vote of ten bytes, then the commit record.
     let commit = start + RECORD_HEADER + 72 + RECORD_HEADER + 16;
     for bit in 0..RECORD_HEADER * 8 {
         let node = open(&flip(&disk, &path, commit + bit / 8, bit % 8));
@@ -283,7 +283,7 @@ const TAILS: [(&str, Cut); 3] = [
 #[test]
 fn a_tail_cut_at_every_byte_ends_with_the_last_whole_write() {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     let group = node.group(gid(1));
     let mut worlds = vec![Expected::default()];
     let mut ends = vec![0];
@@ -329,13 +329,13 @@ fn a_tail_cut_at_every_byte_ends_with_the_last_whole_write() {
 fn damage_before_a_later_write_is_never_taken_for_a_torn_tail() {
     // One write, then another that proves that the first was synced: no tail of the first may be cut.
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     node.append(&node.group(gid(1)), entries(gid(1), 1, 1..2, 2000)).expect("appended");
     node.append(&node.group(gid(2)), entries(gid(2), 1, 1..2, 10)).expect("appended");
     let expected = observe_group(&node.group(gid(2)));
     drop(node);
     let path = segments(&disk).pop().expect("a segment");
-    for cut in FIRST..FIRST + MARK_ONE_GROUP + RECORD_HEADER + 2000 {
+    for cut in FIRST..FIRST + WRITE_HEADER_ONE_GROUP + RECORD_HEADER + 2000 {
         let copy = disk.fork();
         assert!(copy.tamper(&path, |bytes| bytes[cut..FIRST + 5 * BLOCK].fill(0)));
         let node = open(&copy);
@@ -351,7 +351,7 @@ fn damage_before_a_later_write_is_never_taken_for_a_torn_tail() {
 #[test]
 fn the_header_of_a_torn_new_segment_still_vouches_for_the_one_before() {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     let group = node.group(gid(1));
     let mut last = 0;
     while segments(&disk).len() < 2 {
@@ -377,7 +377,7 @@ fn a_quarantine_outlives_the_damage_and_the_segment_that_it_was_in() {
     drop(node);
     let path = segments(&disk).pop().expect("a segment");
     // All are harmed, and there may have been others.
-    let damaged = without_two_marks(&disk, &path);
+    let damaged = without_two_write_headers(&disk, &path);
     let node = open(&damaged);
     node.settle();
     assert_eq!(node.log.stats().quarantined_groups, 2);
@@ -419,7 +419,7 @@ fn a_group_that_came_after_the_damage_does_not_pay_for_it_wherever_the_power_goe
     let (disk, node) = two_groups();
     drop(node);
     let path = segments(&disk).pop().expect("a segment");
-    let damaged = without_two_marks(&disk, &path);
+    let damaged = without_two_write_headers(&disk, &path);
     let mut acked_beside_damage = 0;
     for (call, seed) in (0..16).flat_map(|call| (0..4).map(move |seed| (call, seed))) {
         let disk = damaged.fork();
@@ -467,7 +467,7 @@ fn damaged_records_of_a_removed_group_bring_nobody_back() {
     drop(node);
     let path = segments(&disk).pop().expect("a segment");
     // Header and body of its first record, in a write that named it.
-    for byte in [FIRST + MARK_ONE_GROUP, FIRST + MARK_ONE_GROUP + RECORD_HEADER] {
+    for byte in [FIRST + WRITE_HEADER_ONE_GROUP, FIRST + WRITE_HEADER_ONE_GROUP + RECORD_HEADER] {
         let node = open(&flip(&disk, &path, byte, 0));
         assert_eq!(node.log.stats().damages, 1);
         assert_eq!(node.log.groups(), vec![gid(2)]);
@@ -506,7 +506,7 @@ fn a_log_of_a_newer_format_is_refused_not_repaired() {
         let crc = crc32c::crc32c(&bytes[..52]);
         bytes[52..56].copy_from_slice(&crc.to_le_bytes());
     }));
-    let error = Node::open(&disk, small(), IdleMark::Never).map(drop).expect_err("refused");
+    let error = Node::open(&disk, small(), IdleWrite::Never).map(drop).expect_err("refused");
     assert!(matches!(error, LogError::Version { found: 3, supported: 2, .. }), "{error}");
 }
 
@@ -519,12 +519,12 @@ fn zeros_that_fit_a_checksum_by_chance_are_no_record_of_another_format() {
     nonce[..8].copy_from_slice(&42_350_701u64.to_le_bytes());
     let config = || LogConfig { nonce: Arc::new(move || nonce), ..small() };
     let disk = SimDisk::new();
-    let node = Node::open(&disk, config(), IdleMark::Never).expect("a new log");
+    let node = Node::open(&disk, config(), IdleWrite::Never).expect("a new log");
     let group = node.log.create_group(gid(1));
     node.append(&group, entries(gid(1), 1, 1..5, 60)).expect("appended");
     drop((group, node));
     assert!(segments(&disk)[0].ends_with("0000000000000002.log"), "the nonce was found for that one");
-    let node = Node::open(&disk, config(), IdleMark::Never).expect("nothing is wrong with it");
+    let node = Node::open(&disk, config(), IdleWrite::Never).expect("nothing is wrong with it");
     assert_eq!(read_all(&node.group(gid(1))).expect("whole"), entries(gid(1), 1, 1..5, 60));
 }
 

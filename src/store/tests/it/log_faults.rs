@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::log_support::{IdleMark, Node, append, dir, enqueue, entries, gid, read_all, small};
+use crate::log_support::{IdleWrite, Node, append, dir, enqueue, entries, gid, read_all, small};
 use bytes::Bytes;
 use hapax_store::disk::{DiskOp, SimDisk};
 use hapax_store::log::{Log, LogConfig, LogError, Purpose};
@@ -30,7 +30,7 @@ fn a_failed_write_or_sync_ends_the_log_and_tells_everybody() {
     ] {
         let disk = SimDisk::new();
         let (config, fatal) = counting();
-        let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
         let (a, b) = (node.group(gid(1)), node.group(gid(2)));
         node.append(&a, entries(gid(1), 1, 1..3, 10)).expect("appended");
         disk.fail_after(op, 0, kind);
@@ -70,7 +70,7 @@ fn the_hook_comes_before_any_callback() {
     let order = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&order);
     let config = LogConfig { fatal: Arc::new(move |_| seen.lock().push("hook")), ..small() };
-    let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
     disk.fail_after(DiskOp::Sync, 0, ErrorKind::Other);
     let seen = Arc::clone(&order);
     let done = Box::new(move |_| seen.lock().push("callback"));
@@ -84,7 +84,7 @@ fn a_failed_roll_to_a_new_segment_is_fatal_too() {
     for op in [DiskOp::Create, DiskOp::SetLen, DiskOp::SyncDir, DiskOp::Rename] {
         let disk = SimDisk::new();
         let (config, fatal) = counting();
-        let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
         let group = node.group(gid(1));
         node.append(&group, entries(gid(1), 1, 1..2, 10)).expect("appended");
         disk.fail_after(op, 0, ErrorKind::Other);
@@ -102,7 +102,7 @@ fn a_failed_roll_to_a_new_segment_is_fatal_too() {
         assert_eq!(fatal.load(Ordering::SeqCst), 1);
         drop((group, node));
         disk.crash(7);
-        let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
         let last = node.group(gid(1)).state().expect("state").last.expect("entries").index;
         assert!(last == acked || last == acked + 1, "{op:?}: {last} of {acked}");
     }
@@ -114,7 +114,7 @@ fn a_disk_below_its_reserve_refuses_appends_but_not_what_makes_room() {
     let (config, fatal) = counting();
     let config = LogConfig { reserve_bytes: 200 << 10, ..config };
     disk.limit_capacity(Some(700 << 10));
-    let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
     let group = node.group(gid(1));
     let mut index = 1;
     let error = loop {
@@ -150,7 +150,7 @@ fn below_its_reserve_a_log_takes_what_ends_something_and_last_what_frees_space()
     let disk = SimDisk::new();
     let (config, fatal) = counting();
     let config = LogConfig { reserve_bytes: 200 << 10, ..config };
-    let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
     let group = node.group(gid(1));
     node.append(&group, entries(gid(1), 1, 1..2, 8000)).expect("appended");
     node.settle();
@@ -221,7 +221,7 @@ fn child_that_aborts() {
     }
     let disk = SimDisk::new();
     let config = LogConfig { fatal: Arc::new(|_| std::process::abort()), ..small() };
-    let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
     disk.fail_after(DiskOp::Sync, 0, ErrorKind::Other);
     node.run(append(&node.group(gid(1)), entries(gid(1), 1, 1..2, 10))).ok();
     std::process::exit(0);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::log_support::bytes::{SegmentPosition, vote};
-use crate::log_support::{IdleMark, Node, at, entry, gid, segments, small};
+use crate::log_support::{IdleWrite, Node, at, entry, gid, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{LogConfig, LogEntry, LogError};
@@ -24,7 +24,7 @@ fn config(nonce: Nonce) -> LogConfig {
 /// The payload that is stored, and where the newest segment has it when the power goes: always the same way.
 fn live(nonce: Nonce, payload: &[u8]) -> (SimDisk, Vec<u8>, u64) {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, config(nonce), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config(nonce), IdleWrite::Never).expect("it opens");
     let (caller, other) = (node.group(gid(2)), node.group(gid(3)));
     node.run(node.group(gid(VICTIM)).save_vote(Bytes::from_static(b"honest"))).expect("saved");
     let stored = |index| LogEntry { term: 1, index, payload: Bytes::copy_from_slice(payload) };
@@ -61,7 +61,7 @@ fn attack(nonce: Nonce, guess: Nonce) -> Result<Option<Bytes>, LogError> {
     let (disk, bytes, again) = live(nonce, &payload);
     assert!(again == segment && bytes[start..].starts_with(&forged), "it stands where it was made for");
     disk.crash(1);
-    let node = Node::open(&disk, config(nonce), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config(nonce), IdleWrite::Never).expect("it opens");
     assert_eq!(node.log.stats().damages > 0, node.group(gid(VICTIM)).state().is_err());
     node.group(gid(VICTIM)).state().map(|state| state.vote)
 }

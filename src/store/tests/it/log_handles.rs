@@ -1,4 +1,4 @@
-//! What callers may do with the handles: move them, share them, and rely on the mark that follows work.
+//! What callers may do with the handles: move them, share them, and rely on the empty write that follows work.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -40,10 +40,10 @@ fn a_mark_names_the_end_of_the_last_write_once_the_log_idles() {
     runtime.block_on(append(&log.group(gid(1)), entries(gid(1), 1, 1..2, 10))).expect("appended");
     let deadline = Instant::now() + Duration::from_secs(30);
     while log.stats().empty_writes == 0 {
-        assert!(Instant::now() < deadline, "no mark came");
+        assert!(Instant::now() < deadline, "no empty write came");
         std::thread::yield_now();
     }
-    // Idle again: one mark is enough, and stopping has nothing left to name.
+    // Idle again: one empty write is enough, and stopping has nothing left to name.
     runtime.block_on(log.flush_and_stop()).expect("stopped");
     assert_eq!((log.stats().empty_writes, log.stats().writes), (1, 2));
     writer.join().expect("the writer ends");
@@ -90,7 +90,7 @@ fn latency_figures_come_from_the_clock_that_was_given() {
     let clock =
         Arc::new(move || Duration::from_micros(ticks.fetch_add(100, std::sync::atomic::Ordering::Relaxed)));
     let config = LogConfig { clock, ..small() };
-    let node = crate::log_support::Node::open(&SimDisk::new(), config, crate::log_support::IdleMark::Never)
+    let node = crate::log_support::Node::open(&SimDisk::new(), config, crate::log_support::IdleWrite::Never)
         .expect("it opens");
     for index in 1..4 {
         node.append(&node.group(gid(1)), entries(gid(1), 1, index..index + 1, 10)).expect("appended");

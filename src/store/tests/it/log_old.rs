@@ -1,7 +1,7 @@
 //! A log that the previous version wrote: its segments have no nonce, and their header came with their first write.
 
 use crate::log_support::bytes::{SegmentPosition, vote};
-use crate::log_support::{IdleMark, Node, at, dir, entries, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleWrite, Node, at, dir, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::{Disk, OpenMode, SimDisk};
 use hapax_store::log::{GroupId, LogConfig, LogEntry};
@@ -25,7 +25,7 @@ fn old() -> SimDisk {
 }
 
 fn appended(id: GroupId) -> Vec<LogEntry> {
-    (0..4).flat_map(|life| entries(id, life + 1, life * 5 + 1..life * 5 + 6, 300)).collect()
+    (0..4).flat_map(|run| entries(id, run + 1, run * 5 + 1..run * 5 + 6, 300)).collect()
 }
 
 fn check(node: &Node) {
@@ -45,18 +45,18 @@ fn a_log_of_the_previous_version_is_read_and_gone_on_with() {
     let disk = old();
     let before = segments(&disk);
     let patient = LogConfig { live_segments_max: 100, ..small() };
-    for life in 1..4 {
-        let node = Node::open(&disk, patient.clone(), IdleMark::AtOnce).expect("it opens");
+    for run in 1..4 {
+        let node = Node::open(&disk, patient.clone(), IdleWrite::AtOnce).expect("it opens");
         assert_eq!(node.log.stats().damages, 0);
         check(&node);
-        node.append(&node.group(gid(4)), entries(gid(4), 1, life..life + 1, 100)).expect("appended");
-        assert_eq!(read_all(&node.group(gid(4))).expect("whole").len() as u64, life);
+        node.append(&node.group(gid(4)), entries(gid(4), 1, run..run + 1, 100)).expect("appended");
+        assert_eq!(read_all(&node.group(gid(4))).expect("whole").len() as u64, run);
         drop(node);
-        disk.crash(life);
+        disk.crash(run);
     }
     assert_eq!(segments(&disk)[..before.len()], before, "the old segments are as they were");
     // Once they have gone, their files are used again, as the present version does it.
-    let node = Node::open(&disk, small(), IdleMark::AtOnce).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::AtOnce).expect("it opens");
     let busy = node.group(gid(4));
     for index in 4..200 {
         node.append(&busy, vec![entry(gid(4), 1, index, 8000)]).expect("appended");
@@ -65,7 +65,7 @@ fn a_log_of_the_previous_version_is_read_and_gone_on_with() {
     assert!(before.iter().all(|path| disk.contents(path).is_none()));
     drop((busy, node));
     disk.crash(1);
-    check(&Node::open(&disk, small(), IdleMark::AtOnce).expect("it opens"));
+    check(&Node::open(&disk, small(), IdleWrite::AtOnce).expect("it opens"));
 }
 
 /// The previous version was cut off while it began a segment: it came with its old bytes, or none, or without its header.
@@ -84,7 +84,7 @@ fn what_a_crash_tore_off_the_previous_version_is_no_damage() {
         disk.open(&path, OpenMode::CreateNew).expect("created");
         assert!(disk.tamper(&path, |contents| *contents = bytes));
         for _ in 0..2 {
-            let node = Node::open(&disk, small(), IdleMark::AtOnce).expect("it opens");
+            let node = Node::open(&disk, small(), IdleWrite::AtOnce).expect("it opens");
             check(&node);
             assert_eq!(node.group(gid(5)).state().expect("whole").vote.as_deref(), found.map(str::as_bytes));
             assert_eq!(node.log.stats().damages, 0);

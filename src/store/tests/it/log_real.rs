@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log_support::{IdleMark, Node, append, at, entries, entry, gid, read_all};
+use crate::log_support::{IdleWrite, Node, append, at, entries, entry, gid, read_all};
 use bytes::Bytes;
 use hapax_store::disk::RealDisk;
 use hapax_store::log::{Log, LogConfig};
@@ -62,7 +62,7 @@ fn check(node: &Node) {
 }
 
 fn open(path: &Path) -> Node {
-    Node::open_on(Arc::new(RealDisk), path, config(), IdleMark::Never).expect("it opens")
+    Node::open_on(Arc::new(RealDisk), path, config(), IdleWrite::Never).expect("it opens")
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What lags is moved forward so that old segments can be reused, and nothing is lost or made up by it.
 
 use crate::log_support::model::observe_group;
-use crate::log_support::{IdleMark, Node, at, dir, enqueue, entries, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleWrite, Node, at, dir, enqueue, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupId, GroupState};
@@ -21,22 +21,22 @@ fn a_start_takes_no_more_space_than_what_was_written_before_it() {
     let disk = SimDisk::new();
     let mut config = small();
     config.live_segments_max = 100;
-    for life in 1..=20 {
-        let node = Node::open(&disk, config.clone(), IdleMark::Never).expect("it opens");
+    for run in 1..=20 {
+        let node = Node::open(&disk, config.clone(), IdleWrite::Never).expect("it opens");
         let group = node.group(gid(1));
-        node.append(&group, entries(gid(1), 1, life..life + 1, 1000)).expect("appended");
+        node.append(&group, entries(gid(1), 1, run..run + 1, 1000)).expect("appended");
         drop(node);
-        disk.crash(life);
+        disk.crash(run);
         let held: usize =
             segments(&disk).iter().filter_map(|path| disk.contents(path)).map(|b| b.len()).sum();
-        let small_ones = usize::try_from(life).expect("it is small") * (8 << 10);
+        let small_ones = usize::try_from(run).expect("it is small") * (8 << 10);
         assert!(
             held <= (128 << 10) + small_ones,
-            "life {life}: {held} bytes in {} segments",
+            "run {run}: {held} bytes in {} segments",
             segments(&disk).len()
         );
     }
-    let node = Node::open(&disk, config, IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::Never).expect("it opens");
     assert_eq!(read_all(&node.group(gid(1))).expect("read").len(), 20);
 }
 
@@ -63,7 +63,7 @@ fn each_fact_of_a_silent_group_moves_on_and_survives() {
     ];
     for (what, deed) in deeds {
         let disk = SimDisk::new();
-        let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+        let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
         deed(&node);
         let expected = observe_group(&node.group(gid(1)));
         let committed = node.group(gid(1)).state().expect("state").committed;
@@ -77,7 +77,7 @@ fn each_fact_of_a_silent_group_moves_on_and_survives() {
         drop(node);
         disk.crash(1);
         for _ in 0..2 {
-            let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+            let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
             assert_eq!(observe_group(&node.group(gid(1))), expected, "{what}");
             assert_eq!(node.group(gid(1)).state().expect("state").committed, committed, "{what}");
             traffic(&node, gid(2));
@@ -88,7 +88,7 @@ fn each_fact_of_a_silent_group_moves_on_and_survives() {
 #[test]
 fn a_removed_group_holds_no_segment_and_stays_removed() {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     node.append(&node.group(gid(1)), entries(gid(1), 1, 1..20, 1000)).expect("appended");
     let group = node.group(gid(1));
     node.run(async {
@@ -106,7 +106,7 @@ fn a_removed_group_holds_no_segment_and_stays_removed() {
     assert!(stats.segments_live <= 4, "{stats:?}");
     assert_eq!(stats.rewritten_bytes, 0, "there was nothing to move");
     drop(node);
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     assert_eq!(node.log.groups(), vec![gid(2)]);
     assert_eq!(node.group(gid(1)).state().expect("state"), GroupState::default());
 }
@@ -114,7 +114,7 @@ fn a_removed_group_holds_no_segment_and_stays_removed() {
 #[test]
 fn a_log_that_is_mostly_live_grows_instead_of_copying() {
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     let all = entries(gid(1), 1, 1..101, 8000);
     for entry in &all {
         node.append(&node.group(gid(1)), vec![entry.clone()]).expect("appended");
@@ -134,7 +134,7 @@ fn an_entry_that_took_a_truncated_place_is_not_mixed_up_with_it() {
     // The first entry 3 is being written when it is truncated and another entry 3 is queued: the news of where
     // the first one stands must not be taken for the place of the second.
     let disk = SimDisk::new();
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     let (group, other) = (node.group(gid(1)), node.group(gid(2)));
     node.append(&group, entries(gid(1), 1, 1..3, 100)).expect("appended");
     let second = entry(gid(1), 2, 3, 8000);
@@ -161,6 +161,6 @@ fn an_entry_that_took_a_truncated_place_is_not_mixed_up_with_it() {
     node.settle();
     assert_eq!(group.read(3, 4, usize::MAX).expect("readable"), std::slice::from_ref(&second));
     drop((group, other, node));
-    let node = Node::open(&disk, small(), IdleMark::Never).expect("it opens");
+    let node = Node::open(&disk, small(), IdleWrite::Never).expect("it opens");
     assert_eq!(node.group(gid(1)).read(3, 4, usize::MAX).expect("readable"), [second]);
 }

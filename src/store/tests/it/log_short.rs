@@ -1,6 +1,6 @@
 //! A disk that is short of room: the log keeps only what it must, and gives the rest back without waiting for traffic.
 
-use crate::log_support::{IdleMark, Node, at, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleWrite, Node, at, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::{Disk, SimDisk};
 use hapax_store::log::LogConfig;
@@ -19,7 +19,7 @@ fn config() -> LogConfig {
 }
 
 fn open(disk: &SimDisk) -> Node {
-    Node::open(disk, config(), IdleMark::Never).expect("it opens")
+    Node::open(disk, config(), IdleWrite::Never).expect("it opens")
 }
 
 /// One group votes, and another fills what room there is. Gives the last entry.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::log_support::{IdleMark, Node, at, entries, entry, gid, read_all, segments, small};
+use crate::log_support::{IdleWrite, Node, at, entries, entry, gid, read_all, segments, small};
 use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{LogConfig, LogError};
@@ -19,7 +19,7 @@ fn config() -> LogConfig {
 }
 
 fn open(disk: &SimDisk) -> Node {
-    Node::open(disk, config(), IdleMark::AtOnce).expect("a bad sector is no reason not to open")
+    Node::open(disk, config(), IdleWrite::AtOnce).expect("a bad sector is no reason not to open")
 }
 
 fn quarantined(node: &Node) -> Vec<u32> {
@@ -28,7 +28,7 @@ fn quarantined(node: &Node) -> Vec<u32> {
     (1..=4).filter(is_quarantined).collect()
 }
 
-/// Three groups that wrote one after another, each write in a block of its own, with marks in between. Group 4 is not
+/// Three groups that wrote one after another, each write in a block of its own, with empty writes in between. Group 4 is not
 /// there.
 fn three_groups() -> (SimDisk, PathBuf) {
     let disk = SimDisk::new();
@@ -45,7 +45,7 @@ fn three_groups() -> (SimDisk, PathBuf) {
 #[test]
 fn a_bad_sector_harms_the_groups_that_wrote_there_and_no_others() {
     let (disk, path) = three_groups();
-    // Header, its copy, and then a write and a mark for each group.
+    // Header, its copy, and then a write and an empty write for each group.
     let harmed: [&[u32]; 9] = [&[], &[], &[1], &[], &[2], &[], &[3], &[], &[]];
     for (block, harmed) in harmed.iter().enumerate() {
         for len in [1, BLOCK] {
@@ -66,7 +66,7 @@ fn what_can_be_read_a_moment_later_is_not_lost() {
     for times in 1..5 {
         let copy = disk.fork();
         assert!(copy.fail_reads(&path, FIRST..FIRST + 1, times));
-        let open = || Node::open(&copy, LogConfig { refuse_unreadable: true, ..config() }, IdleMark::Never);
+        let open = || Node::open(&copy, LogConfig { refuse_unreadable: true, ..config() }, IdleWrite::Never);
         for _ in 0..times {
             let refused = open().map(drop).expect_err("a block cannot be read");
             assert!(matches!(refused, LogError::Unreadable { .. }), "{refused}");
@@ -88,7 +88,7 @@ fn a_disk_that_fails_altogether_quarantines_nobody() {
     let first = segments(&disk).remove(0);
     let copy = disk.fork();
     assert!(copy.fail_reads(&first, 0..usize::MAX, u64::MAX));
-    let error = Node::open(&copy, config(), IdleMark::Never).map(drop).expect_err("it does not open");
+    let error = Node::open(&copy, config(), IdleWrite::Never).map(drop).expect_err("it does not open");
     assert!(matches!(error, LogError::Io { .. }), "{error}");
     assert_eq!(quarantined(&open(&disk)), vec![], "nothing was written about it");
 }
@@ -114,7 +114,7 @@ fn lagging() -> (SimDisk, PathBuf, Node, Arc<AtomicUsize>) {
     });
     // Nothing is cached, so that copying reads.
     let config = LogConfig { fatal: hook, cache_bytes_per_group: 0, ..config() };
-    let node = Node::open(&disk, config, IdleMark::AtOnce).expect("it opens");
+    let node = Node::open(&disk, config, IdleWrite::AtOnce).expect("it opens");
     node.append(&node.group(gid(1)), entries(gid(1), 1, 1..4, 1000)).expect("appended");
     node.run(node.group(gid(3)).save_vote(Bytes::from_static(b"v"))).expect("saved");
     let path = segments(&disk).pop().expect("a segment");

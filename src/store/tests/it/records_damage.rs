@@ -22,8 +22,8 @@ fn fill(replica: &mut Replica) {
     }
 }
 
-/// What a damaged store may say: the truth of the last position, or that it is damaged. (Behind the mark is
-/// damage as well, so that a shorter truth is not allowed.)
+/// What a damaged store may say: the truth of the last position, or that it is damaged. (A position before
+/// the durable one is damage as well, so that a shorter truth is not allowed.)
 fn check(home: &Home, truth: &BTreeMap<Address, Record>) -> bool {
     let opened = home.open().and_then(|(store, writer)| Replica::new(store, writer, ID));
     let replica = match opened {
@@ -223,7 +223,7 @@ fn an_engine_that_comes_up_behind_its_mark_goes_on_where_the_log_has_the_rest() 
     replica.sync();
     drop(replica);
     let (store, writer) = Home::memory(early, disk).open().expect("the rest is fine");
-    assert!(store.shard(ID).expect_err("behind the mark").is_damage());
+    assert!(store.shard(ID).expect_err("before the durable position").is_damage());
     assert!(store.shard_from(ID, at(13)).expect_err("the log has what follows 13").is_damage());
     let shard = store.shard_from(ID, at(12)).expect("the log has 13");
     assert_eq!((shard.applied().position, shard.durable()), (at(12), None), "nothing may be purged for now");
@@ -247,12 +247,12 @@ fn an_emptied_engine_is_damaged() {
     }
 }
 
-/// The marks only repeat what the log's purge position tells.
+/// The durable positions only repeat the log's purge position.
 #[test]
 fn damaged_marks_cost_nothing() {
     let (engine, disk, truth) = filled_memory();
     let path = Path::new("/records/marks");
-    let bytes = read_file(&disk, path, 1 << 20).expect("the marks");
+    let bytes = read_file(&disk, path, 1 << 20).expect("the durable positions");
     for bit in 0..bytes.len() * 8 {
         let tampered = disk.fork();
         assert!(tampered.tamper(path, |bytes| bytes[bit / 8] ^= 1 << (bit % 8)));
@@ -271,7 +271,7 @@ fn damaged_marks_cost_nothing() {
 fn what_a_later_version_wrote_is_refused_and_left_as_it_is() {
     let (engine, disk, truth) = filled_memory();
     let path = Path::new("/records/marks");
-    let old = disk.contents(path).expect("the marks");
+    let old = disk.contents(path).expect("the durable positions");
     assert!(disk.tamper(path, |bytes| {
         bytes[0] += 1;
         let sum = crc32c::crc32c_append(crc32c::crc32c(b"marks"), &bytes[..1]);
@@ -308,25 +308,25 @@ fn a_mark_is_never_ahead_of_a_sync() {
     let engine = MemoryEngine::new();
     let disk = SimDisk::new();
     let mut replica = Home::memory(engine.clone(), disk.clone()).replica();
-    let (mut checked, mut unmarked) = (0, 0);
+    let (mut checked, mut ahead) = (0, 0);
     for n in 1..30u64 {
         replica.apply(&batch(n, vec![claim(n, n, 1_000)]));
         replica.now_ms += 400;
         replica.writer.step(replica.now_ms).expect("it goes on");
         if n % 3 == 0 {
-            // Of what was not synced, a crash may keep all or nothing: the mark tells the same.
+            // Of what was not synced, a crash may keep all or nothing: the durable position is the same.
             for keep in [0, usize::MAX] {
                 let disk = disk.fork();
                 disk.crash(n);
                 let survived = Home::memory(engine.crash(keep), disk).replica();
                 assert!(survived.shard.applied().position >= replica.shard.durable());
-                assert_eq!(survived.shard.durable(), replica.shard.durable(), "the mark is what was told");
-                unmarked += usize::from(survived.shard.applied().position > survived.shard.durable());
+                assert_eq!(survived.shard.durable(), replica.shard.durable(), "as reported");
+                ahead += usize::from(survived.shard.applied().position > survived.shard.durable());
             }
             checked += usize::from(replica.shard.durable().is_some());
         }
     }
-    assert!(checked > 3 && unmarked > 3, "{checked} checked, {unmarked} ahead of their mark");
+    assert!(checked > 3 && ahead > 3, "{checked} checked, {ahead} ahead of their durable position");
     assert!(replica.shard.get(&address(1)).expect("a read").is_some());
 }
 

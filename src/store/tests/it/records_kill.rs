@@ -1,7 +1,7 @@
 //! A process that is killed with SIGKILL in the middle of its work leaves a store that opens at a position not
 //! before the one that it was told to be durable, with exactly the records of that position.
 
-use crate::log_support::{IdleMark, Node, small};
+use crate::log_support::{IdleWrite, Node, small};
 use crate::records_support::{
     Home, ID, Replica, apply_entry, at, batch, claim, complete, respawn, respawned, token,
 };
@@ -71,7 +71,7 @@ fn content(replica: &Replica) -> u128 {
 fn open_again(home: &Home, durable: u64) -> Replica {
     match home.open() {
         Err(error) if error.is_damage() => {
-            let node = Node::open(&SimDisk::new(), small(), IdleMark::Never).expect("a log");
+            let node = Node::open(&SimDisk::new(), small(), IdleWrite::Never).expect("a log");
             if let Some(durable) = at(durable).filter(|durable| durable.index > 0) {
                 node.run(node.log.create_group(ID).purge_to(durable)).expect("purged");
             }

@@ -1,6 +1,6 @@
 //! Records that cannot be used stay until their replacement is durable.
 
-use crate::log_support::{IdleMark, Node, entries, small};
+use crate::log_support::{IdleWrite, Node, entries, small};
 use crate::records_support::{Home, ID, Replica, at, batch, claim, complete, disk_bytes, token};
 use hapax_core::{Address, Record};
 use hapax_store::disk::SimDisk;
@@ -111,7 +111,7 @@ fn a_lost_catalog_is_restored_from_the_records() {
 fn log(disk: &SimDisk, purged: u64) -> Node {
     use hapax_store::disk::Disk;
     disk.create_dir(std::path::Path::new("/node")).expect("made");
-    let node = Node::open(disk, small(), IdleMark::Never).expect("opens");
+    let node = Node::open(disk, small(), IdleWrite::Never).expect("opens");
     let group = node.log.create_group(ID);
     node.append(&group, entries(ID, 1, 1..21, 100)).expect("appended");
     if purged > 0 {
@@ -129,7 +129,7 @@ fn records_begin_again_only_from_a_log_that_has_all_of_them() {
     let group = purged.group(ID);
     assert!(replica.store.whole_log(&group).expect("a log").is_none());
     assert_eq!(replica.store.needed(&group).expect("a log"), at(3));
-    let short = Node::open(&SimDisk::new(), small(), IdleMark::Never).expect("opens");
+    let short = Node::open(&SimDisk::new(), small(), IdleWrite::Never).expect("opens");
     let group = short.log.create_group(ID);
     assert_eq!(replica.store.needed(&group).expect("a log"), at(5), "it ends before the records did");
 

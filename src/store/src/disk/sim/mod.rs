@@ -53,7 +53,7 @@ struct State {
     next_file: u64,
     locked: BTreeMap<PathBuf, u64>,
     /// Incremented by each crash: handles from before it are dead.
-    life: u64,
+    crash_count: u64,
     ops: u64,
     power_off_at: Option<u64>,
     powered_off: bool,
@@ -128,7 +128,7 @@ impl SimDisk {
         let mut state = self.state.lock();
         state.names.crash(&mut random);
         state.files.values_mut().for_each(|file| file.crash(&mut random));
-        state.life += 1;
+        state.crash_count += 1;
         state.power_off_at = None;
         state.powered_off = false;
         state.fault = None;
@@ -209,13 +209,13 @@ impl SimDisk {
     }
 
     /// Counts a modifying call and triggers faults that are due.
-    fn begin(&self, op: DiskOp, life: Option<u64>) -> io::Result<()> {
+    fn begin(&self, op: DiskOp, crash_count: Option<u64>) -> io::Result<()> {
         let stall = self.state.lock().stall.clone();
         if let Some(stall) = stall {
             stall(op);
         }
         let mut state = self.state.lock();
-        state.check_power(life)?;
+        state.check_power(crash_count)?;
         let number = state.ops;
         state.ops += 1;
         if state.power_off_at.is_some_and(|at| number >= at) {
@@ -239,8 +239,8 @@ impl SimDisk {
 }
 
 impl State {
-    fn check_power(&self, life: Option<u64>) -> io::Result<()> {
-        if self.powered_off || life.is_some_and(|life| life != self.life) {
+    fn check_power(&self, crash_count: Option<u64>) -> io::Result<()> {
+        if self.powered_off || crash_count.is_some_and(|crash_count| crash_count != self.crash_count) {
             return Err(lost_power());
         }
         Ok(())
@@ -299,8 +299,8 @@ impl Disk for SimDisk {
             }
             None => return Err(io::ErrorKind::NotFound.into()),
         };
-        let life = state.life;
-        Ok(Arc::new(SimHandle { disk: self.clone(), id, life, writable: mode != OpenMode::Read }))
+        let crash_count = state.crash_count;
+        Ok(Arc::new(SimHandle { disk: self.clone(), id, crash_count, writable: mode != OpenMode::Read }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -346,9 +346,9 @@ impl Disk for SimDisk {
         if state.locked.contains_key(path) {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        let life = state.life;
-        state.locked.insert(path.to_owned(), life);
-        Ok(Box::new(SimLock { disk: self.clone(), path: path.to_owned(), life }))
+        let crash_count = state.crash_count;
+        state.locked.insert(path.to_owned(), crash_count);
+        Ok(Box::new(SimLock { disk: self.clone(), path: path.to_owned(), crash_count }))
     }
 }
 
@@ -356,7 +356,7 @@ impl Disk for SimDisk {
 struct SimHandle {
     disk: SimDisk,
     id: u64,
-    life: u64,
+    crash_count: u64,
     writable: bool,
 }
 
@@ -366,7 +366,7 @@ fn to_usize(value: u64) -> io::Result<usize> {
 
 impl SimHandle {
     fn resize(&self, len: u64, shrink: bool) -> io::Result<()> {
-        self.disk.begin(DiskOp::SetLen, Some(self.life))?;
+        self.disk.begin(DiskOp::SetLen, Some(self.crash_count))?;
         let len = to_usize(len)?;
         let mut state = self.disk.state.lock();
         state.check_room(self.id, len)?;
@@ -381,13 +381,13 @@ impl SimHandle {
 impl DiskFile for SimHandle {
     fn len(&self) -> io::Result<u64> {
         let mut state = self.disk.state.lock();
-        state.check_power(Some(self.life))?;
+        state.check_power(Some(self.crash_count))?;
         Ok(state.file_mut(self.id)?.bytes.len() as u64)
     }
 
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut state = self.disk.state.lock();
-        state.check_power(Some(self.life))?;
+        state.check_power(Some(self.crash_count))?;
         let start = to_usize(offset)?;
         state.check_readable(self.id, start..start.saturating_add(buf.len()))?;
         let bytes = &state.file_mut(self.id)?.bytes;
@@ -401,7 +401,7 @@ impl DiskFile for SimHandle {
         if !self.writable {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        self.disk.begin(DiskOp::Write, Some(self.life))?;
+        self.disk.begin(DiskOp::Write, Some(self.crash_count))?;
         let offset = to_usize(offset)?;
         let mut state = self.disk.state.lock();
         let asked: usize = slices.iter().map(|slice| slice.len()).sum();
@@ -425,9 +425,9 @@ impl DiskFile for SimHandle {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let begun = self.disk.begin(DiskOp::Sync, Some(self.life));
+        let begun = self.disk.begin(DiskOp::Sync, Some(self.crash_count));
         let mut state = self.disk.state.lock();
-        if begun.is_err() && !state.powered_off && state.life == self.life {
+        if begun.is_err() && !state.powered_off && state.crash_count == self.crash_count {
             state.file_mut(self.id)?.fail_sync();
         }
         begun?;
@@ -440,7 +440,7 @@ impl DiskFile for SimHandle {
 struct SimLock {
     disk: SimDisk,
     path: PathBuf,
-    life: u64,
+    crash_count: u64,
 }
 
 impl DiskLock for SimLock {}
@@ -448,7 +448,7 @@ impl DiskLock for SimLock {}
 impl Drop for SimLock {
     fn drop(&mut self) {
         let mut state = self.disk.state.lock();
-        if state.life == self.life {
+        if state.crash_count == self.crash_count {
             state.locked.remove(&self.path);
         }
     }

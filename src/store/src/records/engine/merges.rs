@@ -17,10 +17,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How much a merge writes between two checks of the free space.
-const LOOK_BYTES: u64 = 1 << 20;
+const SPACE_CHECK_BYTES: u64 = 1 << 20;
 
 /// The interval between checks of a full disk.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 type FreeBytes = Box<dyn Fn() -> u64 + Send + Sync>;
 
@@ -126,7 +126,7 @@ impl Merges {
 
     /// Waits briefly, for code that waits for merges.
     pub(super) fn pause(&self) {
-        self.closed.wait_for(&mut self.state.lock(), LOOK_AGAIN);
+        self.closed.wait_for(&mut self.state.lock(), SPACE_CHECK_INTERVAL);
     }
 
     /// Whether merge `number` may write this much; waits a while before it returns false.
@@ -147,7 +147,7 @@ impl Merges {
         if state.waiting.insert(number) {
             tracing::warn!(free_bytes, "a merge of the record store is waiting for disk space");
         }
-        self.closed.wait_for(&mut state, LOOK_AGAIN);
+        self.closed.wait_for(&mut state, SPACE_CHECK_INTERVAL);
         Ok(false)
     }
 }
@@ -176,7 +176,7 @@ impl Merge {
         loop {
             let (judged, bytes) = judge(has_room);
             let unnoted_bytes = self.unnoted_bytes + bytes as u64;
-            if unnoted_bytes < LOOK_BYTES {
+            if unnoted_bytes < SPACE_CHECK_BYTES {
                 self.unnoted_bytes = unnoted_bytes;
                 return Ok(judged);
             }

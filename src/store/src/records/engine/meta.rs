@@ -97,7 +97,7 @@ fn check_nothing_is_lost(
     Ok(())
 }
 
-/// Makes the meta keyspace say what was decided, unless it does.
+/// Writes the decisions to the meta keyspace, unless it already has them.
 fn restore(
     meta: &Meta,
     directories: &BTreeMap<u64, PathBuf>,

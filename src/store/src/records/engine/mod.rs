@@ -9,7 +9,7 @@
 //! - A space exists until it is dropped, whatever was dropped or reopened before.
 //! - [`EngineSpace::view`] includes every batch that returned before it and none that starts after it.
 //! - Only records that had ended by the time given to [`EngineSpace::reclaim_before`] may be dropped or shrunk, so that
-//!   a read by address, settled at that time or later, returns the same as without reclaiming.
+//!   a read by address, as of that time or later, returns the same as without reclaiming.
 //! - Damage is an error ([`StoreError::Damaged`]), never a wrong row. A panic inside an engine counts as damage.
 //!
 //! Keys are either addresses in canonical form (first byte 0 or 1) or reserved keys (first byte [`RESERVED_FROM`] or

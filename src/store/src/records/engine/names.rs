@@ -29,7 +29,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Whether the sequence numbers tell a possible story, so that no merge changes the visible name.
+    /// Whether the sequence numbers form a valid history, so that no merge changes the visible name.
     pub(super) fn is_ordered(&self) -> bool {
         let alternates = self.changes.iter().enumerate().all(|(n, (_, name))| name.is_some() == (n % 2 == 0));
         let ascends = self.changes.is_sorted_by(|(a, _), (b, _)| a < b);

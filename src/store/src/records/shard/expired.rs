@@ -13,9 +13,9 @@ use std::ops::Bound;
 
 /// The number of rows sampled in sequence, resuming after the last sample, so that eventually all rows are covered.
 const ROWS_IN_TURN: usize = 256;
-/// The number of rows sampled at each of several places spread over the shard, so that every sample is representative.
-const ROWS_OF_PART: usize = 8;
-const PARTS: usize = 32;
+/// The number of rows sampled at each of several positions spread over the shard, so that every sample is representative.
+const SAMPLE_ROWS_PER_PART: usize = 8;
+const SAMPLE_PARTS: usize = 32;
 
 /// The result of sampling a shard's rows, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,8 +71,8 @@ impl ShardRecords {
         let after = self.looked_up_to.lock().take();
         let next = look(after.as_deref().map_or(Bound::Unbounded, Bound::Excluded), ROWS_IN_TURN)?;
         *self.looked_up_to.lock() = next;
-        for key in space.parts(PARTS) {
-            look(Bound::Included(&key), ROWS_OF_PART)?;
+        for key in space.parts(SAMPLE_PARTS) {
+            look(Bound::Included(&key), SAMPLE_ROWS_PER_PART)?;
         }
         drop(view);
         if !self.shared.room().takes(self.pending().pending_bytes) {

@@ -183,7 +183,7 @@ impl ShardRecords {
         Arc::clone(&self.state.lock().space)
     }
 
-    /// Reports the error to everyone who waits for a flush.
+    /// Reports the error to all callers that wait for a flush.
     pub(in crate::records) fn fail(&self, error: &StoreError) {
         self.durable.send_modify(|durable| {
             durable.failed.get_or_insert_with(|| error.clone());

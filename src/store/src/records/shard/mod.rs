@@ -95,7 +95,7 @@ struct Durable {
 /// What is known about an address without reading the engine.
 #[derive(Clone, Debug)]
 pub enum Look {
-    /// Its record, not settled, or that there is none.
+    /// Its record, without expiry applied, or that there is none.
     Known(Option<Arc<Record>>),
     /// The engine may have a record.
     OnDisk,
@@ -166,7 +166,7 @@ impl ShardRecords {
         self.state.lock().applied.clone()
     }
 
-    /// The stored record of an address, not settled.
+    /// The stored record of an address, without expiry applied.
     ///
     /// # Errors
     /// [`StoreError::Damaged`] if the engine's row is unreadable.

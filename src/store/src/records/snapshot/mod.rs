@@ -1,6 +1,6 @@
 //! A shard as a stream of verified chunks.
 //!
-//! Contract: the chunks depend only on the records, settled at the snapshot's log time, and on the applied position:
+//! Contract: the chunks depend only on the records as of the snapshot's log time, and on the applied position:
 //! two replicas at the same position produce the same bytes, whatever each has reclaimed. A receiver detects every
 //! flipped bit and every missing, repeated, reordered or foreign chunk before anything takes effect; it then replaces
 //! its shard atomically.

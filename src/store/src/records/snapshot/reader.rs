@@ -1,7 +1,7 @@
 //! Verifies and decodes the chunks of a snapshot. Pure.
 
 use super::frame::{self, Kind, Totals};
-use super::source::{HEADER_PLACE, split_rows};
+use super::source::{HEADER_CHECKSUM_KEY, split_rows};
 use crate::codec::meta::{AppliedMeta, decode_meta};
 use crate::codec::record::decode_record_plain;
 use crate::records::error::StoreError;
@@ -54,7 +54,7 @@ impl SnapshotReader {
         let mut records = Vec::new();
         match (kind, &self.meta) {
             (Kind::Header, None) => {
-                let meta = decode_meta(body, HEADER_PLACE);
+                let meta = decode_meta(body, HEADER_CHECKSUM_KEY);
                 self.meta = Some(meta.map_err(|_| StoreError::BadSnapshot("the header cannot be decoded"))?);
             }
             (Kind::Rows, Some(meta)) => records = self.read_rows(body, meta.time)?,

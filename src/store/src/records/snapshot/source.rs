@@ -14,7 +14,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 /// The seed of the header's checksum.
-pub(super) const HEADER_PLACE: &[u8] = b"snapshot";
+pub(super) const HEADER_CHECKSUM_KEY: &[u8] = b"snapshot";
 
 /// A shard as of one view of the engine. Nothing is read until the chunks are requested.
 pub struct SnapshotSource {
@@ -49,7 +49,7 @@ impl SnapshotSource {
         SnapshotChunks {
             shard: self.shard,
             time: self.meta.time,
-            header: Some(encode_meta(&self.meta, HEADER_PLACE)),
+            header: Some(encode_meta(&self.meta, HEADER_CHECKSUM_KEY)),
             rows: Some(self.rows()),
             carried: None,
             number: 0,
@@ -141,7 +141,7 @@ impl SnapshotChunks {
         Ok(())
     }
 
-    /// The next record that is not absent, settled.
+    /// The next record that is not absent, with expiry applied.
     fn next_row(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         loop {
             let Some(row) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(None) };

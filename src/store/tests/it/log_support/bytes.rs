@@ -1,9 +1,9 @@
-//! The bytes of a write that holds one vote, as `log/format.rs` describes them: for those who are not the log.
+//! The bytes of a write that holds one vote, as `log/format.rs` describes them, built without the log.
 
 use bytes::BufMut;
 use hapax_store::log::GroupId;
 
-/// Where a write stands, and what it says of the log before it.
+/// The position of a write, and what its header records about the log before it.
 pub(crate) struct SegmentPosition {
     pub(crate) segment: u64,
     pub(crate) offset: usize,
@@ -12,19 +12,19 @@ pub(crate) struct SegmentPosition {
 }
 
 /// The write, shorter than a block of 512 bytes. A segment of version 1 has no nonce.
-pub(crate) fn vote(nonce: &[u8], place: &SegmentPosition, group: GroupId, vote: &[u8]) -> Vec<u8> {
-    let mut mark = Vec::new();
-    mark.put_u64_le(place.synced_end.0);
-    mark.put_u64_le(place.synced_end.1);
-    mark.put_u64_le(place.first_segment);
-    mark.put_u32_le(512);
-    mark.put_u32_le(1);
-    mark.put_u64_le(1);
-    mark.put_u32_le(group.shard);
-    mark.put_u64_le(group.replica);
-    let nobody = GroupId { shard: 0, replica: 0 };
-    let mut write = record(nonce, place.segment, place.offset, 1, nobody, &mark);
-    let vote = record(nonce, place.segment, place.offset + write.len(), 3, group, vote);
+pub(crate) fn vote(nonce: &[u8], position: &SegmentPosition, group: GroupId, vote: &[u8]) -> Vec<u8> {
+    let mut header = Vec::new();
+    header.put_u64_le(position.synced_end.0);
+    header.put_u64_le(position.synced_end.1);
+    header.put_u64_le(position.first_segment);
+    header.put_u32_le(512);
+    header.put_u32_le(1);
+    header.put_u64_le(1);
+    header.put_u32_le(group.shard);
+    header.put_u64_le(group.replica);
+    let no_group = GroupId { shard: 0, replica: 0 };
+    let mut write = record(nonce, position.segment, position.offset, 1, no_group, &header);
+    let vote = record(nonce, position.segment, position.offset + write.len(), 3, group, vote);
     write.extend(vote);
     write
 }

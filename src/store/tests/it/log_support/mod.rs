@@ -44,15 +44,15 @@ pub(crate) struct Node {
     writer: Option<JoinHandle<()>>,
 }
 
-/// Whether the idle mark is written as soon as the log idles, or never.
+/// Whether the empty write is written as soon as the log idles, or never.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IdleMark {
+pub(crate) enum IdleWrite {
     AtOnce,
     Never,
 }
 
 impl Node {
-    pub(crate) fn open(disk: &SimDisk, config: LogConfig, idle: IdleMark) -> Result<Self, LogError> {
+    pub(crate) fn open(disk: &SimDisk, config: LogConfig, idle: IdleWrite) -> Result<Self, LogError> {
         Self::open_on(Arc::new(disk.clone()), &dir(), config, idle)
     }
 
@@ -60,12 +60,12 @@ impl Node {
         disk: Arc<dyn Disk>,
         dir: &Path,
         config: LogConfig,
-        idle: IdleMark,
+        idle: IdleWrite,
     ) -> Result<Self, LogError> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         let (log, writer) = Log::open(disk, dir, config)?;
         let writer = runtime.spawn(writer.run_inline(move |_| async move {
-            if idle == IdleMark::Never {
+            if idle == IdleWrite::Never {
                 std::future::pending::<()>().await;
             }
         }));

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use hapax_store::disk::SimDisk;
 use hapax_store::log::{GroupId, GroupLog, LogConfig, LogEntry, LogError, LogPosition};
 
-use super::{IdleMark, Node, append, at, entry, gid, read_all};
+use super::{IdleWrite, Node, append, at, entry, gid, read_all};
 
 /// The groups that the scripts use.
 pub(crate) const GROUPS: u32 = 4;
@@ -163,7 +163,7 @@ impl History {
     /// Opens it twice, since the second time must give the same. Returns the world.
     pub(crate) fn check(&self, disk: &SimDisk, config: &LogConfig, context: &str) -> World {
         let found = {
-            let node = Node::open(disk, config.clone(), IdleMark::Never).expect("it opens");
+            let node = Node::open(disk, config.clone(), IdleWrite::Never).expect("it opens");
             assert_eq!(node.log.stats().damages, 0, "{context}: a crash is not damage");
             observe(&node)
         };
@@ -175,7 +175,7 @@ impl History {
             summary(&found),
             allowed.iter().map(summary).collect::<Vec<_>>(),
         );
-        let node = Node::open(disk, config.clone(), IdleMark::Never).expect("it opens again");
+        let node = Node::open(disk, config.clone(), IdleWrite::Never).expect("it opens again");
         assert_eq!(observe(&node), found, "{context}: opened twice");
         found
     }

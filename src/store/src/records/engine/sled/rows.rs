@@ -92,12 +92,12 @@ impl Frame {
     }
 
     /// The encoded frame for this offset in the file.
-    fn at(mut self, place: u64) -> Result<Vec<u8>, StoreError> {
+    fn at(mut self, offset: u64) -> Result<Vec<u8>, StoreError> {
         let (header, body) = self.0.split_at_mut(HEADER_BYTES);
         let bytes = u32::try_from(body.len()).map_err(|_| too_long())?;
         header[..4].copy_from_slice(&bytes.to_le_bytes());
-        header[4..8].copy_from_slice(&checksum(place, body).to_le_bytes());
-        let sum = checksum(place, &header[..8]);
+        header[4..8].copy_from_slice(&checksum(offset, body).to_le_bytes());
+        let sum = checksum(offset, &header[..8]);
         header[8..].copy_from_slice(&sum.to_le_bytes());
         Ok(self.0)
     }
@@ -111,8 +111,8 @@ const APPEND: &str = "append to the row file";
 const READ: &str = "the row file";
 const WRITE_AGAIN: &str = "rewrite the rows";
 
-fn checksum(place: u64, bytes: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(&place.to_le_bytes()), bytes)
+fn checksum(offset: u64, bytes: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(&offset.to_le_bytes()), bytes)
 }
 
 /// Decodes a body.
@@ -158,9 +158,9 @@ pub(super) struct RowFile {
 }
 
 /// Smaller files are not rewritten.
-const SMALL_BYTES: u64 = 64 << 20;
+const REWRITE_BYTES_MIN: u64 = 64 << 20;
 /// During a rewrite, the free disk space is checked after each such number of bytes, and this much is left free.
-const LOOK_BYTES: u64 = 16 << 20;
+const SPACE_CHECK_BYTES: u64 = 16 << 20;
 const LEFT_FREE_BYTES: u64 = 128 << 20;
 
 impl RowFile {
@@ -292,7 +292,7 @@ impl RowFile {
     /// Whether about half of it has been replaced or reclaimed.
     pub(super) fn is_due(&self) -> bool {
         let replaced = self.bytes.saturating_sub(self.began_with_bytes).max(self.reclaimed_bytes);
-        !self.is_for_a_look && self.bytes >= SMALL_BYTES && replaced >= self.bytes / 2
+        !self.is_for_a_look && self.bytes >= REWRITE_BYTES_MIN && replaced >= self.bytes / 2
     }
 
     /// Postpones the next rewrite, for lack of disk space, until the file has doubled.
@@ -325,7 +325,7 @@ fn write_whole(
     let mut append = |frame: Frame| {
         let frame = frame.at(bytes)?;
         bytes += frame.len() as u64;
-        if bytes - looked_at >= LOOK_BYTES {
+        if bytes - looked_at >= SPACE_CHECK_BYTES {
             looked_at = bytes;
             if RealDisk.free_bytes(dir).is_ok_and(|free| free < LEFT_FREE_BYTES) {
                 return Err(StoreError::io(WRITE_AGAIN, "not enough disk space"));
@@ -364,18 +364,18 @@ fn read_changes(
     let bytes = file.metadata().map_err(failed)?.len();
     let mut file = BufReader::with_capacity(1 << 20, file);
     check_magic(&mut file, path).map_err(failed)??;
-    let (mut place, mut began_with_bytes) = (FIRST_FRAME, FIRST_FRAME);
-    while place < bytes {
-        let Some(body) = read_body(&mut file, place, bytes).map_err(failed)? else { break };
-        let next = place + (HEADER_BYTES + body.len()) as u64;
+    let (mut offset, mut began_with_bytes) = (FIRST_FRAME, FIRST_FRAME);
+    while offset < bytes {
+        let Some(body) = read_body(&mut file, offset, bytes).map_err(failed)? else { break };
+        let next = offset + (HEADER_BYTES + body.len()) as u64;
         match decode(body) {
             None => break,
             Some(Change::Begun) => began_with_bytes = next,
             Some(change) => read(change)?,
         }
-        place = next;
+        offset = next;
     }
-    Ok((End { whole_bytes: place, is_clean: place == bytes }, began_with_bytes))
+    Ok((End { whole_bytes: offset, is_clean: offset == bytes }, began_with_bytes))
 }
 
 fn check_magic(file: &mut impl io::Read, path: &Path) -> io::Result<Result<(), StoreError>> {
@@ -399,23 +399,23 @@ fn check_magic(file: &mut impl io::Read, path: &Path) -> io::Result<Result<(), S
     })
 }
 
-/// The body of the frame at `place`, if it is intact.
-fn read_body(file: &mut impl io::Read, place: u64, file_bytes: u64) -> io::Result<Option<Bytes>> {
+/// The body of the frame at `offset`, if it is intact.
+fn read_body(file: &mut impl io::Read, offset: u64, file_bytes: u64) -> io::Result<Option<Bytes>> {
     let mut header = [0; HEADER_BYTES];
-    if place + HEADER_BYTES as u64 > file_bytes {
+    if offset + HEADER_BYTES as u64 > file_bytes {
         return Ok(None);
     }
     file.read_exact(&mut header)?;
     let mut fields = header.as_slice();
     let (bytes, of_body, of_header) = (fields.get_u32_le(), fields.get_u32_le(), fields.get_u32_le());
-    if checksum(place, &header[..8]) != of_header
-        || place + HEADER_BYTES as u64 + u64::from(bytes) > file_bytes
+    if checksum(offset, &header[..8]) != of_header
+        || offset + HEADER_BYTES as u64 + u64::from(bytes) > file_bytes
     {
         return Ok(None);
     }
     let mut body = Vec::new();
     file.take(u64::from(bytes)).read_to_end(&mut body)?;
-    Ok((checksum(place, &body) == of_body).then(|| body.into()))
+    Ok((checksum(offset, &body) == of_body).then(|| body.into()))
 }
 
 /// Whether there is a row file.
