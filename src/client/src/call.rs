@@ -141,9 +141,9 @@ impl Inner {
                 None => return self.sort_own(shard, addr, error),
             },
         };
-        let held =
-            until.wait.map_or(Duration::ZERO, |wait| wait.saturating_duration_since(now).min(WAIT_MAX));
-        let deadline = until.deadline.min(now + self.config.attempt_timeout + held);
+        let node_wait =
+            until.wait.map_or(Duration::ZERO, |wait| wait.saturating_duration_since(now).min(NODE_WAIT_MAX));
+        let deadline = until.deadline.min(now + self.config.attempt_timeout + node_wait);
         match link.call(request, deadline).await {
             Ok(Answer { reply: Reply::Error(refusal), .. }) => self.sort(shard, &addr, refusal),
             Ok(answer) => Attempt::Replied(answer),
@@ -209,12 +209,12 @@ impl Inner {
 }
 
 /// The longest time that a node lets a call wait.
-const WAIT_MAX: Duration = Duration::from_millis(limits::WAIT_MS);
+const NODE_WAIT_MAX: Duration = Duration::from_millis(limits::WAIT_MS);
 
 /// Puts the remaining wait into the next copy; nothing else of a call ever changes.
 fn set_wait(request: &mut Arc<Request>, until: Until, now: Instant) {
     let Some(wait) = until.wait else { return };
-    let left = wait.saturating_duration_since(now).min(WAIT_MAX);
+    let left = wait.saturating_duration_since(now).min(NODE_WAIT_MAX);
     let left_ms = u64::try_from(left.as_millis()).unwrap_or(limits::WAIT_MS);
     match &mut Arc::make_mut(request).ask {
         Ask::Claim(ClaimAsk { wait_ms, .. }) | Ask::Get(GetAsk { wait_ms, .. }) => *wait_ms = left_ms,

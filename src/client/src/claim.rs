@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The shortest and the longest pause before the next attempt while another caller runs.
-const AGAIN: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+const IN_FLIGHT_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 
 /// A claim to be sent.
 ///
@@ -199,7 +199,7 @@ impl Client {
                 && !left.is_zero()
             {
                 let pause = Duration::from_millis(running.retry_after_ms);
-                env::sleep(pause.clamp(AGAIN.0, AGAIN.1).min(left)).await;
+                env::sleep(pause.clamp(IN_FLIGHT_BACKOFF.0, IN_FLIGHT_BACKOFF.1).min(left)).await;
                 continue;
             }
             self.keep(&claim, &reply, answer.witness, asked);

@@ -216,7 +216,7 @@ impl Client {
             hapax_core::Ask::Get(ask) => ask.wait_ms,
             _ => 0,
         });
-        let until = self.until(self.inner().env.now(), wait.min(WAIT_MAX));
+        let until = self.until(self.inner().env.now(), wait.min(NODE_WAIT_MAX));
         self.inner().call(request, until, &mut false).await.map(|answer| self.shown(answer))
     }
 
@@ -266,11 +266,11 @@ impl Client {
         futures_util::future::join_all(reports).await
     }
 
-    /// The map of the cluster: its nodes, and where the replicas of each shard should be. With `changes` it is changed
-    /// first, by all of them or none; the same changes made again change nothing.
+    /// The map of the cluster: its nodes, and where the replicas of each shard should be. Applies `changes` first,
+    /// all or none; repeating them has no effect.
     ///
     /// # Errors
-    /// `forbidden` without the role monitor, or admin for changes; `invalid` where a change breaks a rule, and says which.
+    /// `forbidden` without the role monitor, or admin for changes; `invalid`, naming the rule, if a change breaks one.
     pub async fn map(&self, changes: Vec<Change>) -> Result<Map, Error> {
         let deadline = env::after(self.inner().env.now(), self.timeout);
         let mut last = Error::definite(ErrorCode::Unavailable, "no node is known");
@@ -363,7 +363,7 @@ impl Client {
 }
 
 /// The longest time that a node lets a call wait.
-const WAIT_MAX: Duration = Duration::from_millis(hapax_core::limits::WAIT_MS);
+const NODE_WAIT_MAX: Duration = Duration::from_millis(hapax_core::limits::WAIT_MS);
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -20,17 +20,17 @@ pub(crate) fn hmac_sha256(key: &[u8], bytes: &[u8]) -> [u8; 32] {
 pub(crate) fn base32(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
     let mut text = String::with_capacity(bytes.len().div_ceil(5) * 8);
-    let (mut held, mut bits) = (0_u32, 0_u32);
+    let (mut pending_bits, mut bits) = (0_u32, 0_u32);
     for byte in bytes {
-        held = (held << 8 | u32::from(*byte)) & 0xfff;
+        pending_bits = (pending_bits << 8 | u32::from(*byte)) & 0xfff;
         bits += 8;
         while bits >= 5 {
             bits -= 5;
-            text.push(digit(DIGITS, held >> bits));
+            text.push(digit(DIGITS, pending_bits >> bits));
         }
     }
     if bits > 0 {
-        text.push(digit(DIGITS, held << (5 - bits)));
+        text.push(digit(DIGITS, pending_bits << (5 - bits)));
     }
     text
 }

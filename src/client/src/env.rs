@@ -204,11 +204,11 @@ impl std::fmt::Debug for Env {
 }
 
 /// The limit for time spans: thirty years. Longer ones are cut to it.
-const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
+const TIME_SPAN_MAX: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 
 /// `now` plus `span`, cut to what a clock can represent.
 pub(crate) fn after(now: Instant, span: Duration) -> Instant {
-    now + span.min(FOR_EVER)
+    now + span.min(TIME_SPAN_MAX)
 }
 
 pub(crate) async fn sleep(span: Duration) {

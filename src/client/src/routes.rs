@@ -191,7 +191,7 @@ mod tests {
             (0..6).filter_map(|turn| routes.pick(1, turn, None)).map(|a| a.to_string()).collect();
         assert_eq!(asked, ["n1:1", "n2:1", "n1:1", "n2:1", "n3:1", "n1:1"]);
         assert_eq!(routes.pick(2, 0, None), None);
-        // Whoever just failed is left out while there is anybody else.
+        // The node that just failed is skipped while there is another one.
         let failed = Some(Addr::from("n2:1"));
         let asked: Vec<_> = (0..3).filter_map(|turn| routes.pick(0, turn, failed.as_ref())).collect();
         assert_eq!(asked.iter().map(|addr| &**addr).collect::<Vec<_>>(), ["n1:1", "n1:1", "n3:1"]);

@@ -11,7 +11,7 @@ use hapax_core::{Ask, Blob, ErrorCode, Outcome, Reply, StateKind, limits};
 use std::time::Duration;
 
 /// The pause before a waiting get is resent after a node answered it early.
-const AGAIN: Duration = Duration::from_millis(10);
+const GET_RESEND_BACKOFF: Duration = Duration::from_millis(10);
 
 impl Client {
     /// Extends a claim, and optionally stores its recovery point or sets its mark.
@@ -100,7 +100,7 @@ impl Client {
             if view.state == StateKind::Claimed
                 && until.wait.is_some_and(|wait| self.inner().env.now() < wait)
             {
-                env::sleep(AGAIN).await;
+                env::sleep(GET_RESEND_BACKOFF).await;
                 continue;
             }
             return Ok(Replied {

@@ -1,7 +1,7 @@
 //! Executions that are cancelled with their caller.
 
 use super::payload::{self, Payload};
-use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, OwnClaim, Raw, settled};
+use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, OwnClaim, Raw, not_granted};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::future::Future;
@@ -54,7 +54,7 @@ impl AttachedExecute {
                 let work = work(Execution::new(granted, Arc::clone(running.holding())));
                 execute.conclude(running, work, payload).await
             }
-            Acquired::Not(replied) => settled(*replied, payload),
+            Acquired::Not(replied) => not_granted(*replied, payload),
         }
     }
 }

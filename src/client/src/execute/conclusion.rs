@@ -19,9 +19,9 @@ use tokio::sync::oneshot;
 use tracing::Instrument as _;
 
 /// How long a conclusion is resent.
-const OFFERED_FOR: Duration = Duration::from_secs(3600);
+const CONCLUSION_RESEND_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The backoff between two attempts, from the first to the longest.
-const OFFER_PAUSE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
+const CONCLUSION_RESEND_BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
 /// A holder's last message about its claim.
 #[derive(Clone, Debug)]
@@ -122,8 +122,8 @@ pub(super) async fn deliver(mut running: Running, mut conclusion: Conclusion) ->
 /// Resends it until a node accepts it or permanently refuses it, or an hour has passed.
 async fn offer(holding: &Holding, mut conclusion: Conclusion) {
     let (env, address) = (holding.client().env(), holding.address());
-    let until = env::after(env.now(), OFFERED_FOR);
-    let mut pause = Backoff::new(OFFER_PAUSE);
+    let until = env::after(env.now(), CONCLUSION_RESEND_TIMEOUT);
+    let mut pause = Backoff::new(CONCLUSION_RESEND_BACKOFF);
     loop {
         env::sleep(pause.next(env)).await;
         match conclusion.send(holding).await.map(|answer| answer.reply) {

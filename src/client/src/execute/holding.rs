@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// The number of heartbeats per lease.
-const BEATS: u32 = 3;
+const HEARTBEATS_PER_LEASE: u32 = 3;
 
 /// A held claim, or a shadow of one.
 #[derive(Debug)]
@@ -286,7 +286,7 @@ impl Lease {
 /// Until when the holder acts, and when the next heartbeat is due.
 fn times(sent: Instant, lease_left_ms: u64) -> (Instant, Instant) {
     let act_until = act_until(sent, lease_left_ms);
-    let beat = act_until.saturating_duration_since(sent) / 9 * 10 / BEATS;
+    let beat = act_until.saturating_duration_since(sent) / 9 * 10 / HEARTBEATS_PER_LEASE;
     (act_until, sent + beat)
 }
 

@@ -61,7 +61,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long execute waits for another run to end by default.
-const WAIT: Duration = Duration::from_secs(30);
+const DEFAULT_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of claims to try when each grant arrives after its lease has lapsed.
 const CLAIMS_MAX: u32 = 3;
 
@@ -101,7 +101,7 @@ impl Client {
     /// # }
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
-        let claim = ClaimRequest::new(address).fingerprint(print).wait(WAIT);
+        let claim = ClaimRequest::new(address).fingerprint(print).wait(DEFAULT_WAIT_TIMEOUT);
         Execute { client: self.clone(), claim, retention: None }
     }
 }
@@ -207,7 +207,7 @@ impl Execute {
         // Until the claim is granted nothing has happened: this part is cancelled with its caller.
         match self.acquire().await.map_err(ExecuteError::Claim)? {
             Acquired::Ours(claim) => claim.run_apart(payload, work).await,
-            Acquired::Not(replied) => settled(*replied, &payload),
+            Acquired::Not(replied) => not_granted(*replied, &payload),
         }
     }
 
@@ -381,7 +381,7 @@ impl OwnClaim {
 }
 
 /// Converts the reply of a claim that was not granted.
-fn settled<T, E>(
+fn not_granted<T, E>(
     replied: Replied<ClaimReply>,
     payload: &Payload<T>,
 ) -> Result<Executed<T>, ExecuteError<T, E>> {
@@ -403,7 +403,7 @@ fn settled<T, E>(
         ClaimReply::Spent(spent) => Executed::Spent(spent),
         ClaimReply::TooOld => Executed::TooOld,
         ClaimReply::Granted(_) | ClaimReply::Ended(_) => {
-            let text = "a granted or ended claim is not a settled one";
+            let text = "unexpected reply: the claim was granted or has ended";
             return Err(ExecuteError::Claim(Error::indefinite(ErrorCode::Version, text)));
         }
     })

@@ -5,9 +5,9 @@ use hapax_core::Invalid;
 use serde_json::{Map, Number, Value};
 
 /// The maximum nesting depth of a value.
-const DEPTH: usize = 128;
+const NESTING_DEPTH_MAX: usize = 128;
 /// The limit from which a double no longer distinguishes neighbouring integers (2^53).
-const EXACT: f64 = 9_007_199_254_740_992.0;
+const EXACT_INTEGER_LIMIT: f64 = 9_007_199_254_740_992.0;
 
 /// The canonical form: no whitespace; object keys sorted by their UTF-16 code units; strings with
 /// the shortest escapes; numbers in one spelling (`1`, `1.0` and `1e0` are `1`, `-0` is `0`).
@@ -25,7 +25,7 @@ const EXACT: f64 = 9_007_199_254_740_992.0;
 /// [`Invalid`] names `body`.
 pub fn canonical(value: &Value) -> Result<Vec<u8>, Invalid> {
     let mut out = Vec::new();
-    write(value, DEPTH, &mut out)?;
+    write(value, NESTING_DEPTH_MAX, &mut out)?;
     Ok(out)
 }
 
@@ -90,7 +90,7 @@ fn write_number(number: &Number, out: &mut Vec<u8>) -> Result<(), Invalid> {
 /// The shortest digits that name the double, as ECMAScript writes them.
 fn write_double(double: f64) -> Result<String, Invalid> {
     // A literal beyond 64 bits arrives here as a double that stands for many of its neighbours.
-    if !double.is_finite() || double.abs() >= EXACT {
+    if !double.is_finite() || double.abs() >= EXACT_INTEGER_LIMIT {
         return Err(Invalid::new("body", "a number is outside the range of exact comparison"));
     }
     if double == 0.0 {

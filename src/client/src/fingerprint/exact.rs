@@ -51,7 +51,7 @@ impl Json {
         })
     }
 
-    /// Removes the member at a JSON pointer. An item of an array becomes null, so that the others keep their places.
+    /// Removes the member at a JSON pointer. An item of an array becomes null, so that the others keep their positions.
     #[cfg(feature = "tower")]
     pub(crate) fn remove(&mut self, pointer: &str) {
         let Some(steps) = steps(pointer) else { return };

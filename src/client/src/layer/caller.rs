@@ -169,8 +169,8 @@ mod tests {
         assert_eq!(tenant("Bearer one"), Ok(first.clone()));
         assert_ne!(tenant("Bearer two"), Ok(first));
         assert!(authorization(&request(&[]), "acme").is_err());
-        for nobody in ["", "Bearer", "basic "] {
-            assert!(tenant(nobody).is_err(), "{nobody}");
+        for anonymous in ["", "Bearer", "basic "] {
+            assert!(tenant(anonymous).is_err(), "{anonymous}");
         }
     }
 }

@@ -18,7 +18,7 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request waits while another one with the same key runs.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The requested lease: how long the keys of a dead process stay in flight.
-const LEASE: Duration = Duration::from_secs(10);
+const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause while another request holds the key only to look for its redirect.
 const LOOKUP_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -47,7 +47,7 @@ impl Claim {
     /// Only while nothing is known about the key.
     pub(super) async fn decide(&self, client: &Client) -> Result<Decision, Error> {
         let client = client.within(CALL_TIMEOUT);
-        let mut execute = client.execute(self.address.clone(), self.print.clone()).lease(LEASE);
+        let mut execute = client.execute(self.address.clone(), self.print.clone()).lease(LEASE_TIMEOUT);
         if let Some(trace) = &self.trace {
             execute = execute.trace(trace.clone());
         }

@@ -14,9 +14,9 @@ use std::io::Read as _;
 
 const STATUS: &str = "grpc-status";
 /// The flag of a frame that holds trailers.
-const TRAILERS: u8 = 0x80;
+const FLAG_TRAILERS: u8 = 0x80;
 /// The flag of a compressed frame.
-const COMPRESSED: u8 = 0x01;
+const FLAG_COMPRESSED: u8 = 0x01;
 /// How much of a compressed frame of trailers is decoded, bytes.
 const TRAILERS_BYTES: u64 = 64 * 1024;
 
@@ -89,8 +89,8 @@ fn last_frame(mut frames: &[u8]) -> (Cow<'_, [u8]>, bool) {
     while let Some(([flags, length @ ..], rest)) = frames.split_first_chunk::<5>()
         && let Some((frame, rest)) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)
     {
-        if flags & TRAILERS != 0 && rest.is_empty() {
-            if flags & COMPRESSED == 0 {
+        if flags & FLAG_TRAILERS != 0 && rest.is_empty() {
+            if flags & FLAG_COMPRESSED == 0 {
                 return (frame.into(), has_message);
             }
             let mut text = Vec::new();

@@ -9,7 +9,7 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Response, Uri};
 
-/// Marks a response that the service did not make, as an extension.
+/// The extension that identifies a response that the service did not make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Own {
     Refusal,

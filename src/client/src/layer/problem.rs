@@ -58,7 +58,7 @@ impl Problem {
         problem.with("field", invalid.field).with("detail", format!("{} {}", invalid.field, invalid.why))
     }
 
-    /// Marks the problem as indefinite: the request may have had its effect.
+    /// Flags the problem as indefinite: the request may have had its effect.
     pub fn indefinite(self) -> Self {
         self.with("definite", false)
     }

@@ -16,7 +16,7 @@ use crate::reply::ClaimReply;
 use hapax_core::request::{CompleteAsk, GetAsk, ReleaseAsk};
 use hapax_core::{Address, Fingerprint, Metadata, Outcome, OutcomeClass, StateKind, Token, View};
 
-/// The place of the redirect that one request with one key may have got.
+/// The record that stores the redirect of one request with one key, if it got one.
 #[derive(Clone, Debug)]
 pub(super) struct Redirect {
     address: Address,
@@ -25,7 +25,7 @@ pub(super) struct Redirect {
 }
 
 impl Redirect {
-    /// The place for the request at `address` with the exact fingerprint `exact`.
+    /// The record for the request at `address` with the exact fingerprint `exact`.
     pub(super) fn new(address: &Address, exact: &[u8; 32], target: Target) -> Self {
         let key = format!("\0redirect:{}", base32(&digest_of([address.key(), exact])));
         let address = crate::address(address.tenant(), address.operation(), key);

@@ -10,7 +10,7 @@ use hapax_core::reply::{InDoubtReply, InFlight, Replayed, SpentReply};
 use hapax_core::{Fields, OutcomeClass, Payload};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 
-/// The header that marks a replay.
+/// The header that identifies a replay.
 const REPLAYED: &str = "idempotent-replayed";
 
 /// The response to a request whose claim was not granted. `share` has room for it.

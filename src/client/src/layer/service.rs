@@ -29,7 +29,7 @@ use tokio::sync::oneshot;
 use tower_service::Service;
 
 /// The time limit for reading the rest of a refused request.
-const DISCARD_WITHIN: Duration = Duration::from_secs(5);
+const DISCARD_BODY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A service whose keyed requests run once; created by [`IdempotencyLayer`](super::IdempotencyLayer).
 ///
@@ -154,7 +154,7 @@ impl Shared {
                 report.handled(Handled::Refused);
                 // A client that sent `Expect` has not sent its body.
                 if !parts.headers.contains_key(EXPECT) {
-                    discard(&mut body, env::after(self.now(), DISCARD_WITHIN)).await;
+                    discard(&mut body, env::after(self.now(), DISCARD_BODY_TIMEOUT)).await;
                 }
                 Ok(problem.into_response())
             }

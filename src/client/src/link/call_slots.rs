@@ -1,17 +1,17 @@
-//! Places in flight on a connection.
+//! Slots for calls in flight on a connection.
 //!
 //! Claims and reads may wait at the node for a minute, and a service may have thousands of them. Verbs that end or
-//! extend a claim must get through meanwhile, or the outcome of a charge would not be recorded: they have places of
+//! extend a claim must get through meanwhile, or the outcome of a charge would not be recorded: they have slots of
 //! their own, and so have requests for cluster state. All of them together stay within the node's limit.
 
 use hapax_core::Ask;
 
-/// The number of places reserved for verbs that end or extend a claim.
-const RESERVED: usize = 512;
+/// The number of slots reserved for verbs that end or extend a claim.
+const HOLDER_SLOTS_RESERVED: usize = 512;
 /// The limit of concurrent questions; the node does not count them.
-const QUESTIONS: usize = 64;
+const QUESTIONS_IN_FLIGHT_MAX: usize = 64;
 
-/// The purpose of a place.
+/// The purpose of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// A claim, a read or an operator verb.
@@ -36,7 +36,7 @@ impl Purpose {
     }
 }
 
-/// The available places.
+/// The available slots.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CallSlots {
     /// For calls.
@@ -46,21 +46,21 @@ pub(super) struct CallSlots {
 }
 
 impl CallSlots {
-    /// The places for a node that accepts `in_flight` calls on a connection, from a client that wants at most `calls`
+    /// The slots for a node that accepts `in_flight` calls on a connection, from a client that wants at most `calls`
     /// besides those of its holders.
     pub(super) fn new(in_flight: usize, calls: usize) -> Self {
-        let reserved = RESERVED.min(in_flight / 8).max(1);
+        let reserved = HOLDER_SLOTS_RESERVED.min(in_flight / 8).max(1);
         // A node that accepts one call at a time leaves nothing to reserve.
         Self { calls: calls.min(in_flight.saturating_sub(reserved)).max(1), all: in_flight.max(1) }
     }
 
-    /// The queue length needed if each place has a call and its cancel queued, plus some pings.
+    /// The queue length needed if each slot has a call and its cancel queued, plus some pings.
     pub(super) fn queued(self) -> usize {
-        2 * (self.all + QUESTIONS) + 16
+        2 * (self.all + QUESTIONS_IN_FLIGHT_MAX) + 16
     }
 }
 
-/// The places in use.
+/// The slots in use.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Taken {
     calls: usize,
@@ -74,7 +74,7 @@ impl Taken {
         match purpose {
             Purpose::Call => within_all && self.calls < call_slots.calls,
             Purpose::Holder => within_all,
-            Purpose::Question => self.questions < QUESTIONS,
+            Purpose::Question => self.questions < QUESTIONS_IN_FLIGHT_MAX,
         }
     }
 
@@ -117,7 +117,7 @@ mod tests {
             let mut taken = Taken::default();
             assert_eq!(fill(&mut taken, Purpose::Call, call_slots), calls, "{call_slots:?}");
             assert_eq!(fill(&mut taken, Purpose::Holder, call_slots), holders, "{call_slots:?}");
-            assert_eq!(fill(&mut taken, Purpose::Question, call_slots), QUESTIONS);
+            assert_eq!(fill(&mut taken, Purpose::Question, call_slots), QUESTIONS_IN_FLIGHT_MAX);
             taken.give_back(Purpose::Call);
             assert!(taken.has_room(Purpose::Holder, call_slots));
         }

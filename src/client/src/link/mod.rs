@@ -7,7 +7,7 @@
 //! **If the connection ends**, a call not yet passed to the socket definitely had no effect; the outcome of any other
 //! call is unknown. [`pending`] tracks the difference per call.
 //!
-//! A call whose caller has disconnected is cancelled at the node. It keeps its place in flight until it is answered (or
+//! A call whose caller has disconnected is cancelled at the node. It keeps its slot until it is answered (or
 //! its deadline is long past), since the node counts it until then.
 
 mod call_slots;

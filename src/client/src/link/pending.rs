@@ -11,8 +11,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
-/// How long an abandoned call keeps its place after its deadline: a node that has not answered by then never will.
-const GRACE: Duration = Duration::from_secs(10);
+/// How long an abandoned call keeps its slot after its deadline: a node that has not answered by then never will.
+const ABANDONED_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 type AnswerResult = Result<ToClient, Error>;
 
@@ -45,7 +45,7 @@ impl Pending {
         self.table.lock().closed.is_none()
     }
 
-    /// Takes a place in flight, if one is free.
+    /// Takes a call slot, if one is free.
     pub(super) fn enter<'a>(
         &'a self,
         (purpose, call_slots): (Purpose, CallSlots),
@@ -146,7 +146,7 @@ impl Table {
     fn drop_abandoned(&mut self, now: Instant) {
         let Self { entries, taken, .. } = self;
         entries.retain(|_, entry| {
-            let is_kept = entry.caller.is_some() || now < entry.deadline + GRACE;
+            let is_kept = entry.caller.is_some() || now < entry.deadline + ABANDONED_CALL_TIMEOUT;
             if !is_kept {
                 taken.give_back(entry.purpose);
             }

@@ -24,7 +24,7 @@ use tokio::task::{AbortHandle, JoinSet};
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const NODE: u64 = 1;
 /// The part of a caller's deadline reserved for returning the answer.
-const MARGIN: Duration = Duration::from_millis(100);
+const ANSWER_TIME_MIN: Duration = Duration::from_millis(100);
 
 /// Serves one connection until it ends.
 pub(super) async fn serve(shared: Arc<Shared>, stream: DuplexStream) {
@@ -109,14 +109,14 @@ impl Calls {
 
     /// Answers calls that need not wait at once, in the order of the frame.
     async fn begin(&mut self, call: wire::Call) {
-        let mut held = Held::new(&self.shared, &call);
+        let mut waiting = WaitingCall::new(&self.shared, &call);
         let answer = self.shared.apply(&call.request);
-        if held.is_over(&answer) {
+        if waiting.is_over(&answer) {
             return self.send(ToClient::Answer(wire::Answer { id: call.id, answer })).await;
         }
         let (shared, answers, id) = (Arc::clone(&self.shared), self.answers.clone(), call.id);
         let running = async move {
-            let answer = held.wait(&shared, &call, answer).await;
+            let answer = waiting.wait(&shared, &call, answer).await;
             let _connection_ended = answers.send(ToClient::Answer(wire::Answer { id, answer })).await;
         };
         self.by_id.insert(id, self.running.spawn(running));
@@ -128,12 +128,12 @@ impl Calls {
 }
 
 /// A call that may wait while another caller runs.
-struct Held {
+struct WaitingCall {
     until: Instant,
     changes: tokio::sync::watch::Receiver<u64>,
 }
 
-impl Held {
+impl WaitingCall {
     /// Notes the changes seen so far, so that one after the first check is not missed.
     fn new(shared: &Shared, call: &wire::Call) -> Self {
         let wait_ms = match &call.request.ask {
@@ -141,7 +141,7 @@ impl Held {
             Ask::Get(ask) => ask.wait_ms,
             _ => 0,
         };
-        let deadline = Duration::from_millis(call.deadline_ms.into()).saturating_sub(MARGIN);
+        let deadline = Duration::from_millis(call.deadline_ms.into()).saturating_sub(ANSWER_TIME_MIN);
         let until =
             Instant::now() + Duration::from_millis(wait_ms.min(hapax_core::limits::WAIT_MS)).min(deadline);
         Self { until, changes: shared.changes.subscribe() }

@@ -93,7 +93,7 @@ pub(super) fn may_differ_in_target(fields: &[String]) -> bool {
     fields.is_empty() || fields.iter().any(|name| ["host", "path", "query"].contains(&name.as_str()))
 }
 
-/// Where a request goes, as far as its exact form tells: without scheme and port.
+/// The target of a request in its exact form: without scheme and port.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     host: Vec<u8>,
