@@ -1,6 +1,6 @@
 //! The node's only access to clocks and randomness, and the calls that may block.
 //!
-//! Nothing in this crate or above it reads a clock or draws a random number in another way, so that a simulation can
+//! No other code of a node reads a clock or draws a random number in another way, so that a simulation can
 //! replace both.
 
 use hapax_core::Nonce;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// How long an export waits for its reader. Its view keeps the engine from freeing space.
-const IDLE: Duration = Duration::from_secs(60);
+const READER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An export in progress; dropping it ends it.
 pub struct Export(mpsc::Receiver<Result<AdminReply, Refusal>>);
@@ -32,14 +32,14 @@ impl Export {
         let state = Arc::clone(replica.state());
         let lead = state.lead().ok_or_else(elsewhere)?;
         let full = |_| Refusal::definite(ErrorCode::Overloaded, "the node runs too many exports");
-        let place = Arc::clone(&router.exports).try_acquire_owned().map_err(full)?;
+        let slot = Arc::clone(&router.exports).try_acquire_owned().map_err(full)?;
         replica.leadership().confirm(lead.term).await.map_err(|_| elsewhere())?;
         state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
         let chunks = state.records.view().map_err(|error| unreadable(&state, &error))?.chunks();
         let (parts, export) = mpsc::channel(1);
         hapax_host::task::spawn(async move {
             send(state, chunks, parts).await;
-            drop(place);
+            drop(slot);
         });
         Ok(Self(export))
     }
@@ -69,10 +69,10 @@ async fn send(
         };
         let framed = [&u32::try_from(chunk.len()).ok()?.to_le_bytes(), chunk.as_ref()].concat();
         for part in framed.chunks(PART_BYTES) {
-            to.send_timeout(Ok(AdminReply::Part(part.to_vec().into())), IDLE).await.ok()?;
+            to.send_timeout(Ok(AdminReply::Part(part.to_vec().into())), READER_IDLE_TIMEOUT).await.ok()?;
         }
     };
-    to.send_timeout(last, IDLE).await.ok()
+    to.send_timeout(last, READER_IDLE_TIMEOUT).await.ok()
 }
 
 fn unreadable(state: &ReplicaState, error: &StoreError) -> Refusal {

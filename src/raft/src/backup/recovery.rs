@@ -1,7 +1,7 @@
 //! What a node does for an operator who recovers shards that have lost their quorum.
 //!
-//! A data shard is recovered by a change of the map, which its node then carries out ([`crate::shard::replica::seed`]). The meta shard cannot
-//! publish its own recovery: one node takes the new map directly, and the others get it from there.
+//! A data shard is recovered by a change of the map, which its node then carries out ([`crate::shard::replica::seed`]).
+//! The meta shard cannot publish its own recovery: one node takes the new map directly, and the others get it from there.
 
 use crate::cluster::map_edit::{EditError, prove};
 use crate::router::Router;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// How long the meta shard gets to show that it has a quorum.
-const PROOF: Duration = Duration::from_secs(2);
+const META_QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What this node has.
 ///
@@ -57,7 +57,7 @@ fn describe(replicas: &Replicas, id: GroupId) -> StoredReplica {
         replica: ReplicaId::from_u64(id.replica),
         last: last.map(|last| Position { term: last.term, index: last.index }),
         runs: running.is_some(),
-        // A follower cannot tell: a leader without a quorum still sends heartbeats.
+        // A follower cannot know: a leader without a quorum still sends heartbeats.
         leads: running
             .as_ref()
             .is_some_and(|replica| of_group(context, replica).leader == Some(replica.placement().replica)),
@@ -75,7 +75,7 @@ pub async fn recover_meta(router: &Arc<Router>, version: u64) -> Result<(), Edit
     if context.links.has_old_node() {
         return Err(EditError::OldNode);
     }
-    if matches!(timeout(PROOF, prove(router, version)).await, Ok(Ok(()))) {
+    if matches!(timeout(META_QUORUM_TIMEOUT, prove(router, version)).await, Ok(Ok(()))) {
         return Err(MapError::Rule("the meta shard has a quorum: it needs no recovery".to_owned()).into());
     }
     let now = LogTime(context.env.clock.wall_ms());

@@ -137,8 +137,8 @@ impl Caller {
         self.given_up.lock().notify();
     }
 
-    /// Marks a call as given up by its caller. The call's answer removes the mark. A mark that comes after the answer
-    /// stays, so all marks are cleared when there are too many.
+    /// Notes that the caller has cancelled a call. The call's answer removes the cancellation. One that comes after the
+    /// answer stays, so all are cleared when there are too many.
     pub fn cancel(&self, id: u64) {
         let mut given_up = self.given_up.lock();
         if given_up.calls.len() >= CANCELLED_MAX {
@@ -168,7 +168,7 @@ impl Caller {
         self.open.load(Ordering::Acquire) && !given_up.is_all && !given_up.calls.contains(&id)
     }
 
-    /// Delivers replies, and removes the marks of their calls.
+    /// Delivers replies, and removes the cancellations of their calls.
     pub fn deliver(&self, answers: Vec<(u64, Answer)>) {
         {
             let calls = &mut self.given_up.lock().calls;

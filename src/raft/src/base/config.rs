@@ -104,7 +104,7 @@ pub struct Timing {
     pub damaged_ms: u64,
     /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
     pub replaced_ms: u64,
-    /// How long a node whose data directory was refused goes on reporting that, before it ends.
+    /// How long a node whose data directory was refused keeps reporting that, before it ends.
     pub refused_ms: u64,
     /// How long a node listens before it founds a cluster: if there is one, its nodes call in that time.
     pub founding_ms: u64,

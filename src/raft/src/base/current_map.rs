@@ -1,7 +1,7 @@
 //! The newest map that this node has, and the file that keeps it.
 //!
 //! Contract: a map counts here once it is on disk, so a node that was killed never goes back to an older one. An older map
-//! never takes the place of a newer one.
+//! never replaces a newer one.
 
 use super::policies::ActivePolicies;
 use crate::base::atomic_file::{AtomicFileError, Kind};
@@ -151,7 +151,7 @@ impl CurrentMap {
         let policies = policies.transpose().map_err(io::Error::other)?;
         let (disk, dir) = (Arc::clone(&self.disk), self.dir.clone());
         let (current, active) = (self.map.clone(), Arc::clone(&self.policies));
-        // The write goes on if the caller gives up. It keeps the lock, or it could replace the file of a newer map.
+        // The write continues if the caller gives up. It keeps the lock, or it could replace the file of a newer map.
         let saved = aside(move || {
             let _turn = turn;
             save(disk.as_ref(), &dir, &map)?;

@@ -17,7 +17,7 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// The replicas that a map gives a node: one of each shard. Where one takes the place of another on the same node, that
+    /// The replicas that a map gives a node: one of each shard. Where one replaces another on the same node, that
     /// is the new one, also when both leave.
     pub fn all(map: &Map, node: NodeId) -> impl Iterator<Item = Self> {
         map.rows.iter().filter_map(move |row| {

@@ -25,7 +25,7 @@ use tokio::time::{Instant, timeout};
 pub type Stream = hapax_tls::Stream<TcpStream>;
 
 /// Maximum interval between checks of the certificates of open connections: they expire by the wall clock.
-const LOOK_AGAIN: Duration = Duration::from_secs(60);
+const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A refused connection or request.
 #[derive(Debug)]
@@ -218,7 +218,7 @@ impl Security {
         let mut changes = self.changes();
         while tls.still_trusts(&peer) && !self.access().is_revoked(&peer.digest) {
             // Whichever comes first.
-            let _changed = timeout(LOOK_AGAIN, changes.changed()).await;
+            let _changed = timeout(CERTIFICATE_CHECK_INTERVAL, changes.changed()).await;
         }
         tracing::warn!(node = peer.identity.name, "the certificate of a node is no longer accepted");
     }

@@ -10,9 +10,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Limit of half-sent frames and unread replies of one client on a node, bytes.
-const BYTES_MAX: usize = 256 << 20;
+const CLIENT_BUFFER_BYTES_MAX: usize = 256 << 20;
 
-const SECOND: Duration = Duration::from_secs(1);
+/// The unit of a client's call rate: its allowance is full again after this time.
+const CALL_RATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The resources that a client uses now.
 #[derive(Debug, Default)]
@@ -52,7 +53,7 @@ impl Usage {
         self.take(|usage| &usage.http_connections, all)
     }
 
-    /// Takes one of the `all` places for waiting calls; `None` if this client has half of them.
+    /// Takes one of the `all` slots for waiting calls; `None` if this client has half of them.
     #[must_use]
     pub fn wait(self: &Arc<Self>, all: usize) -> Option<Used> {
         self.take(|usage| &usage.waiting, all)
@@ -78,7 +79,7 @@ impl Usage {
 
     /// Whether it can be forgotten: its calls are more than a second ago.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
-        self.calls.lock().is_none_or(|(_, since)| now.saturating_duration_since(since) >= SECOND)
+        self.calls.lock().is_none_or(|(_, since)| now.saturating_duration_since(since) >= CALL_RATE_INTERVAL)
     }
 }
 
@@ -91,7 +92,7 @@ impl Used {
         let before = counter.fetch_sub(self.count, Ordering::Relaxed);
         let all = before - self.count;
         self.count = count;
-        all <= BYTES_MAX
+        all <= CLIENT_BUFFER_BYTES_MAX
     }
 }
 

@@ -4,23 +4,23 @@
 //! forgotten votes and entries that its node acknowledged. If the node took part with it, it would help to form a
 //! quorum that has forgotten them too, and completed operations would run again.
 //!
-//! - Each start of a process begins a **life** with the next number and a random id. Its count `written` rises while
-//!   the log grows. Both are stored in the log itself, whose order lets one number stand for all replicas: a directory
-//!   that has it has everything from before it. Peers learn neither before it is durable, so an honest node is never
-//!   refused, whichever node loses power at any time.
-//! - The count rises by one step for each time that a peer has accepted the life. A copy that writes alone, as the only
-//!   voter of a shard can, thus never overtakes the node that it was made from.
-//! - Two nodes compare their lives before a vote or an entry passes between them, so that no quorum forms without that;
-//!   then twice a second. Each keeps the newest life that it knows of every node, and passes it on.
+//! - Each start of a process adds a **boot record** with the next number and a random id. Its count `written` rises
+//!   while the log grows. Both are stored in the log itself, whose order lets one number stand for all replicas: a
+//!   directory that has it has everything from before it. Peers learn neither before it is durable, so an honest node is
+//!   never refused, whichever node loses power at any time.
+//! - The count rises by one step for each time that a peer has accepted the boot record. A copy that writes alone, as the
+//!   only voter of a shard can, thus never overtakes the node that it was made from.
+//! - Two nodes compare their boot records before a vote or an entry passes between them, so that no quorum forms without
+//!   that; then twice a second. Each keeps the newest boot record that it knows of every node, and passes it on.
 //! - A node that knows of something that a peer lacks gives it no vote and no entry, and accepts none. The peer learns
 //!   why, stops all of its replicas, and stays stopped across restarts.
 //!
 //! **Not covered**: the only voter of a shard, while no peer has answered it, and so a cluster of one node; a copy that
 //! meets the peers before the node does, if the node has written only while it was alone: the node is then refused;
-//! a virtual machine that is set back together with its running processes; what
-//! was written less than [`crate::shard::tasks::boot_exchange::EVERY`] before a node ended; and an older directory while every node that knows of
-//! the newer one is down. The remaining nodes could not tell that from a cluster in which one node has not come back
-//! yet, and which must go on.
+//! a virtual machine that is set back together with its running processes; what was written less than
+//! [`crate::shard::tasks::boot_exchange::EXCHANGE_INTERVAL`] before a node ended; and an older directory while every node
+//! that knows of the newer one is down. The remaining nodes could not distinguish that from a cluster in which one node has
+//! not come back yet, and which must keep serving.
 
 pub mod record;
 
@@ -39,23 +39,23 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 /// The group under which the record is stored in the log; no shard has this number.
-const SHARD: u32 = u32::MAX;
+const RESERVED_SHARD: u32 = u32::MAX;
 
-/// How long the reports of a peer wait until its life, which is already known, is durable.
-const SAVE_WAIT: Duration = Duration::from_secs(2);
+/// How long the reports of a peer wait until its boot record, which is already known, is durable.
+const SAVE_WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reported by a process that has to wait for another one of its node.
-const DISPLACED: &str = "another process of this node is connected to its peers, and this one takes no part \
+const DISPLACED_REASON: &str = "another process of this node is connected to its peers, and this one takes no part \
     until that has ended: its data directory may be a copy. If both run, stop this one";
 
 /// Reported by a process that was refused although the other nodes agree on it.
-const CHOSEN: &str = "another process was started on a copy of this data directory at the same moment, and both \
+const CHOSEN_REASON: &str = "another process was started on a copy of this data directory at the same moment, and both \
     were refused. The other nodes have agreed on this one: stop the other process for good, and start this \
     node again";
 
-/// The reason why a node's lives cannot be read.
+/// The reason why a node's boot records cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum LivesError {
+pub enum BootRecordsError {
     /// The log cannot be read.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -64,7 +64,7 @@ pub enum LivesError {
     Record(#[from] RecordError),
 }
 
-/// The lives known to this node.
+/// The boot records known to this node.
 pub struct BootRecords {
     me: NodeId,
     addresses: Addresses,
@@ -82,22 +82,22 @@ struct State {
     /// The record as stored in the log.
     durable: Record,
     nodes: Vec<NodeId>,
-    /// The life of each peer to which there is a connection.
+    /// The id of the boot record of each peer to which there is a connection.
     connected: HashMap<NodeId, u64>,
-    /// The life in which each peer was last found to lack something: each is logged once.
+    /// The id of the boot record with which each peer was last found to lack something: each is logged once.
     lacking: HashMap<NodeId, u64>,
-    /// Whether a peer has accepted this life since its count last rose.
+    /// Whether a peer has accepted this boot record since its count last rose.
     is_witnessed: bool,
-    /// The last life of each peer whose report waited for a save, and until when its reports wait.
+    /// The last boot record of each peer whose report waited for a save, and until when its reports wait.
     awaited: HashMap<NodeId, (u64, Instant)>,
 }
 
 impl BootRecords {
-    /// Begins a life of this node. It becomes durable before the first peer learns of it.
+    /// Adds the boot record of this start. It becomes durable before the first peer learns of it.
     ///
     /// # Errors
-    /// [`LivesError`].
-    pub fn open(config: &NodeConfig, env: &Env, log: &Log) -> Result<Arc<Self>, LivesError> {
+    /// [`BootRecordsError`].
+    pub fn open(config: &NodeConfig, env: &Env, log: &Log) -> Result<Arc<Self>, BootRecordsError> {
         let (log, found, is_lost) = find(log, config.node)?;
         let durable = found.map_or_else(|| Ok(Record::default()), |bytes| Record::decode(&bytes))?;
         let mut now = durable.clone();
@@ -147,7 +147,7 @@ impl BootRecords {
         }
         let state = self.state.lock();
         if state.now.lacks(self.me).is_none() {
-            return Some(CHOSEN.to_owned());
+            return Some(CHOSEN_REASON.to_owned());
         }
         let (here, seen) = (state.now.now(), state.now.boot_record_of(self.me).unwrap_or_default());
         Some(format!(
@@ -155,7 +155,7 @@ impl BootRecords {
              of it: other nodes know of start {} with {} writes, here is start {} with {}. Taking part would \
              run again what was completed. Put the newest data directory back; if it is lost, wipe this one \
              and start the node again, unless it has the only replica of a shard \
-             (see \"A data directory from the past\" in docs/operating/deploy.md)",
+             (see docs/runbooks/old-data-directory.md)",
             self.me, seen.start, seen.written, here.start, here.written
         ))
     }
@@ -186,7 +186,7 @@ impl BootRecords {
         }
     }
 
-    /// The report for a peer. This node's own life is durable by then.
+    /// The report for a peer. This node's own boot record is durable by then.
     ///
     /// # Errors
     /// When the log does not accept it.
@@ -202,7 +202,7 @@ impl BootRecords {
         Ok(state.now.report(&state.durable, &self.addresses))
     }
 
-    /// A report without this node's own lives. It needs no write, and no peer accepts this node by it.
+    /// A report without this node's own boot records. It needs no write, and no peer accepts this node by it.
     #[must_use]
     pub fn report_of_others(&self) -> Report {
         self.state.lock().now.report(&Record::default(), &self.addresses)
@@ -225,12 +225,12 @@ impl BootRecords {
         if own_lacks.is_some() {
             self.refuse();
         }
-        // A life that was accepted must not be forgotten, and neither must a refusal, whichever peers are up at the
-        // next start.
+        // A boot record that was accepted must not be forgotten, and neither must a refusal, whichever peers are up at
+        // the next start.
         let saved =
             if own_lacks.is_some() || is_new { self.save().await } else { self.join_save(from).await };
         if let Err(error) = saved {
-            tracing::warn!(%error, "could not save what peers have reported of their lives");
+            tracing::warn!(%error, "could not save the boot records that peers have reported");
         }
         let Some(seen) = peer_lacks else { return Standing::Newest(here.id) };
         if self.state.lock().lacking.insert(from, here.id) != Some(here.id) {
@@ -243,19 +243,21 @@ impl BootRecords {
         Standing::Lacks
     }
 
-    /// Waits until a peer's life is durable that an earlier report has brought: a third node's, or its own, since two nodes
-    /// greet each other at the same time. A disk that takes longer than [`SAVE_WAIT`] must not keep the nodes apart. The
-    /// peer's entries may then be stored before its life, which a power cut before the next save would lose.
+    /// Waits until a peer's boot record is durable, if an earlier report has brought it: a third node's, or its own, since
+    /// two nodes greet each other at the same time. A disk that takes longer than [`SAVE_WAIT_TIMEOUT`] must not keep the
+    /// nodes apart. The peer's entries may then be stored before its boot record, which a power cut before the next save
+    /// would lose.
     async fn join_save(&self, peer: NodeId) -> Result<(), LogError> {
         let until = {
             let mut state = self.state.lock();
-            let id = |record: &Record| record.boot_record_of(peer).map(|life| life.id);
-            let Some(life) = id(&state.now).filter(|life| id(&state.durable) != Some(*life)) else {
+            let id = |record: &Record| record.boot_record_of(peer).map(|boot| boot.id);
+            let Some(record_id) = id(&state.now).filter(|record_id| id(&state.durable) != Some(*record_id))
+            else {
                 return Ok(());
             };
-            let new = (life, Instant::now() + SAVE_WAIT);
+            let new = (record_id, Instant::now() + SAVE_WAIT_TIMEOUT);
             let awaited = state.awaited.entry(peer).or_insert(new);
-            if awaited.0 != life {
+            if awaited.0 != record_id {
                 *awaited = new;
             }
             awaited.1
@@ -263,13 +265,13 @@ impl BootRecords {
         if Instant::now() < until { timeout_at(until, self.save()).await.unwrap_or(Ok(())) } else { Ok(()) }
     }
 
-    /// Whether a life of a node is the newest one known.
+    /// Whether a boot record of a node is the newest one known.
     #[must_use]
-    pub fn is_newest(&self, node: NodeId, life: u64) -> bool {
-        self.state.lock().now.boot_record_of(node).is_none_or(|newest| newest.id == life)
+    pub fn is_newest(&self, node: NodeId, record_id: u64) -> bool {
+        self.state.lock().now.boot_record_of(node).is_none_or(|newest| newest.id == record_id)
     }
 
-    /// The newest life of a node that this one knows.
+    /// The newest boot record of a node that this one knows.
     #[must_use]
     pub fn boot_record_of(&self, node: NodeId) -> Option<BootRecord> {
         self.state.lock().now.boot_record_of(node)
@@ -281,7 +283,7 @@ impl BootRecords {
         self.displaced_at
             .send_if_modified(|peers| if is_displaced { peers.insert(peer) } else { peers.remove(&peer) });
         if !was_displaced && is_displaced {
-            tracing::warn!(%peer, "{DISPLACED}");
+            tracing::warn!(%peer, "{DISPLACED_REASON}");
         }
     }
 
@@ -297,7 +299,7 @@ impl BootRecords {
     /// The reason why this process has to wait, if it has to: another one of the same node is connected to peers.
     #[must_use]
     pub fn displacement(&self) -> Option<&'static str> {
-        (!self.displaced_at.borrow().is_empty()).then_some(DISPLACED)
+        (!self.displaced_at.borrow().is_empty()).then_some(DISPLACED_REASON)
     }
 
     /// Waits until this process is displaced, or until it is not.
@@ -306,11 +308,11 @@ impl BootRecords {
         let _sender_lives = changes.wait_for(|peers| peers.is_empty() != is_displaced).await;
     }
 
-    /// Notes the life of a connected peer, or that its connection has ended.
-    pub fn set_connected(&self, peer: NodeId, life: Option<u64>) {
+    /// Notes the boot record of a connected peer, or that its connection has ended.
+    pub fn set_connected(&self, peer: NodeId, record_id: Option<u64>) {
         let connected = &mut self.state.lock().connected;
-        match life {
-            Some(life) => connected.insert(peer, life),
+        match record_id {
+            Some(record_id) => connected.insert(peer, record_id),
             None => connected.remove(&peer),
         };
     }
@@ -339,7 +341,7 @@ impl BootRecords {
         Ok(())
     }
 
-    /// Counts that the log has grown; returns false if that has to wait until a peer accepts this life again.
+    /// Counts that the log has grown; returns false if that has to wait until a peer accepts this boot record again.
     pub(crate) fn count_growth(&self) -> bool {
         let mut state = self.state.lock();
         let is_witnessed = std::mem::take(&mut state.is_witnessed);
@@ -353,7 +355,7 @@ impl BootRecords {
 /// How a peer's data directory compares with what is known of its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It lacks nothing that is known. The id is that of the peer's current life.
+    /// It lacks nothing that is known. The id is that of the peer's current boot record.
     Newest(u64),
     /// Another process of the same node is still connected: this one may run on a copy, and has to wait.
     Taken,
@@ -367,7 +369,7 @@ fn find(log: &Log, me: NodeId) -> Result<(GroupLog, Option<bytes::Bytes>, bool),
     let known = log.groups();
     let mut is_lost = false;
     for incarnation in 0..=u16::MAX {
-        let id = GroupId { shard: SHARD, replica: me.replica(incarnation).as_u64() };
+        let id = GroupId { shard: RESERVED_SHARD, replica: me.replica(incarnation).as_u64() };
         let replica =
             if incarnation == 0 || known.contains(&id) { log.group(id) } else { log.create_group(id) };
         match replica.state() {

@@ -1,10 +1,10 @@
-//! The lives known to a node, and the conclusions from its peers' reports.
+//! The boot records known to a node, and the conclusions from its peers' reports.
 //!
 //! Pure: nothing here reads a clock, a disk or a socket. The rules:
-//! - A directory continues another one of its node if the life that was seen there is among its own, and had written no
-//!   more there than here. Lives older than all that are kept get the benefit of the doubt.
+//! - A directory continues another one of its node if the boot record that was seen there is among its own, and had
+//!   written no more there than here. Boot records older than all that are kept get the benefit of the doubt.
 //! - Of two processes that continued from copies of one directory, the one that has written clearly more is the node: a
-//!   peer that briefly took a copy for the node must not cost the node its place. If neither has, both are refused.
+//!   peer that briefly took a copy for the node must not get the node refused. If neither has, both are refused.
 //! - Of two reports about a node, the one with more written counts, then the one with more starts, then the higher id.
 //!   So what one peer knows better reaches all that are connected to it, whatever the node itself reported to them; and
 //!   all come to the same result if several processes were taken for the node. The one that they agree on may start
@@ -23,11 +23,11 @@ const BYTES_MAX: usize = 1 << 20;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<BYTES_MAX>> =
     bincode::config::standard().with_limit::<BYTES_MAX>();
 
-/// How much the log of a copy may grow, as lives count it, while a peer briefly takes it for the node.
-const ALONE: u64 = 4;
+/// How much the log of a copy may grow, in steps of `written`, while a peer briefly takes it for the node.
+const COPY_GROWTH_MAX: u64 = 4;
 
 /// The bytes that earlier versions stored instead.
-const BORN: &[u8] = b"born";
+const LEGACY_BYTES: &[u8] = b"born";
 
 /// The addresses that a node reports for itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -41,21 +41,20 @@ pub struct Addresses {
 /// Another node, as far as it is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Peer {
-    life: Option<BootRecord>,
+    boot: Option<BootRecord>,
     addresses: Option<Addresses>,
     /// Whether it has reported another address before: then the configured one is out of date.
     has_moved: bool,
 }
 
-/// A node's own lives and the known ones of others, as stored in its log.
+/// A node's own boot records and the known ones of others, as stored in its log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Record {
     /// The current one first.
     own: Vec<BootRecord>,
-    /// Whether damage has destroyed the record of earlier lives: the node then accepts what its peers report about
-    /// them.
+    /// Whether damage has destroyed the earlier boot records: the node then accepts what its peers report about them.
     is_lost: bool,
-    /// By node id. This node itself is here if others know a life of it that its directory lacks.
+    /// By node id. This node itself is here if others know a boot record of it that its directory lacks.
     peers: BTreeMap<u64, Peer>,
 }
 
@@ -63,36 +62,36 @@ pub struct Record {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// It does not decode although its checksum is correct.
-    #[error("the record of this node's lives does not decode")]
+    #[error("this node's boot records do not decode")]
     Damaged,
     /// It was written by a newer version.
-    #[error("the record of this node's lives has version {0}, this program reads {VERSION}")]
+    #[error("this node's boot records have version {0}, this program reads {VERSION}")]
     Version(u8),
 }
 
 /// The conclusions from a peer's report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
-    /// A life of the peer that is known, and that its directory lacks.
+    /// A boot record of the peer that is known, and that its directory lacks.
     pub peer_lacks: Option<BootRecord>,
-    /// A life of this node that the peer knows, and that this node's directory lacks.
+    /// A boot record of this node that the peer knows, and that this node's directory lacks.
     pub own_lacks: Option<BootRecord>,
-    /// Whether the peer has begun another life than was known.
+    /// Whether the peer's newest known boot record has changed.
     pub is_new: bool,
 }
 
 impl Record {
-    /// Begins a life after the earlier ones. `is_lost` means that damage has destroyed the record.
+    /// Adds the boot record of this start. `is_lost` means that damage has destroyed the record.
     pub fn begin(&mut self, id: u64, is_lost: bool) {
         let last = self.own.first().copied().unwrap_or_default();
-        // A life that ended before a peer reported to it leaves the next one as ignorant.
+        // If the last process ended before a peer reported to it, the boot records are still lost.
         self.is_lost = is_lost || (self.is_lost && self.peers.is_empty());
         let start = if self.is_lost { 0 } else { last.start + 1 };
         self.own.insert(0, BootRecord { start, id, written: last.written });
         self.own.truncate(LIVES);
     }
 
-    /// The current life.
+    /// The current boot record.
     #[must_use]
     pub fn now(&self) -> BootRecord {
         self.own.first().copied().unwrap_or_default()
@@ -115,16 +114,16 @@ impl Record {
         }
     }
 
-    /// A life of this node that others know and its directory lacks, if there is one.
+    /// A boot record of this node that others know and its directory lacks, if there is one.
     #[must_use]
     pub fn lacks(&self, me: NodeId) -> Option<BootRecord> {
         self.boot_record_of(me).filter(|seen| !continues(&self.own, seen))
     }
 
-    /// The newest known life of a node.
+    /// The newest known boot record of a node.
     #[must_use]
     pub fn boot_record_of(&self, node: NodeId) -> Option<BootRecord> {
-        self.peers.get(&node.as_u64())?.life
+        self.peers.get(&node.as_u64())?.boot
     }
 
     /// The addresses of a node, if it has moved since it was first known.
@@ -133,11 +132,11 @@ impl Record {
         self.peers.get(&node.as_u64()).filter(|peer| peer.has_moved)?.addresses.as_ref()
     }
 
-    /// The report for others: this node's lives as far as they are durable, and what is known of other nodes.
+    /// The report for others: this node's boot records as far as they are durable, and what is known of other nodes.
     #[must_use]
     pub fn report(&self, durable: &Self, addresses: &Addresses) -> BootReport {
         let known = self.peers.iter();
-        let known = known.filter_map(|(node, peer)| Some(KnownBootRecord { node: *node, life: peer.life? }));
+        let known = known.filter_map(|(node, peer)| Some(KnownBootRecord { node: *node, life: peer.boot? }));
         BootReport {
             own: durable.own.clone(),
             known: known.collect(),
@@ -156,8 +155,8 @@ impl Record {
         }
         let known = report.known.iter().map(|known| (NodeId::from_u64(known.node), known.life));
         // These may include what was reported to the peer itself and its directory lacks.
-        for (node, life) in known.filter(|(node, _)| *node != me && nodes.contains(node)) {
-            self.note(node, life);
+        for (node, boot) in known.filter(|(node, _)| *node != me && nodes.contains(node)) {
+            self.note(node, boot);
         }
         let last = self.boot_record_of(from);
         let peer_lacks = last.filter(|seen| !continues(&report.own, seen));
@@ -184,11 +183,11 @@ impl Record {
         true
     }
 
-    fn note(&mut self, node: NodeId, life: BootRecord) {
-        let rank = |life: &BootRecord| (life.written, life.start, life.id);
-        let known = &mut self.peers.entry(node.as_u64()).or_default().life;
-        if known.as_ref().is_none_or(|known| rank(known) < rank(&life)) {
-            *known = Some(life);
+    fn note(&mut self, node: NodeId, boot: BootRecord) {
+        let rank = |boot: &BootRecord| (boot.written, boot.start, boot.id);
+        let known = &mut self.peers.entry(node.as_u64()).or_default().boot;
+        if known.as_ref().is_none_or(|known| rank(known) < rank(&boot)) {
+            *known = Some(boot);
         }
     }
 
@@ -215,7 +214,7 @@ impl Record {
     /// [`RecordError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         match bytes.split_first() {
-            _ if bytes == BORN => Ok(Self::default()),
+            _ if bytes == LEGACY_BYTES => Ok(Self::default()),
             Some((&VERSION, body)) => {
                 let decoded = bincode::decode_from_slice(body, CONFIG).map_err(|_| RecordError::Damaged)?;
                 Some(decoded)
@@ -229,7 +228,7 @@ impl Record {
     }
 }
 
-/// Whether a directory with these lives, the current one first, has everything that its node had when it was `seen`.
+/// Whether a directory with these boot records, the current one first, has everything that its node had when it was `seen`.
 fn continues(own: &[BootRecord], seen: &BootRecord) -> bool {
     let (Some(now), Some(oldest)) = (own.first(), own.last()) else { return true };
     // The process that was seen is the one that reports: a later report has merely overtaken this one.
@@ -237,9 +236,9 @@ fn continues(own: &[BootRecord], seen: &BootRecord) -> bool {
         return true;
     }
     // An older directory has not written more than the newest: peers would have had to accept it for that.
-    let went_on = now.written > seen.written + ALONE;
-    went_on
-        || match own.iter().find(|life| life.start == seen.start) {
+    let has_written_more = now.written > seen.written + COPY_GROWTH_MAX;
+    has_written_more
+        || match own.iter().find(|boot| boot.start == seen.start) {
             Some(same) => same.id == seen.id && same.written >= seen.written,
             None => seen.start < oldest.start && seen.written <= now.written,
         }
@@ -397,8 +396,8 @@ mod tests {
                 let mut next = self.clone();
                 way.push(step);
                 next.take(step, way);
-                let went_on = next.is_set_back && matches!(step, Step::Write);
-                if !went_on {
+                let has_written_more = next.is_set_back && matches!(step, Step::Write);
+                if !has_written_more {
                     next.explore(left - 1, way, ways);
                 }
                 way.pop();
@@ -434,7 +433,7 @@ mod tests {
             assert_eq!(world.peers[0].merge(PEERS[0], NODE, report, &ALL).peer_lacks, None);
         }
         assert_eq!(
-            world.peers[0].boot_record_of(NODE).map(|life| life.written),
+            world.peers[0].boot_record_of(NODE).map(|boot| boot.written),
             Some(1),
             "the later one counts"
         );
@@ -454,7 +453,7 @@ mod tests {
         world.take(Step::Copy, &[]);
         world.restart();
         assert!(world.exchange());
-        // As far as the peers know, nothing was written since the copy was made, but there was a life that it lacks.
+        // As far as the peers know, nothing was written since the copy was made, but there was a start that it lacks.
         for _ in 0..20 {
             world.take(Step::SetBack, &[]);
             world.restart();
@@ -483,7 +482,7 @@ mod tests {
         let mut copy = world.directory.0.clone();
         copy.begin(1_000, false);
         world.up = [true, false];
-        for _ in 0..=ALONE {
+        for _ in 0..=COPY_GROWTH_MAX {
             world.take(Step::Write, &[]);
         }
         world.exchange();
@@ -599,7 +598,7 @@ mod tests {
         let hex: String = record.encode().iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "01010109010001fc00000200010108000103683a3103683a3200");
         assert_eq!(Record::decode(&record.encode()), Ok(record));
-        assert_eq!(Record::decode(BORN), Ok(Record::default()));
+        assert_eq!(Record::decode(LEGACY_BYTES), Ok(Record::default()));
         assert_eq!(Record::decode(&[2, 0]), Err(RecordError::Version(2)));
         assert_eq!(Record::decode(&[VERSION, 0, 0, 0, 0]), Err(RecordError::Damaged));
     }

@@ -1,4 +1,4 @@
-//! Taking a node into the cluster.
+//! Admits a node to the cluster.
 //!
 //! A node without a map asks one that has one. That one adds it, and answers with the map: from then on the planner may give
 //! it replicas. A node that lost its disk comes back in the same way, with a new id under its old name, and takes over what
@@ -21,13 +21,13 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// How long the change may take.
-const EDIT: Duration = Duration::from_secs(15);
+const MAP_EDIT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often a node compares its site in the map with its configuration.
-const COMPARE: Duration = Duration::from_secs(1);
+const SITE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may take.
-const CONNECT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the node at `addr` for a place in its cluster.
+/// Asks the node at `addr` to admit this node to its cluster.
 ///
 /// # Errors
 /// Why there is none, for people.
@@ -42,7 +42,7 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
         client_addr: own.client_addr.clone(),
     };
     let (mut stream, mut decoder, _) =
-        dial(addr, me, Channel::Control, CONNECT).await.map_err(|error| error.to_string())?;
+        dial(addr, me, Channel::Control, CONNECT_TIMEOUT).await.map_err(|error| error.to_string())?;
     let exchange = async {
         // Each shard applies its leader's policies: with laxer ones, this node would grant what the others hold back.
         let health = PeerFrame { rpc: 1, body: HealthAsk.into() };
@@ -62,7 +62,9 @@ pub async fn ask(me: &Introduction, config: &NodeConfig, addr: &str) -> Result<M
             _ => Err("it answered something else".to_owned()),
         }
     };
-    timeout(EDIT + CONNECT, exchange).await.unwrap_or_else(|_| Err("it did not answer in time".to_owned()))
+    timeout(MAP_EDIT_TIMEOUT + CONNECT_TIMEOUT, exchange)
+        .await
+        .unwrap_or_else(|_| Err("it did not answer in time".to_owned()))
 }
 
 /// Adds a node to the map, or notes where it is now.
@@ -88,7 +90,7 @@ pub async fn answer(router: &Arc<Router>, ask: JoinAsk) -> PeerBody {
     let known = if has_joined(&router.context().map.now()) { Some(read_newest(router).await) } else { None };
     let joined = match known.filter(has_joined) {
         Some(map) => Ok(map),
-        None => match edit_by(router, &changes, EDIT).await {
+        None => match edit_by(router, &changes, MAP_EDIT_TIMEOUT).await {
             Ok(map) if !has_joined(&map) => {
                 return refused(format!("another node has just joined under the name {:?}", ask.name));
             }
@@ -108,7 +110,7 @@ pub async fn announce(router: Arc<Router>, mut stop: Stopping) {
     let context = router.context();
     let correct = async {
         loop {
-            sleep(COMPARE).await;
+            sleep(SITE_CHECK_INTERVAL).await;
             let map = context.map.now();
             // On this version only: on a later one, the change could add a node again that was removed.
             if let Some(change) =

@@ -1,4 +1,4 @@
-//! Publishing a new version of the map.
+//! Publishes a new version of the map.
 //!
 //! Contract: a version has one content, for ever. Each one is the result of a key that can be completed once, in the
 //! reserved tenant and so in the meta shard; the claim protocol makes it a compare-and-set. Any node may edit. It hands the
@@ -23,15 +23,15 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 /// The operation whose keys are the versions.
 const OPERATION: &str = "map";
 /// How many versions keep their content.
-const KEPT: u64 = 64;
+const KEPT_VERSIONS_MAX: u64 = 64;
 /// How long one call may take.
-const CALL: Duration = Duration::from_secs(10);
+const META_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a claim waits for another editor.
-const WAIT_MS: u64 = 5_000;
+const EDITOR_WAIT_MS: u64 = 5_000;
 /// How long a reader waits for the meta shard.
-const READ: Duration = Duration::from_secs(1);
+const META_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a call that was refused.
-const PAUSE: Duration = Duration::from_millis(100);
+const REFUSAL_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Why the map was not changed.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +63,7 @@ pub async fn read_newest(router: &Arc<Router>) -> Arc<Map> {
             && version() > known
         {}
     };
-    let _newer_is_taken = timeout(READ, catch_up).await;
+    let _newer_is_taken = timeout(META_READ_TIMEOUT, catch_up).await;
     router.context().map.now()
 }
 
@@ -93,7 +93,7 @@ pub async fn check_at_leader(
         if Instant::now() >= deadline {
             return Err(refused("the meta shard does not answer; nothing was changed"));
         }
-        sleep(PAUSE).await;
+        sleep(REFUSAL_BACKOFF).await;
     }
 }
 
@@ -142,7 +142,7 @@ pub(super) async fn edit_by(
         if Instant::now() >= deadline {
             return Err(EditError::Unavailable(why));
         }
-        sleep(PAUSE).await;
+        sleep(REFUSAL_BACKOFF).await;
     }
 }
 
@@ -173,7 +173,7 @@ async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
         fields: Fields::default(),
         nonce: router.context().env.nonce(),
         lease_ms: None,
-        wait_ms: WAIT_MS,
+        wait_ms: EDITOR_WAIT_MS,
         first_sent: None,
         label: None,
         trace: None,
@@ -213,7 +213,9 @@ async fn complete(
 
 /// Erases the content of an old version. One that is left, as after a crash, takes up its bytes and no more.
 async fn erase(router: Arc<Router>, version: u64) {
-    let Some(address) = version.checked_sub(KEPT).and_then(|old| address_of(old).ok()) else { return };
+    let Some(address) = version.checked_sub(KEPT_VERSIONS_MAX).and_then(|old| address_of(old).ok()) else {
+        return;
+    };
     let get = GetAsk { address: address.clone(), fingerprint: None, wait_ms: 0, stale: false };
     let Reply::State(view) = ask(&router, Ask::Get(get)).await.reply else { return };
     if view.state == StateKind::Completed {
@@ -284,7 +286,7 @@ async fn ask_as(router: &Arc<Router>, principal: Principal, ask: Ask) -> Answer 
     }
     let (reply, answer) = oneshot::channel();
     let caller = Caller::new(principal, Box::new(One(Mutex::new(Some(reply)))));
-    let deadline_ms = u32::try_from(CALL.as_millis()).unwrap_or(u32::MAX);
+    let deadline_ms = u32::try_from(META_CALL_TIMEOUT.as_millis()).unwrap_or(u32::MAX);
     let call = Call { id: 1, deadline_ms, frame: 0, request: Request { not_after: None, ask } };
     router.submit(vec![call], &caller);
     let lost = |_| Answer::refused(refused("the node is stopping"));

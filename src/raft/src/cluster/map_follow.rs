@@ -22,11 +22,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often peers are asked for a newer map.
-const EVERY: Duration = Duration::from_secs(1);
+const MAP_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How many are asked each time.
-const POLLED: usize = 4;
+const POLLED_PEERS_MAX: usize = 4;
 /// The pause after a replica could not be destroyed.
-const PAUSE: Duration = Duration::from_secs(5);
+const DESTROY_BACKOFF: Duration = Duration::from_secs(5);
 
 /// Follows the map until `stop`. The replicas that run were started by the map `before`.
 pub async fn run(
@@ -49,7 +49,7 @@ pub async fn run(
                     replicas.stop_all().await;
                 }
             }
-            () = sleep(PAUSE), if !is_clean => {}
+            () = sleep(DESTROY_BACKOFF), if !is_clean => {}
             () = stop.wait() => return,
         }
         let map = changes.borrow_and_update().clone();
@@ -167,11 +167,11 @@ async fn poll(context: &Context, peer_state: &PeerState) {
         }
         let mut links = context.links.all();
         links.retain(|link| link.speaks(VERSION_OF_MAPS));
-        turn = (turn + POLLED) % links.len().max(1);
+        turn = (turn + POLLED_PEERS_MAX) % links.len().max(1);
         links.rotate_left(turn);
         join_all(links.iter().take(count).map(|link| ask(context, link))).await;
         count = tokio::select! {
-            () = sleep(EVERY) => POLLED,
+            () = sleep(MAP_POLL_INTERVAL) => POLLED_PEERS_MAX,
             () = context.map.spreading() => usize::MAX,
         };
     }
@@ -199,7 +199,7 @@ async fn take(context: &Context, map: Map) {
 /// Takes a peer's map if it is newer; returns whether the peer answered.
 async fn ask(context: &Context, link: &PeerLink) -> bool {
     let ask = MapAsk { version: context.map.now().version };
-    let Ok(PeerBody::MapReply(reply)) = link.ask(ask, 16, EVERY).await else { return false };
+    let Ok(PeerBody::MapReply(reply)) = link.ask(ask, 16, MAP_POLL_INTERVAL).await else { return false };
     let Some(bytes) = reply.map else { return true };
     match Map::from_bytes(bytes.as_slice()) {
         Ok(map) if map.cluster == context.config.cluster => take(context, map).await,

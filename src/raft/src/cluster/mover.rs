@@ -1,7 +1,7 @@
 //! How a group gets from the voters that it has to those that its row names.
 //!
 //! Contract: [`next`] compares what is with what should be, and names the one thing to do next. No step is remembered, so a
-//! leader that dies at any moment needs no clean-up: the next one goes on from the group's own membership. Pure.
+//! leader that dies at any moment needs no clean-up: the next one continues from the group's own membership. Pure.
 //!
 //! Why no record is lost on the way:
 //! - A new replica gets its vote once it has all that was committed a moment before, and only while a majority of the new

@@ -30,27 +30,27 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 /// How often groups are compared with their rows.
-const EVERY: Duration = Duration::from_millis(250);
+const MOVE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Steps that this node takes at one time. The planner bounds the moves.
-const STEPS: usize = 32;
+const CONCURRENT_STEPS_MAX: usize = 32;
 /// How long one step may take.
-const STEP: Duration = Duration::from_secs(30);
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Without an answer to a heartbeat for so long a replica counts as away.
-const AWAY: Duration = Duration::from_secs(1);
+const REPLICA_SILENCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a step was not taken.
 pub type StepError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Compares and moves until `stop`.
 pub async fn run(router: Arc<Router>, mut stop: Stopping) {
-    let (reports, to_publish) = mpsc::channel(STEPS);
+    let (reports, to_publish) = mpsc::channel(CONCURRENT_STEPS_MAX);
     let publisher = hapax_host::task::spawn(publish(Arc::clone(&router), to_publish));
     let mut steps: BTreeMap<u32, JoinHandle<()>> = BTreeMap::new();
     // What was committed at the previous look: a replica that has it has caught up.
     let mut committed: BTreeMap<u32, u64> = BTreeMap::new();
     loop {
         tokio::select! {
-            () = sleep(EVERY) => {}
+            () = sleep(MOVE_CHECK_INTERVAL) => {}
             () = stop.wait() => break,
         }
         steps.retain(|_, task| !task.is_finished());
@@ -67,7 +67,7 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
                 continue;
             };
             committed.insert(shard, committed_index(&replica));
-            if matches!(decision.step, Step::Wait(_)) || steps.len() >= STEPS {
+            if matches!(decision.step, Step::Wait(_)) || steps.len() >= CONCURRENT_STEPS_MAX {
                 continue;
             }
             let task = attempt(Arc::clone(&router), decision, reports.clone());
@@ -83,9 +83,9 @@ type Report = (Change, oneshot::Sender<()>);
 /// Publishes all waiting reports in one edit: every node fetches and syncs each version of the map.
 async fn publish(router: Arc<Router>, mut reports: mpsc::Receiver<Report>) {
     let mut waiting = Vec::new();
-    while reports.recv_many(&mut waiting, STEPS).await > 0 {
+    while reports.recv_many(&mut waiting, CONCURRENT_STEPS_MAX).await > 0 {
         let (changes, _senders): (Vec<_>, Vec<_>) = waiting.drain(..).unzip();
-        if let Err(error) = edit(&router, &changes, STEP).await {
+        if let Err(error) = edit(&router, &changes, STEP_TIMEOUT).await {
             tracing::debug!(%error, "finished moves are reported again");
         }
     }
@@ -100,7 +100,7 @@ fn is_settled(row: &Row, replica: &Replica) -> bool {
 /// Takes a step. What goes wrong is only logged: the next look begins from what is there.
 async fn attempt(router: Arc<Router>, decision: Decision, reports: mpsc::Sender<Report>) {
     let (shard, step) = (decision.row.shard, &decision.step);
-    match timeout(STEP, decision.take(&router)).await {
+    match timeout(STEP_TIMEOUT, decision.take(&router)).await {
         Ok(Ok(report)) => {
             tracing::info!(shard, ?step, "took a step of a move");
             let (sender, published) = oneshot::channel();
@@ -126,7 +126,7 @@ fn look(context: &Context, replica: &Replica, voters: &Voters, committed: Option
     let answers = |voter: &u64| {
         let heard =
             metrics.heartbeat.as_ref().and_then(|heard| heard.get(voter)?.as_ref().map(|at| at.elapsed()));
-        heard.is_some_and(|since| since < AWAY)
+        heard.is_some_and(|since| since < REPLICA_SILENCE_TIMEOUT)
     };
     let matched = metrics.replication.iter().flatten();
     let caught_up = matched

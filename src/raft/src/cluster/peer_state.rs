@@ -73,7 +73,7 @@ impl PeerState {
         }
     }
 
-    /// The lives known to this node.
+    /// The boot records known to this node.
     #[must_use]
     pub fn boot_records(&self) -> &Arc<BootRecords> {
         &self.boot_records

@@ -18,9 +18,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often the map and the nodes are checked for changes, such as a finished move that makes way for the next.
-const EVERY: Duration = Duration::from_millis(250);
+const PLAN_INTERVAL: Duration = Duration::from_millis(250);
 /// The backoff after an edit that failed.
-const BACKOFF: Duration = Duration::from_secs(2);
+const EDIT_BACKOFF: Duration = Duration::from_secs(2);
 
 /// Plans until `stop`.
 pub async fn run(router: Arc<Router>, mut stop: Stopping) {
@@ -33,11 +33,11 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
 async fn keep_planning(router: &Arc<Router>) {
     let mut silent_since = BTreeMap::new();
     // The inputs of the last empty plan.
-    let mut settled: Option<(u64, Seen)> = None;
+    let mut nothing_to_do: Option<(u64, Seen)> = None;
     loop {
-        sleep(EVERY).await;
+        sleep(PLAN_INTERVAL).await;
         let (context, leads) = (router.context(), router.leads(META_SHARD));
-        // Every node listens, so that a new planner goes on with the repairs of the last one. While a node is cut off
+        // Every node listens, so that a new planner continues the repairs of the last one. While a node is cut off
         // itself, the silence of others means nothing.
         if !leads && !context.links.reach_a_majority() {
             silent_since.clear();
@@ -48,12 +48,13 @@ async fn keep_planning(router: &Arc<Router>) {
         if !leads {
             continue;
         }
-        if settled.as_ref().is_some_and(|(version, before)| *version == map.version && *before == seen) {
+        if nothing_to_do.as_ref().is_some_and(|(version, before)| *version == map.version && *before == seen)
+        {
             continue;
         }
         let changes = plan(&map, &seen);
         if changes.is_empty() {
-            settled = Some((map.version, seen));
+            nothing_to_do = Some((map.version, seen));
             continue;
         }
         match edit_version(router, &map, &changes).await {
@@ -63,7 +64,7 @@ async fn keep_planning(router: &Arc<Router>) {
             Ok(false) => {}
             Err(error) => {
                 tracing::warn!(%error, "the planner could not change the map");
-                sleep(BACKOFF).await;
+                sleep(EDIT_BACKOFF).await;
             }
         }
     }

@@ -20,16 +20,16 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often the replicas are checked.
-const EVERY: Duration = Duration::from_secs(1);
+const REPAIR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer's status.
-const ANSWER: Duration = Duration::from_secs(2);
+const PEER_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Repairs until `stop`.
 pub async fn run(router: Arc<Router>, mut stop: Stopping) {
     let mut stopped_since = BTreeMap::new();
     loop {
         let round = async {
-            sleep(EVERY).await;
+            sleep(REPAIR_CHECK_INTERVAL).await;
             repair(&router, damaged(&router, &mut stopped_since)).await;
         };
         tokio::select! {
@@ -74,7 +74,7 @@ async fn led_by_peers(context: &Context, map: &Map, damaged: &BTreeMap<u32, Repl
     let members = damaged.keys().filter_map(|shard| map.row(*shard)).flat_map(|row| &row.members);
     let nodes: BTreeSet<NodeId> = members.map(|member| member.replica.node()).collect();
     let asked = nodes.into_iter().map(|node| async move {
-        match context.links.get(node)?.ask(PeerStatusAsk, 64, ANSWER).await {
+        match context.links.get(node)?.ask(PeerStatusAsk, 64, PEER_STATUS_TIMEOUT).await {
             Ok(PeerBody::PeerStatus(reply)) => Some(reply.status.shards),
             _ => None,
         }

@@ -4,8 +4,7 @@
 //! therefore exchanges addresses with the nodes of `cluster.join`, and with the peers that it does reach.
 //!
 //! Contract: a reported address is only one more for a link to try, and only to a peer that `cluster.nodes` lacks.
-//! The link's handshake decides who is there, and each
-//! node corrects its own entry in the map ([`super::join::announce`]).
+//! The link's handshake decides who is there, and each node corrects its own entry in the map ([`super::join::announce`]).
 
 use crate::base::config::PeerConfig;
 use crate::shard::context::Context;

@@ -31,7 +31,7 @@ pub(super) fn join(number: u64, zone: &str) -> Change {
 }
 
 /// Carries out plans, each group reaching its row at once, until there is nothing to do; returns how many edits that took.
-fn settle(map: &mut Map, seen: &Seen) -> usize {
+fn converge(map: &mut Map, seen: &Seen) -> usize {
     for edits in 0..20_000 {
         let changes = plan(map, seen);
         let Some(next) = map.with(&changes).unwrap() else { return edits };
@@ -43,7 +43,7 @@ fn settle(map: &mut Map, seen: &Seen) -> usize {
             *map = next;
         }
     }
-    panic!("it does not settle: {:?}", plan(map, seen));
+    panic!("it does not converge: {:?}", plan(map, seen));
 }
 
 fn loads(map: &Map) -> BTreeMap<NodeId, usize> {
@@ -133,7 +133,7 @@ fn ids_that_were_lost_long_ago_do_not_keep_others_from_repair() {
     map = map.with(&[back(11, 1), back(12, 2)]).unwrap().unwrap();
     // Two have come back with new disks; a third one is gone.
     let seen = Seen { lost: BTreeSet::from([id(1), id(2), id(3)]), ..Seen::default() };
-    settle(&mut map, &seen);
+    converge(&mut map, &seen);
     assert!(map.rows.iter().all(|row| row.staying().len() == 3));
     let lost = map.rows.iter().flat_map(|row| row.staying()).filter(|it| seen.lost.contains(&it.node()));
     assert_eq!(lost.count(), 0);
@@ -145,7 +145,7 @@ fn nodes_that_join_get_their_share_and_few_replicas_move() {
     let mut map = founded(3, 64, 3);
     map = map.with(&[join(4, ""), join(5, "")]).unwrap().unwrap();
     let total: usize = loads(&map).values().sum();
-    let edits = settle(&mut map, &Seen::default());
+    let edits = converge(&mut map, &Seen::default());
     assert!(spread(&loads(&map)) <= 1, "{:?}", loads(&map));
     assert_eq!(loads(&map).values().sum::<usize>(), total);
     let moved = map.rows.iter().flat_map(|row| row.staying()).filter(|it| it.incarnation() > 0).count();
@@ -157,13 +157,13 @@ fn one_node_becomes_three_and_each_shard_gets_three_replicas() {
     let mut map = founded(1, 8, 1);
     map.settings.replication = 3;
     map = map.with(&[join(2, "")]).unwrap().unwrap();
-    settle(&mut map, &Seen::default());
+    converge(&mut map, &Seen::default());
     assert!(
         map.rows.iter().all(|row| row.staying().len() == 1),
         "two replicas survive no more failures than one"
     );
     map = map.with(&[join(3, "")]).unwrap().unwrap();
-    settle(&mut map, &Seen::default());
+    converge(&mut map, &Seen::default());
     assert!(map.rows.iter().all(|row| row.staying().len() == 3));
 }
 
@@ -173,7 +173,7 @@ fn a_node_that_lost_its_disk_is_replaced_by_the_one_with_its_name() {
     let site = Site { zone: String::new(), peer_addr: "p:1".to_owned(), client_addr: "c:1".to_owned() };
     map = map.with(&[Change::Join { id: id(9), name: "node-2".to_owned(), site }]).unwrap().unwrap();
     let seen = Seen { lost: BTreeSet::from([id(2)]), ..Seen::default() };
-    settle(&mut map, &seen);
+    converge(&mut map, &seen);
     assert!(map.node(id(2)).is_none(), "the old one has left");
     assert!(map.rows.iter().all(|row| row.staying().len() == 3));
     assert_eq!(loads(&map).get(&id(9)), Some(&17));
@@ -184,7 +184,7 @@ fn a_drained_node_is_emptied_and_a_removed_one_leaves() {
     let mut map = founded(5, 32, 3);
     let stand = |number, standing| Change::Stand { id: id(number), standing };
     map = map.with(&[stand(1, Standing::Drains), stand(2, Standing::Leaves)]).unwrap().unwrap();
-    settle(&mut map, &Seen::default());
+    converge(&mut map, &Seen::default());
     assert_eq!(loads(&map).get(&id(1)), Some(&0));
     assert!(map.node(id(2)).is_none());
     assert!(map.rows.iter().all(|row| row.staying().len() == 3));
@@ -195,7 +195,7 @@ fn a_silent_node_gets_nothing() {
     let mut map = founded(3, 16, 3);
     let site = Site { zone: String::new(), peer_addr: "p:1".to_owned(), client_addr: "c:1".to_owned() };
     map = map.with(&[Change::Join { id: id(9), name: "node-2".to_owned(), site }]).unwrap().unwrap();
-    settle(
+    converge(
         &mut map,
         &Seen { silent: BTreeSet::from([id(2)]), lost: BTreeSet::from([id(2)]), ..Seen::default() },
     );
@@ -220,7 +220,7 @@ fn replicas_are_spread_over_zones() {
             .map(|number| join(number, ["a", "b", "c"][usize::try_from(number).unwrap() % 3]))
             .collect();
         map = map.with(&zones).unwrap().unwrap();
-        settle(&mut map, &Seen::default());
+        converge(&mut map, &Seen::default());
         let zone = |replica: &ReplicaId| map.node(replica.node()).unwrap().site.clone().unwrap().zone;
         for row in &map.rows {
             assert_eq!(row.staying().iter().map(zone).collect::<BTreeSet<_>>().len(), 3, "{row:?}");

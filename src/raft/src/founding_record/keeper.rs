@@ -59,7 +59,7 @@ impl Inner {
         Some(format!(
             "this is a second cluster with this cluster.id (founding {}), and has stopped for the one{at} (founding {}). Its \
              data is kept. Its keys may have run twice: list them with `hapax list --cluster {addr} --tenant TENANT`. Then \
-             wipe its nodes, or choose it with `hapax init --keep`: see \"Two clusters\" in docs/operating/cluster.md",
+             wipe its nodes, or choose it with `hapax init --keep`: see docs/runbooks/two-clusters.md",
             own.id(),
             winner.rank.founding.id,
         ))
@@ -73,8 +73,8 @@ impl Inner {
         };
         self.rivals.retain(|_, (_, met)| met.elapsed() < RIVAL_TIMEOUT);
         let text = format!(
-            "{} at {} serves another cluster with this cluster.id (founding {}), and grants the same keys: see \"Two \
-             clusters\" in docs/operating/cluster.md",
+            "{} at {} serves another cluster with this cluster.id (founding {}), and grants the same keys: see \
+             docs/runbooks/two-clusters.md",
             peer.name.escape_debug(),
             peer.peer_addr.escape_debug(),
             rival.id()
@@ -129,7 +129,7 @@ impl Keeper {
         });
     }
 
-    /// Notes that the node goes on with this map.
+    /// Notes that the node continues with this map.
     pub(crate) fn follow(&self, map: &Map, stage: Stage) {
         self.change(|inner| {
             let renew = |side: Side| Side {
@@ -213,8 +213,8 @@ impl Keeper {
         });
     }
 
-    /// Carries out an operator's choice of `winner`: this node's cluster goes on if `is_kept`, and otherwise stops. Returns
-    /// once that is on disk.
+    /// Carries out an operator's choice of `winner`: this node's cluster continues if `is_kept`, and otherwise stops.
+    /// Returns once that is on disk.
     ///
     /// # Errors
     /// `invalid` if the node has no cluster, or is to keep one that is not its own.

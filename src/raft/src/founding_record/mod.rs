@@ -2,7 +2,8 @@
 //!
 //! Contract: a node knows the founding of its cluster, and compares it with that of every node at an address that it knows
 //! of, for as long as it runs. When it meets a rival that [outranks](hapax_wire::founding::Side::outranks) its cluster and has
-//! a quorum, it stops serving, tells the other nodes of its cluster, and stays stopped across restarts. No record is removed.
+//! a quorum, it stops serving, informs the other nodes of its cluster, and stays stopped across restarts. No record is
+//! removed.
 //!
 //! | module | does |
 //! |---|---|

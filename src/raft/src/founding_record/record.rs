@@ -153,9 +153,9 @@ mod tests {
 
     #[test]
     fn a_node_that_joined_under_an_earlier_version_learns_the_id_and_stops_nobody() {
-        let (mut untold, mut told) = (node(0, &[4, 1]), node(5, &[1, 4]));
-        meet(&mut untold, &mut told);
-        assert_eq!(untold.serving().map(Side::id), Some(FoundingId(5)));
-        assert_eq!(told.serving().map(Side::id), Some(FoundingId(5)));
+        let (mut uninformed, mut informed) = (node(0, &[4, 1]), node(5, &[1, 4]));
+        meet(&mut uninformed, &mut informed);
+        assert_eq!(uninformed.serving().map(Side::id), Some(FoundingId(5)));
+        assert_eq!(informed.serving().map(Side::id), Some(FoundingId(5)));
     }
 }

@@ -66,7 +66,7 @@ impl PeerAcceptor {
     }
 
     async fn accept(self: Arc<Self>, listener: TcpListener, limits: PortLimits) {
-        let (places, greetings) = (Arc::new(Semaphore::new(limits.connections)), HandshakeLimit::new());
+        let (slots, handshakes) = (Arc::new(Semaphore::new(limits.connections)), HandshakeLimit::new());
         let mut arrivals = Arrivals::new(limits.arrivals);
         let mut stop = self.stop.subscribe();
         loop {
@@ -75,12 +75,12 @@ impl PeerAcceptor {
                 accepted = listener.accept() => match accepted {
                     Ok((stream, from)) => {
                         let (acceptor, arrival) = (Arc::clone(&self), arrivals.take().await);
-                        let (places, greetings) = (Arc::clone(&places), Arc::clone(&greetings));
+                        let (slots, handshakes) = (Arc::clone(&slots), Arc::clone(&handshakes));
                         let mut stop = self.stop.subscribe();
                         hapax_host::task::spawn(async move {
                             tokio::select! {
                                 () = stop.wait() => {}
-                                () = acceptor.welcome((stream, from, arrival), &greetings, places) => {}
+                                () = acceptor.welcome((stream, from, arrival), &handshakes, slots) => {}
                             }
                         });
                     }
@@ -97,14 +97,14 @@ impl PeerAcceptor {
     async fn welcome(
         self: Arc<Self>,
         (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
-        greetings: &Arc<HandshakeLimit>,
-        places: Arc<Semaphore>,
+        handshakes: &Arc<HandshakeLimit>,
+        slots: Arc<Semaphore>,
     ) {
         let handshake = async {
             Some(timeout(Duration::from_millis(limits::HANDSHAKE_MS), self.greet(stream, from)).await)
         };
-        let Some(handshake) = arrival.admit(greetings.greet(from.ip(), handshake)).await else { return };
-        let Ok(_place) = places.try_acquire() else { return };
+        let Some(handshake) = arrival.admit(handshakes.greet(from.ip(), handshake)).await else { return };
+        let Ok(_slot) = slots.try_acquire() else { return };
         let result = match handshake {
             Ok(Ok((stream, decoder, hello))) => {
                 let distrusted = self.peer_state.me().security.until_refused(stream.peer());

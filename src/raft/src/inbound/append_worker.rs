@@ -5,7 +5,7 @@
 //! are queued here after a refused one are refused with their stream.
 //!
 //! A group that accepts nothing for a while delays neither the other groups of its connection nor their heartbeats:
-//! beyond `QUEUE`, its appends are refused, and the sender retries later.
+//! beyond `QUEUED_APPENDS_MAX`, its appends are refused, and the sender retries later.
 
 use crate::base::types::Types;
 use crate::inbound::replies::Replies;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc::{self, error::TrySendError};
 
 /// Queued appends per group: twice what one sender has in flight, since it starts over if replies are late.
-const QUEUE: usize = 64;
+const QUEUED_APPENDS_MAX: usize = 64;
 
 type Request = AppendEntriesRequest<Types>;
 
@@ -129,7 +129,7 @@ fn convert(append: Append) -> Result<Request, String> {
 
 /// Starts a stream, and the task that answers its requests.
 fn start(replica: &Arc<Replica>, replies: Replies) -> Stream {
-    let (requests, queue) = mpsc::channel(QUEUE);
+    let (requests, queue) = mpsc::channel(QUEUED_APPENDS_MAX);
     let numbers: Numbers = Arc::new(Mutex::new(Some(VecDeque::new())));
     let input = stream::unfold(queue, |mut queue| async move { Some((queue.recv().await?, queue)) });
     let output = replica.raft().stream_append(Box::pin(input));

@@ -18,7 +18,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// Timeout for a group's answer.
-const LONGEST: Duration = Duration::from_millis(500);
+const GROUP_ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Answers the heartbeats of one frame.
 pub(super) async fn answer(replicas: Arc<Replicas>, rpc: u64, beats: Beats, replies: Replies) {
@@ -28,7 +28,9 @@ pub(super) async fn answer(replicas: Arc<Replicas>, rpc: u64, beats: Beats, repl
         async move {
             let outcome = match replica {
                 None => Some(AppendOutcome::Gone),
-                Some(replica) => timeout(LONGEST, answer_one(&replica, &beat)).await.unwrap_or_default(),
+                Some(replica) => {
+                    timeout(GROUP_ANSWER_TIMEOUT, answer_one(&replica, &beat)).await.unwrap_or_default()
+                }
             };
             outcome.map(|outcome| BeatReply { shard: beat.shard, to: beat.to, outcome })
         }

@@ -10,11 +10,11 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 /// Maximum number of replies that wait for a peer to read them; a peer that does not read is disconnected.
-const REPLIES: usize = 65_536;
+const QUEUED_REPLIES_MAX: usize = 65_536;
 /// How long one write may take before the peer counts as gone.
-pub const WRITE: Duration = Duration::from_secs(5);
+pub const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of one write.
-const GATHER_BYTES: usize = 1 << 20;
+const WRITE_BYTES_MAX: usize = 1 << 20;
 
 /// The queue for the replies of one connection; cheap to clone.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ impl Replies {
     /// An empty queue, and its receiver for [`write_replies`].
     #[must_use]
     pub fn new() -> (Self, mpsc::Receiver<(u64, PeerBody)>) {
-        let (replies, queue) = mpsc::channel(REPLIES);
+        let (replies, queue) = mpsc::channel(QUEUED_REPLIES_MAX);
         (Self(replies), queue)
     }
 
@@ -53,11 +53,11 @@ pub async fn write_replies(
         put(&mut out, rpc, body);
         // Let other tasks that are ready queue their replies first: one write for all of them.
         tokio::task::yield_now().await;
-        while out.len() < GATHER_BYTES {
+        while out.len() < WRITE_BYTES_MAX {
             let Ok((rpc, body)) = queue.try_recv() else { break };
             put(&mut out, rpc, body);
         }
-        timeout(WRITE, write_out(&mut write, &out)).await.map_err(|_| io::ErrorKind::TimedOut)??;
+        timeout(WRITE_TIMEOUT, write_out(&mut write, &out)).await.map_err(|_| io::ErrorKind::TimedOut)??;
         out.clear();
     }
     Ok(())

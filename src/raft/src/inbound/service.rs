@@ -9,7 +9,7 @@ use crate::cluster::founding::exchange;
 use crate::cluster::peer_state::PeerState;
 use crate::cluster::{join, sites, status};
 use crate::inbound::append_worker::AppendWorkers;
-use crate::inbound::replies::{Replies, WRITE, write_replies};
+use crate::inbound::replies::{Replies, WRITE_TIMEOUT, write_replies};
 use crate::inbound::{beats, snapshot_in};
 use crate::router::Router;
 use crate::shard::consensus::choose_leader::gathering_node;
@@ -40,9 +40,9 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// How long a peer may be silent before it counts as gone; every node asks its peers for their clocks each second.
-const SILENCE: Duration = Duration::from_secs(30);
+const PEER_SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a snapshot that a peer has asked for waits for pending changes; well below the peer's timeout.
-const FLUSH: Duration = Duration::from_secs(10);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Serves a control connection until it ends.
 ///
@@ -57,7 +57,8 @@ pub async fn serve_control(
     let (mut read, write) = tokio::io::split(stream);
     let (replies, queue) = Replies::new();
     let open = Arc::new(AtomicBool::new(true));
-    let mut forwarded = Forwarders { open: Arc::clone(&open), callers: HashMap::new(), prune_at: PRUNE };
+    let mut forwarded =
+        Forwarders { open: Arc::clone(&open), callers: HashMap::new(), prune_at: PRUNE_MESSAGES_MIN };
     let requests = async {
         let (mut guest, mut workers) = (Guest::new(hello), AppendWorkers::new(replies.clone()));
         let security = &peer_state.me().security;
@@ -70,7 +71,7 @@ pub async fn serve_control(
                     forwarded.cancel_all_of(|client| !access.keeps(&before, client));
                     continue;
                 }
-                frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)) => frame,
+                frame = timeout(PEER_SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)) => frame,
             };
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
             take_request(peer_state, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
@@ -97,7 +98,7 @@ pub async fn serve_snapshots(
     let (mut read, mut write) = tokio::io::split(stream);
     loop {
         // Peers dial when they have a request, and send it at once.
-        let frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)).await;
+        let frame = timeout(PEER_SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)).await;
         let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
         let request = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
         let reply = match request.body {
@@ -126,7 +127,7 @@ pub async fn serve_snapshots(
         let mut out = BytesMut::new();
         let frame = PeerFrame { rpc: request.rpc, body: reply.into() };
         frame.put(&mut out).map_err(|fault| io::Error::other(fault.to_string()))?;
-        timeout(WRITE, write_out(&mut write, &out)).await.map_err(|_| io::ErrorKind::TimedOut)??;
+        timeout(WRITE_TIMEOUT, write_out(&mut write, &out)).await.map_err(|_| io::ErrorKind::TimedOut)??;
     }
 }
 
@@ -142,7 +143,7 @@ async fn give_snapshot(
     let replica = router.replicas().by_id(ask.shard, ask.to);
     let replica = replica.ok_or_else(|| refused("the node has no such replica"))?;
     // On a full disk a flush may never end, and each request would keep a connection. What is on disk may be enough.
-    timeout(FLUSH, replica.state().records.flush()).await.unwrap_or(Ok(None))?;
+    timeout(FLUSH_TIMEOUT, replica.state().records.flush()).await.unwrap_or(Ok(None))?;
     if replica.state().dispute.is_open(Instant::now()) {
         return Err(refused(DISPUTED));
     }
@@ -234,7 +235,7 @@ async fn take_request(
             ));
         }
         PeerBody::SitesAsk(ask) => replies.send(rpc, sites::answer(replicas.context(), guest.node, ask)),
-        // A removed node that still runs gets no new grants or revocations, and nobody reads its audit log.
+        // A removed node that still runs gets no new grants or revocations, and its audit log is not read.
         PeerBody::Forward(forward) if replicas.context().map.now().node(guest.node).is_none() => {
             refuse_forward(rpc, &forward, replies);
         }
@@ -366,7 +367,7 @@ fn take_forward(
 }
 
 /// Answered messages are removed when this many are registered.
-const PRUNE: usize = 256;
+const PRUNE_MESSAGES_MIN: usize = 256;
 
 /// The callers of a peer's forwarded messages.
 struct Forwarders {
@@ -381,7 +382,7 @@ impl Forwarders {
     fn note(&mut self, rpc: u64, caller: &Arc<Caller>) {
         if self.callers.len() >= self.prune_at {
             self.callers.retain(|_, callers| callers.iter().any(|caller| caller.strong_count() > 0));
-            self.prune_at = PRUNE.max(2 * self.callers.len());
+            self.prune_at = PRUNE_MESSAGES_MIN.max(2 * self.callers.len());
         }
         self.callers.entry(rpc).or_default().push(Arc::downgrade(caller));
     }

@@ -20,9 +20,9 @@ use tokio::io::ReadHalf;
 use tokio::time::timeout;
 
 /// Timeout for the next chunk.
-const CHUNK: Duration = Duration::from_secs(30);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a snapshot waits for the installation of an earlier one. This also spaces out the leader's attempts.
-const EARLIER: Duration = Duration::from_secs(1);
+const EARLIER_INSTALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Receives one snapshot after its opening, and returns the reply.
 ///
@@ -41,7 +41,7 @@ pub async fn receive(
         return Ok(refused(Ballot::default(), "the node has no such replica"));
     };
     // A leader that gets no reply sends again. More copies would only load a disk that is already slow.
-    if timeout(EARLIER, replica.state().installing.lock()).await.is_err() {
+    if timeout(EARLIER_INSTALL_TIMEOUT, replica.state().installing.lock()).await.is_err() {
         return Ok(refused(Ballot::default(), "an earlier snapshot is still being installed"));
     }
     let mut sink = match env::blocking(|| replica.state().records.install()) {
@@ -50,8 +50,9 @@ pub async fn receive(
     };
     let receiving = router.context().links.transfers().receiving(open.shard);
     loop {
-        let frame =
-            timeout(CHUNK, next_frame(read, decoder)).await.map_err(|_| io::ErrorKind::TimedOut)??;
+        let frame = timeout(CHUNK_TIMEOUT, next_frame(read, decoder))
+            .await
+            .map_err(|_| io::ErrorKind::TimedOut)??;
         let frame = frame.ok_or(io::ErrorKind::UnexpectedEof)?;
         let part = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
         match part.body {

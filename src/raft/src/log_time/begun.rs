@@ -3,7 +3,7 @@
 //! Log time may jump only if no quorum has been running since the last stamped entry. A replica that received that
 //! entry when it was made knows the time. One that does not know the time proves that it was started later by what its
 //! log held at its start. Once one replica has proved that, so has every replica that was started after it. A replica
-//! that can prove neither may have been running all the time behind a network partition, and counts as if it had.
+//! that can prove neither may have been running all the time in a network partition, and counts as if it had.
 
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
@@ -13,13 +13,13 @@ use hapax_wire::peer::Begun;
 /// clocks may run up to a twentieth too fast or too slow.
 #[must_use]
 pub fn started_after(last: LogPosition, all: &[(ReplicaId, Begun)], read_ms: u64) -> Vec<ReplicaId> {
-    let held_it = |begun: &Begun| (begun.term, begun.index) >= (last.term, last.index);
-    let longest = all.iter().map(|(_, begun)| begun).filter(|it| held_it(it)).map(|it| it.up_ms).max();
+    let had_entry = |begun: &Begun| (begun.term, begun.index) >= (last.term, last.index);
+    let longest = all.iter().map(|(_, begun)| begun).filter(|it| had_entry(it)).map(|it| it.up_ms).max();
     let is_younger = |begun: &Begun| {
         let at_most = begun.up_ms.saturating_add(read_ms);
         longest.is_some_and(|longest| at_most.saturating_add(at_most / 8) <= longest)
     };
-    let started = all.iter().filter(|(_, begun)| held_it(begun) || is_younger(begun));
+    let started = all.iter().filter(|(_, begun)| had_entry(begun) || is_younger(begun));
     started.map(|(replica, _)| *replica).collect()
 }
 

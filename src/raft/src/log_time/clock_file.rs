@@ -24,11 +24,11 @@ use tokio::time::{Instant, sleep};
 const FILE_NAME: &str = "clocks";
 const KIND: Kind = Kind { magic: b"HAPAXCK\n", version: 1 };
 /// How often the file is checked for accuracy.
-const EVERY: Duration = Duration::from_secs(1);
+const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How far a clock may differ from what follows from the file, ms.
-const INEXACT_MS: u64 = 50;
+const DRIFT_MAX_MS: u64 = 50;
 /// Maximum age of the file, ms: a twentieth of the age is lost.
-const OLD_MS: u64 = 60_000;
+const FILE_AGE_MAX_MS: u64 = 60_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Saved {
@@ -165,8 +165,8 @@ fn is_inexact(saved: &Saved, now: &Saved) -> bool {
         || saved.clocks.iter().zip(&now.clocks).any(|(saved, now)| {
             let passed = now.boot_ms.saturating_sub(saved.boot_ms);
             (saved.shard, saved.term) != (now.shard, now.term)
-                || passed >= OLD_MS
-                || now.time.abs_diff(saved.time.saturating_add(passed)) > INEXACT_MS
+                || passed >= FILE_AGE_MAX_MS
+                || now.time.abs_diff(saved.time.saturating_add(passed)) > DRIFT_MAX_MS
         })
 }
 
@@ -175,7 +175,7 @@ pub async fn run(file: Arc<ClockFile>, clock: Arc<dyn Clock>, mut stop: Stopping
     loop {
         file.save(clock.as_ref());
         tokio::select! {
-            () = sleep(EVERY) => {}
+            () = sleep(FILE_CHECK_INTERVAL) => {}
             () = stop.wait() => return,
         }
     }
@@ -301,15 +301,15 @@ mod tests {
             file.save(world.machine.as_ref());
             written(&world)
         };
-        assert_eq!(save_at(OLD_MS + 99), first);
-        let second = save_at(OLD_MS + 100);
+        assert_eq!(save_at(FILE_AGE_MAX_MS + 99), first);
+        let second = save_at(FILE_AGE_MAX_MS + 100);
         assert_ne!(second, first, "a minute has passed");
-        file.clock(7).lock().note_entry_time(4, LogTime(65_000), OLD_MS + 100);
-        let third = save_at(OLD_MS + 101);
+        file.clock(7).lock().note_entry_time(4, LogTime(65_000), FILE_AGE_MAX_MS + 100);
+        let third = save_at(FILE_AGE_MAX_MS + 101);
         assert_ne!(third, second, "another leader");
-        file.clock(7).lock().note_entry_time(4, LogTime(65_001 + INEXACT_MS), OLD_MS + 101);
-        assert_eq!(save_at(OLD_MS + 101), third);
-        file.clock(7).lock().note_entry_time(4, LogTime(65_003 + INEXACT_MS), OLD_MS + 101);
-        assert_ne!(save_at(OLD_MS + 101), third, "it slewed");
+        file.clock(7).lock().note_entry_time(4, LogTime(65_001 + DRIFT_MAX_MS), FILE_AGE_MAX_MS + 101);
+        assert_eq!(save_at(FILE_AGE_MAX_MS + 101), third);
+        file.clock(7).lock().note_entry_time(4, LogTime(65_003 + DRIFT_MAX_MS), FILE_AGE_MAX_MS + 101);
+        assert_ne!(save_at(FILE_AGE_MAX_MS + 101), third, "it slewed");
     }
 }

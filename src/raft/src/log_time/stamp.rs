@@ -23,7 +23,7 @@ use hapax_wire::peer::Begun;
 pub const JUMP_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
 
 /// The end of a log without a stamped entry.
-const NONE: LogPosition = LogPosition { term: 0, index: 0 };
+const NO_POSITION: LogPosition = LogPosition { term: 0, index: 0 };
 
 /// A known point: this log time was current at this boot time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl ShardClock {
     /// The replica was opened, and `newest` is the last stamped entry in its log. What was known from leaders before
     /// that one is dropped.
     pub fn open(&mut self, newest: Option<LogPosition>) {
-        let newest = newest.unwrap_or(NONE);
+        let newest = newest.unwrap_or(NO_POSITION);
         self.begun.get_or_insert(newest);
         if newest.term > self.term {
             self.anchor = None;
@@ -82,7 +82,7 @@ impl ShardClock {
     /// The start of this process, which has been running for `up_ms`.
     #[must_use]
     pub fn begun(&self, up_ms: u64) -> Begun {
-        let held = self.begun.unwrap_or(NONE);
+        let held = self.begun.unwrap_or(NO_POSITION);
         Begun { term: held.term, index: held.index, up_ms }
     }
 
@@ -159,7 +159,7 @@ impl ShardClock {
 
     /// The time that a leader reports to others, which must not get ahead of it while it slews back and makes no
     /// entries. It is a stamp like any other. If it were only a preview, the next stamp could be made without the
-    /// median that this one was slewed towards, and be behind what was reported.
+    /// median that this one was slewed towards, and be earlier than what was reported.
     pub fn shown(&mut self, boot_ms: u64, median_wall_ms: Option<u64>) -> Option<LogTime> {
         self.stamp(boot_ms, median_wall_ms)
     }

@@ -23,19 +23,19 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 /// Calls per message, unless a single frame has more.
-const CALLS: usize = 256;
+const MESSAGE_CALLS_MAX: usize = 256;
 /// Bytes of requests per message, unless a single frame has more. What a client may send in one frame fits into one
 /// frame between nodes, by its bytes and also by the estimate of [`size_bytes`].
-const BYTES: usize = 4 << 20;
+const MESSAGE_BYTES_MAX: usize = 4 << 20;
 const _: () = assert!(
-    hapax_wire::limits::CALLS * OVERHEAD + hapax_wire::limits::CLIENT_FRAME_BYTES
+    hapax_wire::limits::CALLS * REQUEST_OVERHEAD_BYTES + hapax_wire::limits::CLIENT_FRAME_BYTES
         < hapax_wire::limits::PEER_FRAME_BYTES
 );
 
 /// A forwarded call that has no answer yet.
 struct Out {
     /// Its position among the calls that arrived together.
-    place: usize,
+    position: usize,
     request: Request,
     deadline: Instant,
     redirected: bool,
@@ -49,7 +49,7 @@ struct Out {
 impl Out {
     /// Whether this call came after `other` on the same address.
     fn is_behind(&self, other: &Self) -> bool {
-        self.place > other.place
+        self.position > other.position
             && other.request.ask.address().is_some_and(|address| self.request.ask.address() == Some(address))
     }
 }
@@ -68,18 +68,21 @@ pub(crate) fn forward(router: &Arc<Router>, to: NodeId, calls: Vec<Call>, caller
             frame.push(next);
         }
         let size: usize = frame.iter().map(|(_, call)| size_bytes(&call.request)).sum();
-        if !out.is_empty() && (out.len() + frame.len() > CALLS || bytes + size > BYTES) {
+        if !out.is_empty()
+            && (out.len() + frame.len() > MESSAGE_CALLS_MAX || bytes + size > MESSAGE_BYTES_MAX)
+        {
             start(router, to, std::mem::take(&mut out), &caller, bytes);
             bytes = 0;
         }
         bytes += size;
-        for (place, call) in frame {
+        for (position, call) in frame {
             let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
             let request = call.request;
             match router.context().payloads.take(&request.ask) {
                 Ok(_share) => {
                     let (redirected, overtaken, cancelled) = (false, false, false);
-                    let call_out = Out { place, request, deadline, redirected, overtaken, cancelled, _share };
+                    let call_out =
+                        Out { position, request, deadline, redirected, overtaken, cancelled, _share };
                     out.insert(call.id, call_out);
                 }
                 Err(refusal) => refused.push((call.id, Answer::refused(refusal))),
@@ -134,7 +137,7 @@ fn refuse_unknown(caller: &Caller, out: &mut HashMap<u64, Out>, format: u8) {
 fn message(out: &HashMap<u64, Out>, caller: &Caller) -> Forward {
     let now = Instant::now();
     let mut calls: Vec<(&u64, &Out)> = out.iter().collect();
-    calls.sort_unstable_by_key(|(_, call)| call.place);
+    calls.sort_unstable_by_key(|(_, call)| call.position);
     let forwarded = |(id, call): (&u64, &Out)| {
         let left = call.deadline.saturating_duration_since(now);
         let deadline_ms = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
@@ -285,11 +288,11 @@ fn refuse(caller: &Caller, out: HashMap<u64, Out>, refusal: &Refusal) {
 }
 
 /// Upper estimate of a request's size on the wire without its payload, bytes.
-const OVERHEAD: usize = 4096;
+const REQUEST_OVERHEAD_BYTES: usize = 4096;
 
 /// Upper estimate of a request's size on the wire.
 fn size_bytes(request: &Request) -> usize {
-    OVERHEAD + payloads::size_bytes(&request.ask)
+    REQUEST_OVERHEAD_BYTES + payloads::size_bytes(&request.ask)
 }
 
 #[cfg(test)]
@@ -298,13 +301,13 @@ mod tests {
     use hapax_core::request::GetAsk;
     use hapax_core::{Address, Ask, Key, Operation, Tenant};
 
-    fn get(place: usize, key: &str) -> Out {
+    fn get(position: usize, key: &str) -> Out {
         let (tenant, operation) = (Tenant::new("acme").unwrap(), Operation::new("pay").unwrap());
         let address = Address::new(&tenant, &operation, &Key::new(key).unwrap());
         let ask = Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: false });
         let request = Request { not_after: None, ask };
         Out {
-            place,
+            position,
             request,
             deadline: Instant::now(),
             redirected: false,

@@ -30,7 +30,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// The most exports that a node runs at once.
-const EXPORTS: usize = 16;
+const CONCURRENT_EXPORTS_MAX: usize = 16;
 /// The refusal of a cluster that has stopped for another one: see [`crate::founding_record`].
 const SECOND_CLUSTER: &str =
     "this is a second cluster with this cluster.id, and has stopped: see `hapax status`";
@@ -42,7 +42,7 @@ pub struct Router {
     named: Mutex<HashMap<u32, NodeId>>,
     /// Counts how often a node that was asked for a shard did not lead it. Selects the node to ask next.
     turn: AtomicUsize,
-    /// The places for exports of shards.
+    /// The slots for exports of shards.
     pub(crate) exports: Arc<Semaphore>,
 }
 
@@ -58,7 +58,7 @@ impl Router {
     /// Routes calls for a node with these replicas.
     #[must_use]
     pub fn new(replicas: Arc<Replicas>) -> Self {
-        let exports = Arc::new(Semaphore::new(EXPORTS));
+        let exports = Arc::new(Semaphore::new(CONCURRENT_EXPORTS_MAX));
         Self { replicas, named: Mutex::default(), turn: AtomicUsize::new(0), exports }
     }
 

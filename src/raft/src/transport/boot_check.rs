@@ -1,4 +1,4 @@
-//! Compares the lives of two nodes, which comes first on each connection.
+//! Compares the boot records of two nodes, which comes first on each connection.
 
 use crate::base::security::Stream;
 use crate::boot_record::{BootRecords, Standing};
@@ -22,7 +22,7 @@ pub enum GreetError {
     /// The socket failed.
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
-    /// This node's life could not be made durable.
+    /// This node's boot record could not be made durable.
     #[error(transparent)]
     Log(#[from] LogError),
     /// The peer refused, or sent something unexpected.
@@ -39,8 +39,8 @@ pub enum GreetError {
     Displaced,
 }
 
-/// Compares lives with the peer at the other end of a new connection. Returns the peer's life; none if its version does
-/// not support this.
+/// Compares boot records with the peer at the other end of a new connection. Returns the id of the peer's boot record;
+/// none if its version does not support this.
 ///
 /// # Errors
 /// [`GreetError`]: nothing else may be sent.
@@ -59,7 +59,7 @@ pub async fn greet(
         next_frame(stream, decoder).await?.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
     match PeerFrame::take(&frame).map_err(|fault| confused(&fault))?.body {
         PeerBody::BootReportReply(reply) => match boot_records.receive(peer, &reply.boot_records).await {
-            Standing::Newest(life) => Ok(Some(life)),
+            Standing::Newest(record_id) => Ok(Some(record_id)),
             Standing::Taken => Err(GreetError::Taken),
             Standing::Lacks => Err(GreetError::Lacks),
         },
@@ -76,8 +76,8 @@ pub struct Guest {
     /// Its id.
     pub node: NodeId,
     name: String,
-    /// Its life, once it has reported it; a node of an earlier version never does.
-    life: Option<u64>,
+    /// The id of its boot record, once it has reported it; a node of an earlier version never does.
+    record_id: Option<u64>,
     lacks: bool,
 }
 
@@ -85,7 +85,7 @@ impl Guest {
     /// A node that has reported nothing yet.
     #[must_use]
     pub fn new(hello: PeerHello) -> Self {
-        Self { node: NodeId::from_u64(hello.node), name: hello.name, life: None, lacks: false }
+        Self { node: NodeId::from_u64(hello.node), name: hello.name, record_id: None, lacks: false }
     }
 
     /// Whether it has introduced itself, and proved itself where that is required, as this node.
@@ -94,16 +94,16 @@ impl Guest {
         self.node.as_u64() == node && self.name == name
     }
 
-    /// Handles its report of lives, and returns the answer.
+    /// Handles its report of boot records, and returns the answer.
     pub async fn receive(&mut self, boot_records: &BootRecords, report: &Report) -> PeerBody {
         let standing = boot_records.receive(self.node, report).await;
         self.lacks = standing == Standing::Lacks;
-        // A node whose record was damaged has yet to learn which life it is in.
-        self.life = report.own.first().filter(|own| own.start > 0).map(|own| own.id);
+        // A node whose record was damaged has yet to learn the number of its start.
+        self.record_id = report.own.first().filter(|own| own.start > 0).map(|own| own.id);
         let refused = |code, text: String| Refused { refusal: Refusal::definite(code, text) }.into();
         match (standing, boot_records.report().await) {
             (Standing::Taken, _) => refused(ErrorCode::Unavailable, TAKEN.to_owned()),
-            // Also if it lacks something: it finds its own newest life in the reply.
+            // Also if it lacks something: it finds its own newest boot record in the reply.
             (_, Ok(boot_records)) => BootReportReply { boot_records }.into(),
             (_, Err(error)) => refused(ErrorCode::Unavailable, error.to_string()),
         }
@@ -130,6 +130,6 @@ impl Guest {
     fn is_admitted(&self, boot_records: &BootRecords) -> bool {
         !self.lacks
             && !boot_records.is_refused()
-            && self.life.is_none_or(|life| boot_records.is_newest(self.node, life))
+            && self.record_id.is_none_or(|record_id| boot_records.is_newest(self.node, record_id))
     }
 }

@@ -1,8 +1,8 @@
 //! Limits connections that have not identified themselves yet.
 //!
-//! Contract: they have places of their own, so that silent ones take none from clients or peers: 256 at once, 32 per
+//! Contract: they have slots of their own, so that silent ones take none from clients or peers: 256 at once, 32 per
 //! address (except this machine's), and 1000 new ones a second, since a TLS handshake costs processor time. Up to 64
-//! more from an address wait; the rest are closed at once. When all places are taken, the oldest connection is closed:
+//! more from an address wait; the rest are closed at once. When all slots are taken, the oldest connection is closed:
 //! a client that has something to send has sent it by then.
 
 use parking_lot::Mutex;
@@ -14,37 +14,37 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-const AT_ONCE: usize = 256;
-const OF_ONE_ADDRESS: usize = 32;
-const WAITING_OF_ONE_ADDRESS: usize = 64;
-/// Interval between greetings under load.
-const PACE: Duration = Duration::from_millis(1);
+const HANDSHAKES_MAX: usize = 256;
+const HANDSHAKES_PER_ADDRESS_MAX: usize = 32;
+const WAITING_PER_ADDRESS_MAX: usize = 64;
+/// Interval between handshakes under load.
+const HANDSHAKE_INTERVAL: Duration = Duration::from_millis(1);
 /// A burst of this length is not delayed, as after a restart.
-const BURST: Duration = Duration::from_millis(250);
-/// How long a connection may wait for a place.
-const WAIT: Duration = Duration::from_secs(2);
+const BURST_MAX: Duration = Duration::from_millis(250);
+/// How long a connection may wait for a slot.
+const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The places of one port.
+/// The handshake slots of one port.
 pub struct HandshakeLimit {
     addresses: Mutex<HashMap<IpAddr, Address>>,
     next: Mutex<Instant>,
-    /// Closes each greeting, the oldest first.
+    /// Closes each handshake, the oldest first.
     ends: Mutex<VecDeque<oneshot::Sender<()>>>,
 }
 
 struct Address {
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     here: usize,
 }
 
 /// Counts a connection of an address until it is dropped.
 struct Leaving {
-    greetings: Arc<HandshakeLimit>,
+    limit: Arc<HandshakeLimit>,
     from: IpAddr,
 }
 
 impl HandshakeLimit {
-    /// With all places free.
+    /// With all slots free.
     #[must_use]
     pub fn new() -> Arc<Self> {
         Arc::new(Self {
@@ -54,37 +54,37 @@ impl HandshakeLimit {
         })
     }
 
-    /// Runs the greeting of a new connection when its turn comes; `None` if the connection must be closed.
+    /// Runs the handshake of a new connection when its turn comes; `None` if the connection must be closed.
     pub async fn greet<T>(
         self: &Arc<Self>,
         from: IpAddr,
-        greeting: impl Future<Output = Option<T>>,
+        handshake: impl Future<Output = Option<T>>,
     ) -> Option<T> {
         let from = source(from);
         let own = self.arrive(from)?;
-        let _address = Leaving { greetings: Arc::clone(self), from };
-        let deadline = Instant::now() + WAIT;
-        let _place = if from.is_loopback() {
+        let _address = Leaving { limit: Arc::clone(self), from };
+        let deadline = Instant::now() + SLOT_TIMEOUT;
+        let _slot = if from.is_loopback() {
             None
         } else {
             timeout_at(deadline, own.acquire_owned()).await.ok()?.ok()
         };
         sleep_until(self.turn(deadline)?).await;
-        let needed = self.take_place();
+        let needed = self.take_slot();
         tokio::select! {
             biased;
-            greeted = greeting => greeted,
+            greeted = handshake => greeted,
             Ok(()) = needed => None,
         }
     }
 
-    /// Takes a place. The receiver is notified when another connection needs it.
-    fn take_place(&self) -> oneshot::Receiver<()> {
+    /// Takes a slot. The receiver is notified when another connection needs it.
+    fn take_slot(&self) -> oneshot::Receiver<()> {
         let mut ends = self.ends.lock();
-        if ends.len() >= AT_ONCE {
+        if ends.len() >= HANDSHAKES_MAX {
             ends.retain(|end| !end.is_closed());
         }
-        if ends.len() >= AT_ONCE
+        if ends.len() >= HANDSHAKES_MAX
             && let Some(oldest) = ends.pop_front()
         {
             let _ended_by_itself = oldest.send(());
@@ -96,22 +96,23 @@ impl HandshakeLimit {
 
     fn arrive(&self, from: IpAddr) -> Option<Arc<Semaphore>> {
         let mut addresses = self.addresses.lock();
-        let address = addresses
-            .entry(from)
-            .or_insert_with(|| Address { places: Arc::new(Semaphore::new(OF_ONE_ADDRESS)), here: 0 });
-        if address.here >= OF_ONE_ADDRESS + WAITING_OF_ONE_ADDRESS && !from.is_loopback() {
+        let address = addresses.entry(from).or_insert_with(|| Address {
+            slots: Arc::new(Semaphore::new(HANDSHAKES_PER_ADDRESS_MAX)),
+            here: 0,
+        });
+        if address.here >= HANDSHAKES_PER_ADDRESS_MAX + WAITING_PER_ADDRESS_MAX && !from.is_loopback() {
             return None;
         }
         address.here += 1;
-        Some(Arc::clone(&address.places))
+        Some(Arc::clone(&address.slots))
     }
 
-    /// Takes the time at which the next greeting may begin; `None` if that is after `deadline`. A connection that is
+    /// Takes the time at which the next handshake may begin; `None` if that is after `deadline`. A connection that is
     /// turned away takes none: otherwise a flood would keep the port shut for long after its end.
     fn turn(&self, deadline: Instant) -> Option<Instant> {
         let (mut next, now) = (self.next.lock(), Instant::now());
-        let earliest = now.checked_sub(BURST).unwrap_or(now);
-        *next = Some((*next).max(earliest) + PACE).filter(|turn| *turn <= deadline)?;
+        let earliest = now.checked_sub(BURST_MAX).unwrap_or(now);
+        *next = Some((*next).max(earliest) + HANDSHAKE_INTERVAL).filter(|turn| *turn <= deadline)?;
         Some(*next)
     }
 }
@@ -128,7 +129,7 @@ fn source(from: IpAddr) -> IpAddr {
 
 impl Drop for Leaving {
     fn drop(&mut self) {
-        let mut addresses = self.greetings.addresses.lock();
+        let mut addresses = self.limit.addresses.lock();
         if let Some(address) = addresses.get_mut(&self.from) {
             address.here -= 1;
             if address.here == 0 {
@@ -151,17 +152,18 @@ mod tests {
     }
 
     /// A connection that sends nothing until it is closed.
-    fn silent(greetings: &Arc<HandshakeLimit>, from: IpAddr) -> tokio::task::JoinHandle<Option<()>> {
-        let greetings = Arc::clone(greetings);
-        tokio::spawn(async move { greetings.greet(from, silence()).await })
+    fn silent(limit: &Arc<HandshakeLimit>, from: IpAddr) -> tokio::task::JoinHandle<Option<()>> {
+        let limit = Arc::clone(limit);
+        tokio::spawn(async move { limit.greet(from, silence()).await })
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_address_has_few_places_and_does_not_affect_the_others() {
-        let greetings = HandshakeLimit::new();
-        let mut inside: Vec<_> = (0..OF_ONE_ADDRESS).map(|_| silent(&greetings, address(1))).collect();
+        let limit = HandshakeLimit::new();
+        let mut inside: Vec<_> =
+            (0..HANDSHAKES_PER_ADDRESS_MAX).map(|_| silent(&limit, address(1))).collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
-        let greet = async |last| greetings.greet(address(last), async { Some(()) }).await;
+        let greet = async |last| limit.greet(address(last), async { Some(()) }).await;
         assert_eq!(greet(1).await, None, "its wait timed out");
         assert_eq!(greet(2).await, Some(()));
         inside.pop().unwrap().abort();
@@ -170,28 +172,29 @@ mod tests {
             one.abort();
             assert!(one.await.is_err());
         }
-        assert!(greetings.addresses.lock().is_empty());
+        assert!(limit.addresses.lock().is_empty());
     }
 
     #[tokio::test(start_paused = true)]
     async fn connections_beyond_the_queue_are_closed_at_once() {
-        let greetings = HandshakeLimit::new();
-        let waiting: Vec<_> =
-            (0..OF_ONE_ADDRESS + WAITING_OF_ONE_ADDRESS).map(|_| silent(&greetings, address(1))).collect();
+        let limit = HandshakeLimit::new();
+        let waiting: Vec<_> = (0..HANDSHAKES_PER_ADDRESS_MAX + WAITING_PER_ADDRESS_MAX)
+            .map(|_| silent(&limit, address(1)))
+            .collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
         let before = Instant::now();
-        assert_eq!(greetings.greet(address(1), async { Some(()) }).await, None);
+        assert_eq!(limit.greet(address(1), async { Some(()) }).await, None);
         assert_eq!(before.elapsed(), Duration::ZERO);
         waiting.iter().for_each(tokio::task::JoinHandle::abort);
     }
 
     #[tokio::test(start_paused = true)]
     async fn silent_connections_give_way_to_one_that_sends_something() {
-        let greetings = HandshakeLimit::new();
-        let all: Vec<_> = (0..=255).map(|last| silent(&greetings, address(last))).collect();
+        let limit = HandshakeLimit::new();
+        let all: Vec<_> = (0..=255).map(|last| silent(&limit, address(last))).collect();
         tokio::time::sleep(Duration::from_millis(500)).await;
         assert!(all.iter().all(|one| !one.is_finished()));
-        let speaks = greetings.greet(IpAddr::from([10, 0, 1, 1]), async { Some(()) });
+        let speaks = limit.greet(IpAddr::from([10, 0, 1, 1]), async { Some(()) });
         assert_eq!(speaks.await, Some(()));
         tokio::task::yield_now().await;
         assert_eq!(all.iter().filter(|one| one.is_finished()).count(), 1, "the oldest");
@@ -200,9 +203,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn more_than_a_burst_is_paced() {
-        let (greetings, begun) = (HandshakeLimit::new(), Instant::now());
+        let (limit, begun) = (HandshakeLimit::new(), Instant::now());
         for last in (0..=255).chain(0..=255) {
-            greetings.greet(address(last), async { Some(()) }).await;
+            limit.greet(address(last), async { Some(()) }).await;
         }
         let took = begun.elapsed();
         assert!((Duration::from_millis(250)..Duration::from_millis(520)).contains(&took), "{took:?}");
@@ -210,10 +213,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_flood_leaves_no_debt_behind() {
-        let (greetings, local) = (HandshakeLimit::new(), IpAddr::from([127, 0, 0, 1]));
-        let flood: Vec<_> = (0..20_000).map(|_| silent(&greetings, local)).collect();
-        tokio::time::sleep(WAIT).await;
-        assert_eq!(greetings.greet(address(1), async { Some(()) }).await, Some(()));
+        let (limit, local) = (HandshakeLimit::new(), IpAddr::from([127, 0, 0, 1]));
+        let flood: Vec<_> = (0..20_000).map(|_| silent(&limit, local)).collect();
+        tokio::time::sleep(SLOT_TIMEOUT).await;
+        assert_eq!(limit.greet(address(1), async { Some(()) }).await, Some(()));
         flood.iter().for_each(tokio::task::JoinHandle::abort);
     }
 

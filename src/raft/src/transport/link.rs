@@ -32,18 +32,18 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 /// Maximum number of messages in one write.
-const GATHER: usize = 256;
+const WRITE_MESSAGES_MAX: usize = 256;
 /// Maximum size of one write, unless a single message is larger.
-const GATHER_BYTES: usize = 1 << 20;
+const WRITE_BYTES_MAX: usize = 1 << 20;
 /// Requests that were given up are removed once per this many requests.
-const SWEEP_EVERY: u64 = 1024;
+const REQUESTS_PER_SWEEP: u64 = 1024;
 /// How long a peer may be silent before the connection counts as broken.
-const SILENCE: Duration = Duration::from_secs(4);
+const PEER_SILENCE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long one write may take before the connection counts as broken.
-const WRITE: Duration = Duration::from_secs(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Backoff between attempts to connect.
-const RETRY_FIRST: Duration = Duration::from_millis(20);
-const RETRY_LONGEST: Duration = Duration::from_millis(500);
+const CONNECT_BACKOFF: Duration = Duration::from_millis(20);
+const CONNECT_BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 /// The map that this node follows; none before the first.
 pub type SharedMap = Arc<RwLock<Option<Arc<Map>>>>;
@@ -119,7 +119,7 @@ pub struct PeerLink {
     queued_bytes_max: usize,
     up: Arc<AtomicBool>,
     knows_follows: Arc<AtomicBool>,
-    knows_lives: Arc<AtomicBool>,
+    knows_boot_records: Arc<AtomicBool>,
     refuses_version: Arc<AtomicBool>,
     addr: Arc<Mutex<String>>,
     version: Arc<AtomicU16>,
@@ -141,7 +141,7 @@ impl PeerLink {
         let queued_bytes = Arc::new(AtomicUsize::new(0));
         let up = Arc::new(AtomicBool::new(false));
         let knows_follows = Arc::new(AtomicBool::new(true));
-        let knows_lives = Arc::new(AtomicBool::new(false));
+        let knows_boot_records = Arc::new(AtomicBool::new(false));
         let refuses_version = Arc::new(AtomicBool::new(false));
         let reached_at = Arc::new(Mutex::new(addr.clone()));
         let version = Arc::new(AtomicU16::new(0));
@@ -158,7 +158,7 @@ impl PeerLink {
             connect,
             up: Arc::clone(&up),
             knows_follows: Arc::clone(&knows_follows),
-            knows_lives: Arc::clone(&knows_lives),
+            knows_boot_records: Arc::clone(&knows_boot_records),
             refuses_version: Arc::clone(&refuses_version),
             version: Arc::clone(&version),
             queued_bytes: Arc::clone(&queued_bytes),
@@ -173,7 +173,7 @@ impl PeerLink {
             queued_bytes_max,
             up,
             knows_follows,
-            knows_lives,
+            knows_boot_records,
             refuses_version,
             version,
             addr,
@@ -207,10 +207,10 @@ impl PeerLink {
         self.up.load(Ordering::Acquire)
     }
 
-    /// Whether the connected peer supports the exchange of lives.
+    /// Whether the connected peer supports the exchange of boot records.
     #[must_use]
-    pub fn knows_lives(&self) -> bool {
-        self.knows_lives.load(Ordering::Relaxed)
+    pub fn knows_boot_records(&self) -> bool {
+        self.knows_boot_records.load(Ordering::Relaxed)
     }
 
     /// Whether the peer refused the last attempt to connect because the nodes have no protocol version in common.
@@ -363,7 +363,7 @@ struct LinkTask {
     up: Arc<AtomicBool>,
     /// False once this connection's peer turned out not to support the question whether a replica follows.
     knows_follows: Arc<AtomicBool>,
-    knows_lives: Arc<AtomicBool>,
+    knows_boot_records: Arc<AtomicBool>,
     refuses_version: Arc<AtomicBool>,
     /// The version spoken on the last connection; 0 before the first.
     version: Arc<AtomicU16>,
@@ -374,21 +374,21 @@ struct LinkTask {
 
 impl LinkTask {
     async fn run(self, mut outgoing: mpsc::UnboundedReceiver<Outgoing>) {
-        let (mut pause, mut unreached) = (RETRY_FIRST, String::new());
+        let (mut pause, mut unreached) = (CONNECT_BACKOFF, String::new());
         // Continues from connection to connection, so that a number never identifies two messages.
         let mut rpc = 0;
         for attempt in 0usize.. {
             let addr = self.addr(attempt);
             tokio::select! {
                 connected = self.connect(&addr) => match connected {
-                    Ok((stream, decoder, life)) => {
-                        pause = RETRY_FIRST;
+                    Ok((stream, decoder, record_id)) => {
+                        pause = CONNECT_BACKOFF;
                         unreached.clear();
                         tracing::info!(peer = %self.peer, addr, "connected");
                         *self.reached_at.lock() = addr;
                         self.refuses_version.store(false, Ordering::Relaxed);
-                        self.knows_lives.store(life.is_some(), Ordering::Relaxed);
-                        self.boot_records.set_connected(self.peer, life);
+                        self.knows_boot_records.store(record_id.is_some(), Ordering::Relaxed);
+                        self.boot_records.set_connected(self.peer, record_id);
                         let served = self.serve(stream, decoder, &mut outgoing, &mut rpc).await;
                         self.boot_records.set_connected(self.peer, None);
                         if served.is_none() { return }
@@ -397,7 +397,7 @@ impl LinkTask {
                         // Each reason is logged once: a node that is down stays so for a while.
                         let why = error.to_string();
                         if matches!(error, ConnectError::Handshake(HandshakeError::WrongNode { .. })) {
-                            pause = RETRY_LONGEST;
+                            pause = CONNECT_BACKOFF_MAX;
                         }
                         self.refuses_version.store(error.is_version(), Ordering::Relaxed);
                         if why != unreached {
@@ -413,7 +413,7 @@ impl LinkTask {
                 },
             }
             let wait = sleep(pause);
-            pause = (pause * 2).min(RETRY_LONGEST);
+            pause = (pause * 2).min(CONNECT_BACKOFF_MAX);
             tokio::pin!(wait);
             loop {
                 tokio::select! {
@@ -437,7 +437,7 @@ impl LinkTask {
         known.swap_remove(attempt % known.len())
     }
 
-    /// A connection to the peer that is ready for requests, and the peer's life.
+    /// A connection to the peer that is ready for requests, and the id of the peer's boot record.
     async fn connect(&self, addr: &str) -> Result<(Stream, Decoder, Option<u64>), ConnectError> {
         let dialled = dial(addr, &self.me, Channel::Control, self.connect).await;
         let (mut stream, mut decoder, welcome) =
@@ -445,7 +445,7 @@ impl LinkTask {
         let found = NodeId::from_u64(welcome.node);
         if found != self.peer {
             self.boot_records.set_unreachable(self.peer);
-            self.tell(&mut stream, welcome.version).await;
+            self.send_map(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
         let spoken = self.me.versions.at_level(self.map.read().as_ref().map(|map| map.level));
@@ -462,18 +462,18 @@ impl LinkTask {
             }
             Ok(Err(_)) | Err(_) => self.boot_records.set_unreachable(self.peer),
         }
-        let life = greeted.map_err(|_| HandshakeError::Timeout)??;
+        let record_id = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
         if self.map.read().as_ref().is_some_and(|map| map.version > 1) {
-            self.tell(&mut stream, welcome.version).await;
+            self.send_map(&mut stream, welcome.version).await;
         }
         self.version.store(welcome.version, Ordering::Relaxed);
-        Ok((stream, decoder, life))
+        Ok((stream, decoder, record_id))
     }
 
-    /// Sends the map unasked. A node that answers in another one's place may have lost its disk, and be about to found a cluster
-    /// beside the one that there is. A process that may be a copy sends nothing: its map may never have been published.
-    async fn tell(&self, stream: &mut Stream, version: u16) {
+    /// Sends the map unasked. A node that answers instead of the expected one may have lost its disk, and be about to found
+    /// a second cluster. A process that may be a copy sends nothing: its map may never have been published.
+    async fn send_map(&self, stream: &mut Stream, version: u16) {
         if self.boot_records.may_be_copy() {
             return;
         }
@@ -482,7 +482,7 @@ impl LinkTask {
         let mut out = BytesMut::new();
         let body = MapReply { map: Some(map.into()) }.into();
         if (PeerFrame { rpc: 0, body }).put(&mut out).is_ok() {
-            // The next attempt to connect tells it again.
+            // The next attempt to connect sends it again.
             let _best_effort = timeout(self.connect, write_out(stream, &out)).await;
         }
     }
@@ -552,21 +552,21 @@ impl LinkTask {
             self.encode(first, rpc, &mut out, &mut small, waiting);
             // Let other tasks that are ready queue their messages first: one write for all of them.
             tokio::task::yield_now().await;
-            for _ in 0..GATHER {
-                if out.len() >= GATHER_BYTES {
+            for _ in 0..WRITE_MESSAGES_MAX {
+                if out.len() >= WRITE_BYTES_MAX {
                     break;
                 }
                 let Ok(next) = outgoing.try_recv() else { break };
                 self.encode(next, rpc, &mut out, &mut small, waiting);
             }
             encode_small(rpc, &mut out, small, waiting);
-            match timeout(WRITE, write_out(&mut write, &out)).await {
+            match timeout(WRITE_TIMEOUT, write_out(&mut write, &out)).await {
                 Ok(Ok(())) => out.clear(),
                 Ok(Err(error)) => return Some(Err(error)),
                 Err(_) => return Some(Err(io::ErrorKind::TimedOut.into())),
             }
             // Do not keep the buffer of a burst.
-            if out.capacity() > 4 * GATHER_BYTES {
+            if out.capacity() > 4 * WRITE_BYTES_MAX {
                 out = BytesMut::new();
             }
         }
@@ -620,7 +620,7 @@ impl LinkTask {
         loop {
             // Every peer is asked for its clock each second: one that sends nothing at all is unreachable. A new
             // connection gets through long before the old one's retransmissions do.
-            let frame = timeout(SILENCE, next_frame(&mut read, &mut decoder)).await;
+            let frame = timeout(PEER_SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)).await;
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
             let reply = match PeerFrame::take(&frame) {
                 Ok(reply) => reply,
@@ -669,7 +669,7 @@ impl LinkTask {
 fn insert(waiting: &WaitingMap, rpc: u64, reply: Waiting) {
     let mut waiting = waiting.lock();
     waiting.insert(rpc, reply);
-    if rpc.is_multiple_of(SWEEP_EVERY) {
+    if rpc.is_multiple_of(REQUESTS_PER_SWEEP) {
         waiting.retain(|_, reply| reply.is_wanted());
     }
 }

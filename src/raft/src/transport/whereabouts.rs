@@ -30,7 +30,7 @@ impl Whereabouts {
         self.last_seen.lock().elapsed()
     }
 
-    /// Adds an address to those that the link tries, in place of the last suggestion.
+    /// Adds an address to those that the link tries, instead of the last suggestion.
     pub fn suggest(&self, addr: String) {
         *self.suggested.lock() = Some(addr);
     }

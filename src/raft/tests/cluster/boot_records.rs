@@ -53,14 +53,14 @@ fn is_refused(cluster: &Cluster, i: usize) -> bool {
 /// How much node `of` has written, as far as node `i` knows.
 fn written_by(cluster: &Cluster, i: usize, of: usize) -> u64 {
     let boot_records = &cluster.node(i).node.context().boot_records;
-    boot_records.boot_record_of(cluster.homes[of].id).map_or(0, |life| life.written)
+    boot_records.boot_record_of(cluster.homes[of].id).map_or(0, |boot| boot.written)
 }
 
 /// Writes until the others know that node 1 has written more since this was called.
 async fn write_on(cluster: &Cluster) {
     let before = written_by(cluster, 0, 1).max(written_by(cluster, 2, 1));
     for n in 0.. {
-        // What was written before this may be told by one round behind it.
+        // What was written before this may be reported one round later.
         if written_by(cluster, 0, 1).min(written_by(cluster, 2, 1)) > before + 1 {
             return;
         }
@@ -221,9 +221,9 @@ async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
     let newest = start_copy_alone(&mut cluster).await;
     // Growth is counted by the half second: this is more than twice what the node has written since the copy.
     let began = Instant::now();
-    for n in (0..).take_while(|_| began.elapsed() < 20 * boot_exchange::EVERY) {
+    for n in (0..).take_while(|_| began.elapsed() < 20 * boot_exchange::EXCHANGE_INTERVAL) {
         cluster.insist(0, claim(&format!("alone-{n}"), 1, 0)).await;
-        sleep(boot_exchange::EVERY / 4).await;
+        sleep(boot_exchange::EXCHANGE_INTERVAL / 4).await;
     }
     cluster.start(1).await;
     cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0)).await;
@@ -243,7 +243,7 @@ async fn the_map_of_a_refused_copy_reaches_no_peer() {
     cluster.start(1).await;
     // The peer has asked for a map at its start, and the copy would send one when it greets the peer.
     let link = cluster.node(0).node.context().links.get(cluster.homes[1].id).unwrap();
-    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0) && link.knows_lives()).await;
+    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0) && link.knows_boot_records()).await;
     cluster.stop(0).await;
     cluster.homes[0].storage = newest;
     cluster.start(0).await;
@@ -280,13 +280,13 @@ async fn a_node_that_went_on_is_not_refused_for_a_copy_that_a_peer_met_first() {
     cluster.peer_addr(2).clone_into(&mut plan.peers[2].peer_addr);
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let twin = TestNode::start(&twin, plan, listener).await;
-    let life =
+    let boot =
         |cluster: &Cluster, i: usize| cluster.node(i).node.context().boot_records.boot_record_of(id).unwrap();
     cluster
-        .wait("the copy is taken for the node", |cluster| life(cluster, 2).id != life(cluster, 0).id)
+        .wait("the copy is taken for the node", |cluster| boot(cluster, 2).id != boot(cluster, 0).id)
         .await;
     cluster.isolate(2, false);
-    cluster.wait("all know the node again", |cluster| life(cluster, 2).id == life(cluster, 0).id).await;
+    cluster.wait("all know the node again", |cluster| boot(cluster, 2).id == boot(cluster, 0).id).await;
     cluster.wait_ready().await;
     assert!(!is_refused(&cluster, 1));
     replays_all(&cluster, 2, "charge").await;
@@ -320,8 +320,8 @@ async fn a_node_that_comes_back_at_another_address_is_found_there() {
     assert_eq!(entry.client_addr, "client-of-node-1-elsewhere", "clients are sent there, too");
 }
 
-/// Two nodes greet each other at the same time. The second greeting once passed before the first had stored the new life, and a
-/// witness that was killed then knew nothing against an older directory.
+/// Two nodes greet each other at the same time. The second greeting once passed before the first had stored the new boot
+/// record, and a witness that was killed then knew nothing against an older directory.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_greeting_ends_before_a_new_life_is_stored() {
     let mut cluster = Cluster::form(3).await;

@@ -213,9 +213,12 @@ async fn a_stale_read_that_waits_for_the_disk_holds_up_nobody() {
         read.expect("whoever hands calls over does not wait for the disk").remove(0).1
     });
     gate.set(false);
-    let told = answer(read).await;
-    assert!(matches!(&told.reply, Reply::State(view) if view.state == StateKind::Completed), "{told:?}");
-    assert_eq!(told.witness.expect("it was read").basis, Basis::Stale);
+    let answered = answer(read).await;
+    assert!(
+        matches!(&answered.reply, Reply::State(view) if view.state == StateKind::Completed),
+        "{answered:?}"
+    );
+    assert_eq!(answered.witness.expect("it was read").basis, Basis::Stale);
 }
 
 /// The records that one entry reads are larger than the cache, so the first have left it when the entry is applied.

@@ -5,7 +5,7 @@ use crate::harness::{Cluster, Setup};
 use hapax_core::Reply;
 use hapax_raft::base::observe::Anomaly;
 use hapax_raft::node::Readiness;
-use hapax_raft::shard::consensus::digests::EVERY;
+use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_raft::shard::consensus::halts::Halted;
 use hapax_wire::status::{ShardRole, ShardStatus};
 
@@ -17,7 +17,7 @@ pub(crate) fn corrupt(cluster: &Cluster, i: usize, by: u128) {
 }
 
 async fn fill(cluster: &Cluster, i: usize, name: &str) {
-    for n in 0..2 * EVERY {
+    for n in 0..2 * ENTRIES_PER_DIGEST {
         // A replica may stop in the middle: the same nonce finds its grant again.
         let reply = cluster.insist(i, claim(&format!("{name}-{n}"), 1, 0)).await;
         assert!(matches!(reply, Reply::Granted(_)), "{reply:?}");
@@ -88,7 +88,7 @@ async fn where_no_majority_agrees_the_whole_shard_stops_and_stays_stopped() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     corrupt(&cluster, 0, 1);
     corrupt(&cluster, 1, 2);
-    for n in 0..2 * EVERY {
+    for n in 0..2 * ENTRIES_PER_DIGEST {
         // The shard may stop in the middle.
         ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
     }
@@ -116,7 +116,7 @@ async fn where_no_majority_agrees_the_whole_shard_stops_and_stays_stopped() {
 async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     fill(&cluster, 0, "before").await;
-    let index = cluster.replica(0, 0).unwrap().applied_index + 2 * EVERY;
+    let index = cluster.replica(0, 0).unwrap().applied_index + 2 * ENTRIES_PER_DIGEST;
     let majority = [1, 2].map(|i| cluster.homes[i].id.replica(0).as_u64()).into();
     cluster.node(0).node.context().halts.halt(Halted { shard: 0, index, majority });
     cluster.cut_power(0, 7);
@@ -135,7 +135,7 @@ async fn a_stopped_replica_takes_no_snapshot_from_before_it_differed() {
 async fn a_replica_that_nobody_outvoted_waits_until_the_others_agree_on_what_was_open() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     fill(&cluster, 0, "before").await;
-    let index = (cluster.replica(0, 0).unwrap().applied_index / EVERY + 1) * EVERY;
+    let index = (cluster.replica(0, 0).unwrap().applied_index / ENTRIES_PER_DIGEST + 1) * ENTRIES_PER_DIGEST;
     cluster.node(0).node.context().halts.halt(Halted { shard: 0, index, majority: Vec::new() });
     cluster.cut_power(0, 7);
     cluster.start(0).await;

@@ -149,8 +149,8 @@ async fn a_verb_that_the_leader_does_not_know_yet_is_refused_for_its_version() {
     let token = token_of(&cluster.ask(0, claim("k", 1, 0)).await);
     let Ask::Release(unknown) = release("k", token) else { panic!("a release") };
     for i in 0..3 {
-        let told = ask_node(cluster.node(i), Ask::ReleaseUnknown(unknown.clone()), 10_000).await;
-        assert!(is_definite(&told, ErrorCode::Version), "node {i}: {told:?}");
+        let answered = ask_node(cluster.node(i), Ask::ReleaseUnknown(unknown.clone()), 10_000).await;
+        assert!(is_definite(&answered, ErrorCode::Version), "node {i}: {answered:?}");
     }
     assert!(matches!(cluster.ask(0, complete("k", token, "x")).await.reply, Reply::Completed(_)));
 }

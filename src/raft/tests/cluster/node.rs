@@ -1,4 +1,4 @@
-//! One node: what outlives it (its disk, its clock), and one life of it.
+//! One node: what outlives it (its disk, its clock), and one process of it.
 
 use crate::clock::TestClock;
 use hapax_core::{Answer, Event, PolicyTable};
@@ -77,7 +77,7 @@ pub(crate) struct Home {
     pub(crate) observer: Arc<Counting>,
 }
 
-/// What a node is told when it starts.
+/// What a node is started with.
 #[derive(Clone)]
 pub(crate) struct Plan {
     pub(crate) name: String,
@@ -90,7 +90,7 @@ pub(crate) struct Plan {
     pub(crate) spread_leaders: bool,
 }
 
-/// One life of a node, on threads of its own.
+/// One process of a node, on threads of its own.
 pub(crate) struct TestNode {
     pub(crate) node: Arc<Node>,
     pub(crate) log: Log,
@@ -106,8 +106,8 @@ impl TestNode {
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let (storage, clock, id) = (home.storage.clone(), Arc::clone(&home.clock), home.id);
         let observer: Arc<dyn Observer> = Arc::clone(&home.observer) as Arc<dyn Observer>;
-        let life = runtime.spawn(async move { open(storage, clock, id, observer, plan, listener).await });
-        let (node, log, records, threads) = life.await.unwrap();
+        let opening = runtime.spawn(async move { open(storage, clock, id, observer, plan, listener).await });
+        let (node, log, records, threads) = opening.await.unwrap();
         Self { node, log, records, threads, runtime: Some(runtime) }
     }
 

@@ -5,7 +5,7 @@ use crate::harness::{Cluster, Setup};
 use hapax_raft::base::config::{NodeLimits, Timing};
 use hapax_raft::cluster::status::{SNAPSHOT_RECEIVED, missing_replicas};
 use hapax_raft::node::Readiness;
-use hapax_raft::shard::consensus::digests::EVERY;
+use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_wire::map::{Change, Row, SettingsUpdate};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,7 +27,7 @@ async fn only_the_damaged_replica_is_replaced_in_a_cluster_that_never_changed() 
     let wrong = (cluster.leader_of(0).unwrap() + 1) % 3;
     let node = &cluster.node(wrong).node;
     node.replicas().of(0).unwrap().state().applied.lock().state.digest ^= 1;
-    for n in 0..2 * EVERY {
+    for n in 0..2 * ENTRIES_PER_DIGEST {
         cluster.insist(0, claim(&key_in(0, 2, &format!("key-{n}")), 1, 0)).await;
     }
     let is_replaced = |row: &Row| row.next == 2 && !row.is_moving();

@@ -225,8 +225,8 @@ async fn a_leader_that_is_cut_off_never_grants_and_never_answers_a_read() {
     }
     cluster.isolate(old, false);
     let healed = Instant::now();
-    let told = answer(out).await;
-    assert!(!refusal_of(&told).definite, "its entry was out: {told:?}");
+    let answered = answer(out).await;
+    assert!(!refusal_of(&answered).definite, "its entry was out: {answered:?}");
     assert!(healed.elapsed() < Duration::from_secs(10), "told long before its deadline");
     cluster.wait_ready().await;
     match cluster.ask(old, claim("k", 6, 0)).await.reply {

@@ -144,9 +144,9 @@ async fn a_leader_that_still_counts_refuses_only_new_keys_under_a_quota() {
     cluster.start(0).await;
     cluster.wait_ready().await;
     cluster.wait("it counts", |_| gate.waiting() > 0).await;
-    let told = ask_node(cluster.node(0), claim("new", 1, 0), 5_000).await;
-    assert!(is_definite(&told, ErrorCode::Unavailable), "{told:?}");
-    assert!(refusal_of(&told).text.contains("quota"), "{told:?}");
+    let answered = ask_node(cluster.node(0), claim("new", 1, 0), 5_000).await;
+    assert!(is_definite(&answered, ErrorCode::Unavailable), "{answered:?}");
+    assert!(refusal_of(&answered).text.contains("quota"), "{answered:?}");
     assert!(matches!(cluster.ask(0, claim("done", 2, 0)).await.reply, Reply::Replayed(_)));
     assert!(matches!(cluster.ask(0, claim("held", 2, 0)).await.reply, Reply::InFlight(_)));
     assert!(matches!(cluster.ask(0, renew("held", held)).await.reply, Reply::Renewed(_)));

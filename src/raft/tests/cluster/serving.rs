@@ -121,24 +121,24 @@ async fn a_get_in_front_of_a_command_of_its_frame_sees_nothing_of_it() {
             asks.into_iter().collect::<Vec<_>>()
         };
         let answers = ask_all(cluster.node(node), keys.iter().flat_map(one_key).collect(), 30_000).await;
-        for (key, told) in keys.iter().zip(answers.chunks(5)) {
-            assert_eq!(state_of(&told[0]), (StateKind::Absent, 0), "{key}");
-            assert_eq!(state_of(&told[1]), (StateKind::Absent, 0), "{key}");
-            token_of(&told[2]);
-            assert_eq!(state_of(&told[3]), (StateKind::Claimed, 1), "{key}");
-            assert!(matches!(told[4].reply, Reply::InFlight(_)), "{key}: {:?}", told[4]);
+        for (key, answered) in keys.iter().zip(answers.chunks(5)) {
+            assert_eq!(state_of(&answered[0]), (StateKind::Absent, 0), "{key}");
+            assert_eq!(state_of(&answered[1]), (StateKind::Absent, 0), "{key}");
+            token_of(&answered[2]);
+            assert_eq!(state_of(&answered[3]), (StateKind::Claimed, 1), "{key}");
+            assert!(matches!(answered[4].reply, Reply::InFlight(_)), "{key}: {:?}", answered[4]);
         }
     }
     // While leadership is being confirmed for others, a get waits for the next time.
     let leader = cluster.node(cluster.leader_of(0).unwrap());
     for n in 0..200 {
         let key = format!("beside-{n}");
-        let (_, told) = tokio::join!(
+        let (_, answered) = tokio::join!(
             ask_all(leader, vec![get("other", 0)], 30_000),
             ask_all(leader, vec![get(&key, 0), claim(&key, 1, 0)], 30_000)
         );
-        assert_eq!(state_of(&told[0]), (StateKind::Absent, 0), "{key}");
-        token_of(&told[1]);
+        assert_eq!(state_of(&answered[0]), (StateKind::Absent, 0), "{key}");
+        token_of(&answered[1]);
     }
 }
 
@@ -251,8 +251,8 @@ async fn a_listing_ends_where_each_entry_takes_over_a_second() {
             std::thread::yield_now();
         }
     });
-    let told = ask_node(cluster.node(0), list(), 5_000).await;
-    assert!(matches!(&told.reply, Reply::Page(page) if page.rows.len() == 1), "{told:?}");
+    let answered = ask_node(cluster.node(0), list(), 5_000).await;
+    assert!(matches!(&answered.reply, Reply::Page(page) if page.rows.len() == 1), "{answered:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -294,14 +294,17 @@ async fn a_stale_read_is_labelled_so_and_never_says_that_something_was_not_seen(
     assert!(matches!(cluster.ask(leader, complete("done", token, "x")).await.reply, Reply::Completed(_)));
     cluster.check_agreement().await;
     cluster.isolate(follower, true);
-    let told = ask_node(cluster.node(follower), stale("done"), 2_000).await;
-    assert!(matches!(&told.reply, Reply::State(view) if view.state == StateKind::Completed), "{told:?}");
-    assert_eq!(told.witness.expect("it was read").basis, Basis::Stale);
+    let answered = ask_node(cluster.node(follower), stale("done"), 2_000).await;
+    assert!(
+        matches!(&answered.reply, Reply::State(view) if view.state == StateKind::Completed),
+        "{answered:?}"
+    );
+    assert_eq!(answered.witness.expect("it was read").basis, Basis::Stale);
     for key in ["running", "unknown"] {
         refusal_of(&ask_node(cluster.node(follower), stale(key), 500).await);
     }
-    let told = ask_node(cluster.node(leader), stale("done"), 2_000).await;
-    assert_eq!(told.witness.expect("it was read").basis, Basis::Read, "the leader's answer is not stale");
+    let answered = ask_node(cluster.node(leader), stale("done"), 2_000).await;
+    assert_eq!(answered.witness.expect("it was read").basis, Basis::Read, "the leader's answer is not stale");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

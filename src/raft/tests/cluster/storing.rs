@@ -10,7 +10,7 @@ use hapax_core::{Ask, Basis, Payload, Reply, StateKind};
 use hapax_raft::base::config::NodeLimits;
 use hapax_raft::base::observe::Anomaly;
 use hapax_raft::node::Readiness;
-use hapax_raft::shard::consensus::digests::EVERY;
+use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_store::disk::Disk;
 use hapax_store::records::MemoryEngine;
 use hapax_wire::status::ShardRole;
@@ -397,7 +397,7 @@ async fn check_that_no_disputed_replica_is_copied(meanwhile: fn(&Cluster)) {
         purged(&cluster, i, 0, left_at + 2 * KEPT).await;
     }
     corrupt(&cluster, 0, 1);
-    for n in 0..2 * EVERY {
+    for n in 0..2 * ENTRIES_PER_DIGEST {
         // The shard may stop in the middle.
         ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
     }

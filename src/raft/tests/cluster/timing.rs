@@ -191,8 +191,8 @@ async fn log_time_is_held_where_a_quorum_may_have_run_on_without_hearing_of_it()
     cluster.wait("one of them leads", |cluster| leads(cluster, restarted) || leads(cluster, away)).await;
     let reply = cluster.ask(restarted, claim("held", 2, 0)).await.reply;
     assert!(matches!(reply, Reply::InFlight(_)), "{reply:?}");
-    let told = [restarted, away].map(|i| cluster.homes[i].observer.has(Anomaly::JumpHeld));
-    assert!(told[0] || told[1], "it is alarmed");
+    let reported = [restarted, away].map(|i| cluster.homes[i].observer.has(Anomaly::JumpHeld));
+    assert!(reported[0] || reported[1], "it is alarmed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -154,8 +154,8 @@ async fn a_leader_that_hands_over_tells_its_waiters_so_and_nothing_was_proposed_
     let call = waiter.send(cluster.node(leader), vec![claim("k", 2, 20_000)], 30_000).remove(0).1;
     held(&cluster, leader, 1).await;
     assert_eq!(cluster.node(leader).node.hand_over(Duration::from_secs(10)).await, 0);
-    let told = answer(call).await;
-    assert!(is_definite(&told, ErrorCode::NotLeader), "{told:?}");
+    let answered = answer(call).await;
+    assert!(is_definite(&answered, ErrorCode::NotLeader), "{answered:?}");
     held(&cluster, leader, 0).await;
     let other = (leader + 1) % 3;
     assert!(matches!(cluster.ask(other, complete("k", token, "kept")).await.reply, Reply::Completed(_)));

@@ -4,13 +4,13 @@
 //! is none, and it may found one, it asks every other node of the configuration for its id and the nodes that it has met. Once
 //! all have met the same nodes (see [`meeting`]), each computes the same layout from the same names and ids, and saves it. A
 //! node that finds a layout at a peer adopts it, if it is in it. A node that is not in it has lost its disk: it must be replaced
-//! under its new id, and never takes its old place.
+//! under its new id, and never resumes its old replicas.
 //!
 //! Silence does not show that there is no cluster, so founding is a command: `hapax init`. A configuration that does not ask for
 //! that founds one after listening for a while, and [`crate::founding_record`] stops it if it turns out to be the second.
 //!
-//! Before the layout is saved, the node's first life is made durable in its log. From then on, an empty log means that
-//! the log was wiped, and the node refuses to start: it would vote again without its memory.
+//! Before the layout is saved, the node's first boot record is made durable in its log. From then on, an empty log means
+//! that the log was wiped, and the node refuses to start: it would vote again without its memory.
 
 pub mod meeting;
 mod search;
@@ -42,7 +42,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// How long a node that starts waits for the foundings of its peers, and then for their maps.
-const NEWER_MAP: Duration = Duration::from_secs(1);
+const PEER_STATE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause between two rounds of a restored node that waits.
 const RESTORED_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -122,7 +122,8 @@ pub enum FormationError {
     /// The log is empty although the cluster was formed.
     #[error(
         "the log is empty although this node was in the cluster: a part of the data directory was wiped. If the other \
-         nodes serve, wipe all of it to let this one join as a new one; otherwise keep it, and see docs/operating/backup.md"
+         nodes serve, wipe all of it to let this one join as a new one; otherwise keep it, and see \
+         docs/runbooks/lost-disk.md"
     )]
     LogWiped,
     /// There are replicas, but nothing says where they belong.
@@ -139,7 +140,7 @@ pub enum FormationError {
         /// This node.
         name: String,
     },
-    /// The cluster goes on without this node.
+    /// The cluster continues without this node.
     #[error("node {0:?} was removed from the cluster: wipe its data directory to let it join as a new one")]
     Removed(String),
     /// The same, and the cluster may have lost records that this node has.
@@ -178,7 +179,7 @@ pub type LayoutFn<'a> = &'a (dyn Fn(&[(NodeId, String)]) -> Layout + Send + Sync
 /// Reads the map, if this node is in a cluster; before anything is written to the log.
 ///
 /// # Errors
-/// [`FormationError`], if this node no longer has a place in it.
+/// [`FormationError`], if this node is no longer a member.
 pub fn recall(
     config: &NodeConfig,
     disk: &dyn Disk,
@@ -212,7 +213,7 @@ pub async fn form(
     disk: &dyn Disk,
     dir: &Path,
     recalled: Option<Map>,
-    place: LayoutFn<'_>,
+    make_layout: LayoutFn<'_>,
     progress: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Map, FormationError> {
     let mut reporter = Reporter { to: progress, last: None };
@@ -224,7 +225,7 @@ pub async fn form(
             if config.founds_by_init {
                 reporter.report(Progress::Waiting { missing: Vec::new() });
             }
-            let (entry, record) = search(peer_state, config, place, &mut reporter).await?;
+            let (entry, record) = search(peer_state, config, make_layout, &mut reporter).await?;
             record.save(disk, dir)?;
             let map = match entry {
                 Entry::Founded(layout) => {
@@ -321,7 +322,8 @@ async fn newer_map(
     let Some(before) = peer_state.founding().state().and_then(|state| state.side) else { return Ok(None) };
     let mut addrs = Vec::new();
     for (addr, answer) in
-        exchange::ask_all(peer_state, exchange::addresses(peer_state, config, Some(own)), NEWER_MAP).await
+        exchange::ask_all(peer_state, exchange::addresses(peer_state, config, Some(own)), PEER_STATE_TIMEOUT)
+            .await
     {
         let Ok(peer) = answer else { continue };
         let Some(theirs) = &peer.side else { continue };
@@ -337,7 +339,8 @@ async fn newer_map(
         }
     }
     let answers =
-        join_all(addrs.iter().map(|addr| timeout(NEWER_MAP, changed_map(peer_state, own, addr)))).await;
+        join_all(addrs.iter().map(|addr| timeout(PEER_STATE_TIMEOUT, changed_map(peer_state, own, addr))))
+            .await;
     let mut newest: Option<Map> = None;
     for (addr, answer) in addrs.into_iter().zip(answers) {
         let Ok(Some(bytes)) = answer else { continue };
@@ -355,7 +358,7 @@ async fn newer_map(
 
 /// The map of the node at `addr`, if it answers and its cluster has ever changed.
 async fn changed_map(peer_state: &PeerState, own: &Map, addr: &str) -> Option<Blob> {
-    let dialled = dial(addr, peer_state.me(), Channel::Control, NEWER_MAP).await.ok();
+    let dialled = dial(addr, peer_state.me(), Channel::Control, PEER_STATE_TIMEOUT).await.ok();
     let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
     let bytes = ask_map(&mut stream, &mut decoder).await?;
     // A node that was removed reports nothing: what it knows must not stop a cluster that was recovered without it.

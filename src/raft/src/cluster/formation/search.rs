@@ -1,4 +1,4 @@
-//! How a node without a map comes to one: it joins the cluster that it finds, or founds one.
+//! Gets a node its first map: it joins the cluster that it finds, or founds one.
 //!
 //! Contract: a node that has seen a sign of a cluster founds none. With `founds_by_init` it founds one only with exactly the
 //! nodes that `hapax init` has permitted; without it, with all nodes of its configuration, unless that has `join`.
@@ -44,7 +44,7 @@ type Missing = Vec<(String, String)>;
 pub(super) async fn search(
     peer_state: &PeerState,
     config: &NodeConfig,
-    place: LayoutFn<'_>,
+    make_layout: LayoutFn<'_>,
     reporter: &mut Reporter<'_>,
 ) -> Result<(Entry, Record), FormationError> {
     let mut founders = Founders::new(config);
@@ -76,7 +76,7 @@ pub(super) async fn search(
             if !may_have_missed_a_cluster(peer_state, config, &addrs) {
                 let record =
                     Record::founded(nodes.iter().map(|(id, _)| *id), peer_state.env().clock.wall_ms());
-                return Ok((Entry::Founded(place(&nodes)), record));
+                return Ok((Entry::Founded(make_layout(&nodes)), record));
             }
             missing.push(("a cluster".to_owned(), "one of its nodes has dialled this one".to_owned()));
         }
@@ -127,7 +127,7 @@ fn check_own_name(config: &NodeConfig, answered: &[(String, NodeState)]) -> Resu
     }
 }
 
-/// Enters the cluster of one of these peers. If there are rivals, it tries only the one that will go on.
+/// Enters the cluster of one of these peers. If there are rivals, it tries only the one that will continue.
 async fn enter_best(
     peer_state: &PeerState,
     config: &NodeConfig,

@@ -1,4 +1,4 @@
-//! Says what would go wrong with this node's configuration on an empty disk. Pure.
+//! Reports what would go wrong with this node's configuration on an empty disk. Pure.
 
 use crate::base::config::NodeConfig;
 use hapax_wire::map::{Map, MapNode, Standing};

@@ -118,8 +118,8 @@ pub(crate) async fn roster(peer_state: &PeerState, addr: &str) -> Result<Option<
 async fn ask(peer_state: &PeerState, addr: &str, within: Duration) -> Result<NodeState, String> {
     let (mut connection, welcome) = connect(peer_state, addr, within).await?;
     let own = state(peer_state).ok_or(OPENING)?;
-    // A node that is held at an earlier version knows the request. One that runs that version logs a warning, which the
-    // nodes of its own cluster spare it during an upgrade, unless they have something to tell.
+    // A node that is pinned to an earlier version knows the request. One that runs that version logs a warning, which the
+    // nodes of its own cluster spare it during an upgrade, unless they have something to report.
     let is_spared = |side: &Side| {
         welcome.version < VERSION_OF_FOUNDINGS
             && peer_state.me().versions.max >= VERSION_OF_FOUNDINGS

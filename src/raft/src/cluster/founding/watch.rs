@@ -1,4 +1,4 @@
-//! Goes on comparing foundings while the node runs, and saves what it learns.
+//! Keeps comparing foundings while the node runs, and saves what it learns.
 //!
 //! Contract: each second a node asks every address that it knows of and at which no node of its cluster is connected, and one
 //! node of its cluster. It asks all of them when its record has changed.

@@ -104,7 +104,7 @@ impl<'a> Draft<'a> {
     }
 
     /// The rows without a move, whether under way or planned.
-    pub(super) fn settled_rows(&self) -> Vec<&'a Row> {
+    pub(super) fn rows_without_move(&self) -> Vec<&'a Row> {
         self.map.rows.iter().filter(|row| !row.is_moving() && !self.moved.contains(&row.shard)).collect()
     }
 
@@ -120,25 +120,25 @@ impl<'a> Draft<'a> {
 
     /// The nodes for a replica that replaces `from`, beside `new` ones: those in the zones with the fewest replicas of the
     /// shard, the least loaded first.
-    pub(super) fn places(&self, row: &Row, from: Option<ReplicaId>, new: &[NodeId]) -> Vec<NodeId> {
+    pub(super) fn targets(&self, row: &Row, from: Option<ReplicaId>, new: &[NodeId]) -> Vec<NodeId> {
         let has_space = row.members.len() + new.len() < hapax_wire::limits::REPLICAS;
-        let mut places = self.usable();
-        places.retain(|node| has_space && row.members_on(*node) == 0 && !new.contains(node));
+        let mut targets = self.usable();
+        targets.retain(|node| has_space && row.members_on(*node) == 0 && !new.contains(node));
         let crowd =
             |node: &NodeId| self.in_zone(row, from, *node) + self.share_zone(new.iter().copied(), *node);
-        let least = places.iter().map(crowd).min();
-        places.retain(|node| Some(crowd(node)) == least);
+        let least = targets.iter().map(crowd).min();
+        targets.retain(|node| Some(crowd(node)) == least);
         // Each shard breaks ties differently, so that the same nodes do not always share their shards.
         let tie = |node: &NodeId| crc32c::crc32c_append(row.shard, &node.as_u64().to_le_bytes());
-        places.sort_by_cached_key(|node| (self.load(*node), tie(node)));
-        places
+        targets.sort_by_cached_key(|node| (self.load(*node), tie(node)));
+        targets
     }
 
-    /// One of the least loaded places, if it can receive now. On any other the replica would have to move again.
-    pub(super) fn best_place(&self, row: &Row, from: Option<ReplicaId>, new: &[NodeId]) -> Option<NodeId> {
-        let places = self.places(row, from, new);
-        let least = self.load(*places.first()?);
-        places.into_iter().find(|node| self.load(*node) == least && self.can_receive(*node))
+    /// One of the least loaded targets, if it can receive now. On any other the replica would have to move again.
+    pub(super) fn best_target(&self, row: &Row, from: Option<ReplicaId>, new: &[NodeId]) -> Option<NodeId> {
+        let targets = self.targets(row, from, new);
+        let least = self.load(*targets.first()?);
+        targets.into_iter().find(|node| self.load(*node) == least && self.can_receive(*node))
     }
 
     pub(super) fn exchange(&mut self, row: &Row, from: Option<ReplicaId>, to: Option<NodeId>) {

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Chains of leader changes in one edit. Each change interrupts its shard for an election.
-const LEADER_CHAINS: usize = 32;
+const LEADER_CHAINS_MAX: usize = 32;
 
 /// One exchange of a chain.
 #[derive(Clone, Copy)]
@@ -35,7 +35,7 @@ type Shares<'a> = BTreeMap<NodeId, Share<'a>>;
 pub(super) fn replicas(draft: &mut Draft<'_>) {
     let share = |node| (node, Share { load: draft.load(node), offers: Vec::new() });
     let mut shares: Shares<'_> = draft.usable().into_iter().map(share).collect();
-    for row in draft.settled_rows() {
+    for row in draft.rows_without_move() {
         for replica in stays(row) {
             shares.entry(replica.node()).and_modify(|share| share.offers.push((row, replica)));
         }
@@ -57,7 +57,7 @@ pub(super) fn replicas(draft: &mut Draft<'_>) {
 /// Changes preferred leaders towards even numbers. The meta shard has little work, and does not count.
 pub(super) fn leaders(draft: &mut Draft<'_>) {
     let mut shares: Shares<'_> = draft.usable().into_iter().map(|node| (node, Share::default())).collect();
-    for row in draft.settled_rows().into_iter().filter(|row| row.shard != META_SHARD) {
+    for row in draft.rows_without_move().into_iter().filter(|row| row.shard != META_SHARD) {
         if let Some(leader) = stays(row).next()
             && let Some(share) = shares.get_mut(&leader.node())
         {
@@ -66,7 +66,7 @@ pub(super) fn leaders(draft: &mut Draft<'_>) {
         }
     }
     let is_allowed = |link: &Link<'_>| stays(link.row).any(|it| it.node() == link.to);
-    for _ in 0..LEADER_CHAINS {
+    for _ in 0..LEADER_CHAINS_MAX {
         let Some(chain) = next_chain(&shares, is_allowed, |_| true) else { return };
         for link in chain {
             pass_on(&mut shares, link);

@@ -1,4 +1,4 @@
-//! Which changes the map needs: replicas of lost nodes get a new place, drained nodes are emptied, and the others share the
+//! Which changes the map needs: replicas of lost nodes get a new node, drained nodes are emptied, and the others share the
 //! work evenly.
 //!
 //! Contract: [`plan`] and [`repairs`] are pure. They return the changes of one edit, the most urgent first, and none once there
@@ -19,7 +19,7 @@ use hapax_wire::map::{Change, Map, MapNode, Row, Standing};
 use std::collections::BTreeMap;
 
 /// The minimum interval between two repairs of a shard, ms. Damage that returns sooner needs an operator.
-const REPAIR_EVERY_MS: u64 = 3_600_000;
+const REPAIR_INTERVAL_MS: u64 = 3_600_000;
 
 /// The changes that the map needs now.
 #[must_use]
@@ -54,7 +54,7 @@ pub fn repairs(map: &Map, seen: &Seen, damaged: &BTreeMap<u32, ReplicaId>, now_m
     let mut draft = Draft::new(map, seen);
     for (&shard, &replica) in damaged {
         let Some(row) = map.row(shard).filter(|row| may_repair(map, row, replica, now_ms)) else { continue };
-        // A replica that is still arriving passes its place on: it would never free it.
+        // A replica that is still arriving passes its slot on: it would never free it.
         if draft.can_receive(replica.node()) || row.arriving().any(|it| it == replica) {
             draft.add(
                 row,
@@ -76,7 +76,7 @@ pub fn may_repair(map: &Map, row: &Row, replica: ReplicaId, now_ms: u64) -> bool
         && staying.contains(&replica)
         && row.members_on(replica.node()) == 1
         && map.node(replica.node()).is_some_and(|node| node.standing == Standing::Serves)
-        && row.repaired_ms.is_none_or(|at| now_ms.abs_diff(at) >= REPAIR_EVERY_MS)
+        && row.repaired_ms.is_none_or(|at| now_ms.abs_diff(at) >= REPAIR_INTERVAL_MS)
 }
 
 /// Whether a node is being removed, or is lost and has come back with a new disk.
@@ -98,10 +98,10 @@ fn replace_lost(draft: &mut Draft<'_>) {
     for row in map.rows.iter().rev() {
         let lost = stays(row).filter(|replica| gone.iter().any(|node| node.id == replica.node()));
         let Some(from) = lost.max_by_key(|replica| replica.incarnation()) else { continue };
-        let places = draft.places(row, Some(from), &[]);
-        if places.is_empty() {
+        let targets = draft.targets(row, Some(from), &[]);
+        if targets.is_empty() {
             take_back(draft, row, from);
-        } else if let Some(to) = places.into_iter().find(|node| draft.can_receive(*node)) {
+        } else if let Some(to) = targets.into_iter().find(|node| draft.can_receive(*node)) {
             draft.exchange(row, Some(from), Some(to));
             keep_planner(draft, row, from);
         }
@@ -119,7 +119,7 @@ fn keep_planner(draft: &mut Draft<'_>, row: &Row, lost: ReplicaId) {
     }
 }
 
-/// Keeps a replica that was leaving, in place of a lost one for which there is no other node.
+/// Keeps a replica that was leaving, instead of a lost one for which there is no other node.
 fn take_back(draft: &mut Draft<'_>, row: &Row, lost: ReplicaId) {
     let mut leaving = row.members.iter().filter(|member| !member.stays).map(|member| member.replica);
     if let Some(replica) = leaving.find(|it| draft.is_usable(it.node()) && row.members_on(it.node()) == 1) {
@@ -132,11 +132,11 @@ fn take_back(draft: &mut Draft<'_>, row: &Row, lost: ReplicaId) {
 fn drain(draft: &mut Draft<'_>) {
     let map = draft.map;
     let drains = |node: NodeId| map.node(node).is_some_and(|node| node.standing != Standing::Serves);
-    for row in draft.settled_rows() {
+    for row in draft.rows_without_move() {
         let Some(from) = stays(row).find(|it| drains(it.node()) && draft.can_give(it.node())) else {
             continue;
         };
-        if let Some(to) = draft.best_place(row, Some(from), &[]) {
+        if let Some(to) = draft.best_target(row, Some(from), &[]) {
             draft.exchange(row, Some(from), Some(to));
         }
     }
@@ -146,7 +146,7 @@ fn drain(draft: &mut Draft<'_>) {
 fn replicate(draft: &mut Draft<'_>) {
     let settings = draft.map.settings;
     let possible = settings.replicas_with(draft.usable().len());
-    for row in draft.settled_rows().into_iter().rev() {
+    for row in draft.rows_without_move().into_iter().rev() {
         let count = stays(row).count();
         if count > usize::from(settings.replication) {
             let worst = stays(row).max_by_key(|it| {
@@ -165,7 +165,7 @@ fn replicate(draft: &mut Draft<'_>) {
         // All new replicas at once: a shard with two stops when either is lost.
         let mut new = Vec::new();
         while count + new.len() < possible
-            && let Some(to) = draft.best_place(row, None, &new)
+            && let Some(to) = draft.best_target(row, None, &new)
         {
             new.push(to);
         }
@@ -187,11 +187,11 @@ fn may_even_out(draft: &Draft<'_>) -> bool {
 
 /// Moves a replica that shares its zone to a zone with fewer replicas of the shard.
 fn spread_zones(draft: &mut Draft<'_>) {
-    for row in draft.settled_rows() {
+    for row in draft.rows_without_move() {
         let shares = |it: ReplicaId| draft.in_zone(row, Some(it), it.node());
         let crowded = stays(row).filter(|it| shares(*it) > 0 && draft.can_give(it.node()));
         let Some(from) = crowded.max_by_key(|it| (shares(*it), draft.load(it.node()))) else { continue };
-        let to = draft.best_place(row, Some(from), &[]);
+        let to = draft.best_target(row, Some(from), &[]);
         if let Some(to) = to.filter(|to| draft.in_zone(row, Some(from), *to) < shares(from)) {
             draft.exchange(row, Some(from), Some(to));
         }

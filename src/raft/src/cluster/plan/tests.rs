@@ -1,7 +1,7 @@
 //! Properties of plans over random clusters, whose moves take random times; and single cases.
 
 use super::draft::stays;
-use super::{REPAIR_EVERY_MS, Seen, plan, repairs};
+use super::{REPAIR_INTERVAL_MS, Seen, plan, repairs};
 use crate::cluster::tests::{founded, id, join};
 use hapax_core::META_SHARD;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -15,7 +15,7 @@ struct Model {
     random: u64,
 }
 
-/// The work that settling took.
+/// The work that converging took.
 #[derive(Debug, Default)]
 struct Work {
     rounds: usize,
@@ -65,7 +65,7 @@ impl Model {
         changes
     }
 
-    fn settle(&mut self, slowness: u64) -> Work {
+    fn converge(&mut self, slowness: u64) -> Work {
         let mut work = Work::default();
         loop {
             let was_moving = self.map.rows.iter().any(Row::is_moving);
@@ -75,7 +75,7 @@ impl Model {
             }
             work.rounds += 1;
             work.moves += changes.iter().filter(|it| matches!(it, Change::Move { .. })).count();
-            assert!(work.rounds < 5_000, "it does not settle: {changes:?}");
+            assert!(work.rounds < 5_000, "it does not converge: {changes:?}");
         }
     }
 
@@ -146,7 +146,7 @@ fn random_clusters_settle_evenly_within_the_limits() {
             1 => model.make(&[set(|it| it.replication = Some(1))]),
             _ => model.lose(id((first + 1) % (nodes + 2) + 1)),
         }
-        model.settle(2);
+        model.converge(2);
         model.check(&case);
         assert!(model.map.node(id(first + 1)).is_none(), "{case}");
     }
@@ -156,9 +156,9 @@ fn random_clusters_settle_evenly_within_the_limits() {
 fn a_node_that_joins_a_large_cluster_always_receives_as_much_as_it_may() {
     let mut model = Model::of(founded(29, 1024, 3));
     model.make(&[join(1, "")]);
-    model.settle(1);
+    model.converge(1);
     model.make(&[join(30, "")]);
-    let work = model.settle(1);
+    let work = model.converge(1);
     model.check("30 nodes");
     let share = 1025 * 3 / 30;
     assert!(work.moves == share && work.rounds <= share / 2 + 3, "{work:?}");
@@ -175,20 +175,20 @@ fn a_slow_move_does_not_delay_the_others() {
 fn single_replicas_stay_together_and_gain_copies_within_the_limit() {
     let mut model = Model::of(founded(1, 16, 1));
     model.make(&[join(2, "")]);
-    assert_eq!(model.settle(1).moves, 0);
+    assert_eq!(model.converge(1).moves, 0);
     model.make(&[join(3, "")]);
     model.make(&plan(&model.map, &model.seen));
     assert_eq!(plan(&model.map, &model.seen), [], "two replicas are on their way to each node");
-    model.settle(2);
+    model.converge(2);
     model.check("three nodes");
 }
 
 #[test]
 fn the_first_map_is_repaired_but_not_evened_out() {
     let mut model = Model::of(founded(5, 1, 3));
-    assert_eq!(model.settle(1).rounds, 0);
+    assert_eq!(model.converge(1).rounds, 0);
     model.lose(id(1));
-    model.settle(1);
+    model.converge(1);
     model.check("one is lost");
 }
 
@@ -197,7 +197,7 @@ fn the_configured_zones_of_founders_count() {
     let mut model = Model::of(founded(4, 8, 3));
     model.seen.zones = (1..).map(id).zip(["a", "b", "c", "c"].map(str::to_owned)).collect();
     model.make(&[set(|it| it.moves = Some(3))]);
-    model.settle(1);
+    model.converge(1);
     assert!(model.map.rows.iter().all(|row| row.members_on(id(3)) + row.members_on(id(4)) == 1));
 }
 
@@ -207,7 +207,7 @@ fn a_move_to_a_lost_node_is_taken_back_if_there_is_no_other() {
     model.make(&[join(4, "")]);
     model.make(&plan(&model.map, &model.seen));
     model.lose(id(4));
-    model.settle(1);
+    model.converge(1);
     model.check("the new node is lost");
 }
 
@@ -216,7 +216,7 @@ fn a_removed_node_is_replaced_however_many_are_lost() {
     let mut model = Model::of(founded(7, 14, 3));
     [1, 3, 5].into_iter().for_each(|number| model.lose(id(number)));
     model.make(&[Change::Stand { id: id(1), standing: Standing::Leaves }]);
-    assert_eq!(model.map.replicas_on(id(1)).count(), model.settle(1).moves);
+    assert_eq!(model.map.replicas_on(id(1)).count(), model.converge(1).moves);
     assert!(model.map.node(id(1)).is_none());
 }
 
@@ -225,10 +225,10 @@ fn a_shard_is_repaired_once_an_hour() {
     let mut model = Model::of(founded(3, 4, 3));
     let damaged = |shard, incarnation| BTreeMap::from([(shard, id(2).replica(incarnation))]);
     model.make(&repairs(&model.map, &model.seen, &damaged(1, 0), 5));
-    model.settle(1);
+    model.converge(1);
     let count = |damaged, now_ms| repairs(&model.map, &model.seen, &damaged, now_ms).len();
-    assert_eq!(count(damaged(1, 1), REPAIR_EVERY_MS + 4), 0);
-    assert_eq!(count(damaged(1, 1), REPAIR_EVERY_MS + 5), 1);
+    assert_eq!(count(damaged(1, 1), REPAIR_INTERVAL_MS + 4), 0);
+    assert_eq!(count(damaged(1, 1), REPAIR_INTERVAL_MS + 5), 1);
     assert_eq!(count((0..4).map(|shard| (shard, id(3).replica(0))).collect(), 6), 2, "others, two at a time");
 }
 

@@ -9,7 +9,7 @@ use openraft::raft::{AppendEntriesResponse, StreamAppendError, StreamAppendResul
 
 /// Entries smaller than this are copied out of the read buffer, so that the log's cache does not
 /// keep a whole buffer alive for a few bytes.
-const COPY_BELOW: usize = 64 << 10;
+const COPY_BELOW_BYTES: usize = 64 << 10;
 
 /// A vote, for the wire.
 #[must_use]
@@ -50,7 +50,7 @@ pub fn wire_entry(entry: &Entry) -> WireEntry {
 /// When its payload does not decode.
 pub fn raft_entry(entry: WireEntry) -> Result<Entry, codec::PayloadError> {
     let shared = entry.payload.into_bytes();
-    let payload = if shared.len() < COPY_BELOW { Bytes::copy_from_slice(&shared) } else { shared };
+    let payload = if shared.len() < COPY_BELOW_BYTES { Bytes::copy_from_slice(&shared) } else { shared };
     from_stored(LogEntry { term: entry.term, index: entry.index, payload })
 }
 

@@ -1,17 +1,17 @@
 //! The rolling digests that a replica remembers, and how it judges those of its peers.
 //!
 //! Replicas that applied the same entry have the same digest, or one of them is wrong. Each remembers its digest at
-//! every [`EVERY`]th index and asks the others for theirs at some of these. A replica that differs from a majority
-//! stops; if there is no majority at all, every replica stops. A difference that replicas which have not answered could
-//! still decide is not judged at once: see [`crate::shard::tasks::compare_digests`].
+//! every multiple of [`ENTRIES_PER_DIGEST`] and asks the others for theirs at some of these. A replica that differs from a
+//! majority stops; if there is no majority at all, every replica stops. A difference that replicas which have not answered
+//! could still decide is not judged at once: see [`crate::shard::tasks::compare_digests`].
 
 use hapax_wire::limits::DIGESTS;
 use std::collections::VecDeque;
 
 /// Digests are remembered at multiples of this index.
-pub const EVERY: u64 = 64;
+pub const ENTRIES_PER_DIGEST: u64 = 64;
 /// Number of digests remembered.
-const REMEMBERED: usize = 256;
+const REMEMBERED_DIGESTS_MAX: usize = 256;
 
 /// A rolling digest.
 pub type Digest = [u8; 16];
@@ -25,10 +25,10 @@ pub struct DigestRing {
 impl DigestRing {
     /// Adds the digest after the entry at `index`, if it is one to remember.
     pub fn note(&mut self, index: u64, digest: Digest) {
-        if !index.is_multiple_of(EVERY) {
+        if !index.is_multiple_of(ENTRIES_PER_DIGEST) {
             return;
         }
-        if self.points.len() == REMEMBERED {
+        if self.points.len() == REMEMBERED_DIGESTS_MAX {
             self.points.pop_front();
         }
         self.points.push_back((index, digest));
@@ -42,13 +42,13 @@ impl DigestRing {
     /// The digest at `index`, if it is remembered.
     #[must_use]
     pub fn at(&self, index: u64) -> Option<Digest> {
-        let place = self.points.binary_search_by_key(&index, |(index, _)| *index).ok()?;
-        self.points.get(place).map(|(_, digest)| *digest)
+        let position = self.points.binary_search_by_key(&index, |(index, _)| *index).ok()?;
+        self.points.get(position).map(|(_, digest)| *digest)
     }
 
     /// Digests to compare: the newest few, and some spread over the rest for peers that lag.
     #[must_use]
-    pub fn places(&self) -> Vec<(u64, Digest)> {
+    pub fn samples(&self) -> Vec<(u64, Digest)> {
         let newest = self.points.len().saturating_sub(DIGESTS / 2);
         let step = newest.div_ceil(DIGESTS / 2).max(1);
         let older = self.points.iter().take(newest).step_by(step);
@@ -130,13 +130,13 @@ mod tests {
         for index in 0..=100_000 {
             ring.note(index, [u8::try_from(index % 251).unwrap(); 16]);
         }
-        let newest = 100_000 / EVERY * EVERY;
+        let newest = 100_000 / ENTRIES_PER_DIGEST * ENTRIES_PER_DIGEST;
         assert_eq!(ring.at(newest), Some([u8::try_from(newest % 251).unwrap(); 16]));
         assert_eq!(ring.at(newest - 1), None);
-        assert_eq!(ring.at(newest - 256 * EVERY), None);
-        let places = ring.places();
-        assert!(places.len() <= DIGESTS, "{}", places.len());
-        assert_eq!(places.last().map(|(index, _)| *index), Some(newest));
-        assert!(places.first().is_some_and(|(index, _)| *index <= newest - 200 * EVERY));
+        assert_eq!(ring.at(newest - 256 * ENTRIES_PER_DIGEST), None);
+        let samples = ring.samples();
+        assert!(samples.len() <= DIGESTS, "{}", samples.len());
+        assert_eq!(samples.last().map(|(index, _)| *index), Some(newest));
+        assert!(samples.first().is_some_and(|(index, _)| *index <= newest - 200 * ENTRIES_PER_DIGEST));
     }
 }

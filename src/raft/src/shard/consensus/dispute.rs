@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a dispute lasts after the difference was last seen.
-const LASTS: Duration = Duration::from_secs(10);
+const DISPUTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The reason given for a refused snapshot.
 pub const DISPUTED: &str = "its digest differs from another replica's, and no majority has decided";
@@ -30,7 +30,7 @@ impl Dispute {
     }
 
     /// Ends the dispute: a majority has this replica's digest.
-    pub fn settle(&self) {
+    pub fn end(&self) {
         *self.seen.lock() = None;
     }
 
@@ -47,7 +47,7 @@ impl Dispute {
     /// Whether the replica must not be copied.
     #[must_use]
     pub fn is_open(&self, now: Instant) -> bool {
-        self.seen.lock().is_some_and(|seen| now - seen < LASTS)
+        self.seen.lock().is_some_and(|seen| now - seen < DISPUTE_TIMEOUT)
     }
 }
 
@@ -60,8 +60,8 @@ mod tests {
         let (dispute, now) = (Dispute::default(), Instant::now());
         assert!(!dispute.is_open(now));
         dispute.note(now);
-        assert!(dispute.is_open(now + LASTS / 2) && !dispute.is_open(now + LASTS));
-        dispute.settle();
+        assert!(dispute.is_open(now + DISPUTE_TIMEOUT / 2) && !dispute.is_open(now + DISPUTE_TIMEOUT));
+        dispute.end();
         assert!(!dispute.is_open(now));
     }
 }

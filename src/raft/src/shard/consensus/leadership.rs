@@ -35,7 +35,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// Timeout of a round.
-const ROUND: Duration = Duration::from_millis(500);
+const ROUND_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The reason why leadership was not confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Leadership {
         if !self.follows(me, term) {
             return Err(Unconfirmed::Replaced);
         }
-        timeout(ROUND, self.ask_voters(me, term)).await.unwrap_or(Err(Unconfirmed::NoQuorum))?;
+        timeout(ROUND_TIMEOUT, self.ask_voters(me, term)).await.unwrap_or(Err(Unconfirmed::NoQuorum))?;
         let mut last = self.last.lock();
         *last = (*last).max(Some((term, began)));
         Ok(())

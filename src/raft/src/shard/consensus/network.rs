@@ -7,7 +7,7 @@ use crate::base::types::{Types, Vote};
 use crate::shard::consensus::convert::{ballot, to_log_id, to_position, vote, wire_entry};
 use crate::shard::consensus::dispute::{DISPUTED, Dispute};
 use crate::shard::consensus::pipeline::{Transport, pipeline};
-use crate::shard::consensus::retained_log::HeldLog;
+use crate::shard::consensus::retained_log::RetainedLog;
 use crate::shard::consensus::snapshot::SnapshotData;
 use crate::shard::consensus::snapshot_out::{self, ReplyTimeout, SnapshotError};
 use crate::transport::link::PeerLink;
@@ -41,13 +41,13 @@ pub struct NetworkFactory {
     links: Arc<Links>,
     timing: crate::base::config::Timing,
     damaged: StopFlag,
-    held: Arc<HeldLog>,
+    retained_log: Arc<RetainedLog>,
     dispute: Arc<Dispute>,
 }
 
 impl NetworkFactory {
     /// For the group of `shard`, in which this node has the replica `me`. `damaged` is raised when a snapshot cannot be
-    /// read here: every further one would fail at the same row, and its follower would stay behind. `held` keeps the
+    /// read here: every further one would fail at the same row, and its follower would stay behind. `retained_log` keeps the
     /// log that followers need after their snapshots. No snapshot is sent while `dispute` is open.
     #[must_use]
     pub fn new(
@@ -56,10 +56,10 @@ impl NetworkFactory {
         links: Arc<Links>,
         timing: crate::base::config::Timing,
         damaged: StopFlag,
-        held: Arc<HeldLog>,
+        retained_log: Arc<RetainedLog>,
         dispute: Arc<Dispute>,
     ) -> Self {
-        Self { shard, me, links, timing, damaged, held, dispute }
+        Self { shard, me, links, timing, damaged, retained_log, dispute }
     }
 
     fn client(&self, target: u64, heartbeat: bool) -> Network {
@@ -294,7 +294,7 @@ impl RaftNetworkV2<Types> for Network {
             transfers: Arc::clone(self.group.links.transfers()),
         };
         let last = snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index);
-        let sending = self.group.held.sending(self.target.as_u64(), last);
+        let sending = self.group.retained_log.sending(self.target.as_u64(), last);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             result = snapshot_out::send(&route, &leader, snapshot) => {

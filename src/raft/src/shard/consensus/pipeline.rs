@@ -19,11 +19,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum number of appends in flight to one follower of one group.
-const WINDOW: usize = 32;
+const APPENDS_IN_FLIGHT_MAX: usize = 32;
 
 /// How long a commit notice waits for entries to go with. The followers of an idle group lag by that, which is less
 /// than the time until the next heartbeat.
-const NOTICE_DELAY: Duration = Duration::from_millis(20);
+const NOTICE_DELAY_MAX: Duration = Duration::from_millis(20);
 
 /// Sends requests to the follower and receives their replies.
 pub(super) trait Transport: Sync {
@@ -91,7 +91,7 @@ where
             if self.done || !has_more {
                 return None;
             }
-            let may_send = self.input.is_some() && self.in_flight.len() < WINDOW;
+            let may_send = self.input.is_some() && self.in_flight.len() < APPENDS_IN_FLIGHT_MAX;
             let until = self.notice.as_ref().map(|notice| notice.until);
             let front = self.in_flight.front_mut();
             let failed = tokio::select! {
@@ -121,7 +121,7 @@ impl<W: Transport, S> Pipeline<'_, W, S> {
         };
         if request.entries.is_empty() {
             let until =
-                self.notice.as_ref().map_or_else(|| Instant::now() + NOTICE_DELAY, |notice| notice.until);
+                self.notice.as_ref().map_or_else(|| Instant::now() + NOTICE_DELAY_MAX, |notice| notice.until);
             self.notice = Some(Notice { request, until });
             return Ok(());
         }

@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 /// Timeout for writing one chunk.
-const CHUNK: Duration = Duration::from_secs(30);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The request number: there is one snapshot at a time on a connection.
 const RPC: u64 = 1;
 /// The format of the content: the record store's chunks, version 1.
@@ -227,7 +227,7 @@ async fn write_frame<W: AsyncWrite + Unpin>(
     let mut out = BytesMut::new();
     let frame = PeerFrame { rpc, body: body.into() };
     frame.put(&mut out).map_err(|fault| io::Error::other(fault.to_string()))?;
-    timeout(CHUNK, write_out(write, &out)).await.map_err(|_| SnapshotError::Timeout)??;
+    timeout(CHUNK_TIMEOUT, write_out(write, &out)).await.map_err(|_| SnapshotError::Timeout)??;
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use crate::log_time::stamp::ShardClock;
 use crate::shard::consensus::appends::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
-use crate::shard::consensus::retained_log::HeldLog;
+use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::prevented::{CountedPairs, Event, event};
 use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, State, Verb};
 use hapax_host::env::Env;
@@ -78,7 +78,7 @@ pub struct ReplicaState {
     /// Held while a received snapshot is being installed.
     pub installing: tokio::sync::Mutex<()>,
     /// The log that followers need after their snapshots.
-    pub held: Arc<HeldLog>,
+    pub retained_log: Arc<RetainedLog>,
     /// Raised when the peers' digests show that this replica is or may be wrong: it must stop.
     pub differs: StopFlag,
     /// Open while it is undecided whether this replica is wrong: it must give no snapshot.

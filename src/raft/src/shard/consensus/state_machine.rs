@@ -30,8 +30,8 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-/// Interval between checks of an engine that is far behind.
-const GLUTTED: Duration = Duration::from_millis(5);
+/// Interval between checks of a backlogged record store.
+const BACKLOG_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// One group's consensus.
 pub type RaftGroup = openraft::Raft<Types, StateMachine>;
@@ -57,7 +57,7 @@ impl StateMachine {
             if self.shard.applied.lock().is_retired {
                 return Err(io::Error::other("the replica has stopped"));
             }
-            sleep(GLUTTED).await;
+            sleep(BACKLOG_CHECK_INTERVAL).await;
         }
         Ok(())
     }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long nothing is written, although something waits, before the disk counts as stalled.
-const STALL: Duration = Duration::from_secs(2);
+const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the disk must be healthy before it is trusted again.
-const RECOVERY: Duration = Duration::from_secs(3);
+const HEALTHY_TIME_MIN: Duration = Duration::from_secs(3);
 /// The same after a shortage: longer than the record store collects a batch, with which the space that it needs rises and falls.
-const RECOVERY_FROM_SHORT: Duration = Duration::from_secs(5);
+const HEALTHY_AFTER_SHORTAGE_MIN: Duration = Duration::from_secs(5);
 
 /// The state of the disk, by what it allows this node to do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -84,14 +84,14 @@ impl DiskWatch {
         self.writes = reading.writes;
         let found = if reading.waits_for_room {
             Disk::Full
-        } else if now - self.progress_at >= STALL || reading.writes_file_for >= STALL {
+        } else if now - self.progress_at >= STALL_TIMEOUT || reading.writes_file_for >= STALL_TIMEOUT {
             Disk::Stalled
         } else if reading.is_short {
             Disk::Short
         } else {
             Disk::Writes
         };
-        let recovery = if self.disk == Disk::Short { RECOVERY_FROM_SHORT } else { RECOVERY };
+        let recovery = if self.disk == Disk::Short { HEALTHY_AFTER_SHORTAGE_MIN } else { HEALTHY_TIME_MIN };
         if found != Disk::Writes {
             (self.disk, self.trouble_at) = (found, now);
         } else if now - self.trouble_at >= recovery {

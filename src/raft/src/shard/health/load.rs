@@ -12,16 +12,18 @@ const BUSY_CALLS: usize = 256;
 /// A busy node stays so until it has fewer calls than this. It then leads only its share of the shards, and a seventh of
 /// [`BUSY_CALLS`] must still count.
 const CALM_CALLS: usize = 32;
-const BUSY_AFTER: Duration = Duration::from_secs(2);
-const CALM_AFTER: Duration = Duration::from_secs(60);
+/// How long the readings must agree before a node counts as busy, and as calm again.
+const BUSY_TIME_MIN: Duration = Duration::from_secs(2);
+const CALM_TIME_MIN: Duration = Duration::from_secs(60);
 
 /// The mean duration from which syncs are slow. Spinning disks and network volumes take a tenth of it.
-const SLOW_SYNC: Duration = Duration::from_millis(100);
-const SLOW_AFTER: Duration = Duration::from_secs(5);
-const FAST_AFTER: Duration = Duration::from_secs(30);
+const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
+/// How long the readings must agree before syncs count as slow, and as fast again.
+const SLOW_TIME_MIN: Duration = Duration::from_secs(5);
+const FAST_TIME_MIN: Duration = Duration::from_secs(30);
 
 /// No state changes on fewer readings, however far apart they are.
-const READINGS: u32 = 3;
+const READINGS_MIN: u32 = 3;
 
 /// One reading of the node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,11 +49,11 @@ impl LoadWatch {
     pub fn read(&mut self, reading: Reading, now: Instant) {
         let before = std::mem::replace(&mut self.last, reading);
         let limit = if self.busy.value { CALM_CALLS } else { BUSY_CALLS };
-        self.busy.read(reading.calls >= limit, now, BUSY_AFTER, CALM_AFTER);
+        self.busy.read(reading.calls >= limit, now, BUSY_TIME_MIN, CALM_TIME_MIN);
         // An idle disk proves nothing either way.
         let spent_ns = reading.sync_total_ns.saturating_sub(before.sync_total_ns);
         if let Some(mean_ns) = spent_ns.checked_div(reading.syncs.saturating_sub(before.syncs)) {
-            self.slow.read(Duration::from_nanos(mean_ns) >= SLOW_SYNC, now, SLOW_AFTER, FAST_AFTER);
+            self.slow.read(Duration::from_nanos(mean_ns) >= SLOW_SYNC_MIN, now, SLOW_TIME_MIN, FAST_TIME_MIN);
         }
     }
 
@@ -81,7 +83,7 @@ impl Debounced {
         let delay = if found { set_after } else { clear_after };
         let (since, readings) = self.contradicted.get_or_insert((now, 0));
         *readings += 1;
-        if found == self.value || (now - *since >= delay && *readings >= READINGS) {
+        if found == self.value || (now - *since >= delay && *readings >= READINGS_MIN) {
             *self = Self { value: found, contradicted: None };
         }
     }

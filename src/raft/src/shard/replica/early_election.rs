@@ -21,9 +21,9 @@ use tokio::time::sleep;
 
 /// Added to the lease so that it has expired on every follower: the leader's last message reached them all within this
 /// time.
-const MARGIN: Duration = Duration::from_millis(20);
+const LEASE_SKEW_MAX: Duration = Duration::from_millis(20);
 /// Time between the turns of two followers: for a vote, which is synced, and the news of it.
-const TURN: Duration = Duration::from_millis(60);
+const TURN_INTERVAL: Duration = Duration::from_millis(60);
 
 /// Follows the group's leaders until `stop`.
 pub async fn watch(
@@ -63,7 +63,7 @@ pub async fn watch(
         }
         let order = context.map.row(placement.shard).map(|row| Voters::of(&raft).by_preference(&row));
         let order = order.unwrap_or_default();
-        let pause = lease + MARGIN + TURN * turn(&order, placement.replica, leader);
+        let pause = lease + LEASE_SKEW_MAX + TURN_INTERVAL * turn(&order, placement.replica, leader);
         tokio::select! {
             () = sleep(pause) => {}
             () = stop.wait() => return,
@@ -92,8 +92,8 @@ pub async fn watch(
 
 /// How many followers take their turn before this one, in the order of the voters after the leader.
 fn turn(voters: &[ReplicaId], me: ReplicaId, leader: ReplicaId) -> u32 {
-    let place = |of: ReplicaId| voters.iter().position(|voter| *voter == of);
-    let (Some(first), Some(mine)) = (place(leader), place(me)) else { return 0 };
+    let position = |of: ReplicaId| voters.iter().position(|voter| *voter == of);
+    let (Some(first), Some(mine)) = (position(leader), position(me)) else { return 0 };
     let distance = (mine + voters.len() - first) % voters.len();
     u32::try_from(distance.saturating_sub(1)).unwrap_or(0)
 }

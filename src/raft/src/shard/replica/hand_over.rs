@@ -16,9 +16,9 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// How long a leader leads before it hands over to a better one, so that elections come to an end first.
-const LEADS_AT_LEAST: Duration = Duration::from_secs(3);
+const LEADERSHIP_AGE_MIN: Duration = Duration::from_secs(3);
 /// Interval between two attempts to hand over.
-const HAND_OVER_EVERY: Duration = Duration::from_secs(5);
+const HAND_OVER_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a replica may take to show that it answers, before it is passed over.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -39,12 +39,12 @@ impl HandOver {
         }
         let now = Instant::now();
         let since = *self.leads_since.get_or_insert(now);
-        if self.handed_over_at.is_some_and(|at| now - at < HAND_OVER_EVERY) {
+        if self.handed_over_at.is_some_and(|at| now - at < HAND_OVER_INTERVAL) {
             return;
         }
         let (placement, health) = (replica.placement(), &context.health);
         let to: Vec<ReplicaId> = if health.can_lead() {
-            let is_due = now - since >= LEADS_AT_LEAST;
+            let is_due = now - since >= LEADERSHIP_AGE_MIN;
             let is_ready =
                 |to: &ReplicaId| is_caught_up(replica, *to) && has_just_answered(context, replica, *to);
             better_leader(context, replica).filter(|to| is_due && is_ready(to)).into_iter().collect()

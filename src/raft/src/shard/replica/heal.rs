@@ -2,7 +2,7 @@
 
 use crate::base::codec;
 use crate::base::placement::Placement;
-use crate::shard::consensus::digests::EVERY;
+use crate::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use crate::shard::consensus::halts::Halted;
 use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::voters::Voters;
@@ -20,11 +20,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Interval between requests to the other replicas.
-const PAUSE: Duration = Duration::from_secs(1);
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for one answer.
-const ANSWER: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of digests to compare.
-const PLACES: u64 = 8;
+const COMPARED_DIGESTS_MAX: u64 = 8;
 
 /// Replaces the records of a stopped replica with those of a correct one, once it is known which one is correct.
 ///
@@ -38,7 +38,7 @@ pub async fn heal(context: &Context, placement: &Placement, halted: &Halted) -> 
     while right.is_empty() {
         match majority(context, placement, &voters, halted.index).await {
             Some(agreeing) => right = agreeing,
-            None => sleep(PAUSE).await,
+            None => sleep(ASK_INTERVAL).await,
         }
     }
     let sources: Vec<ReplicaId> = right.into_iter().collect();
@@ -82,10 +82,12 @@ async fn majority(
     let mut applied: Vec<u64> = states.iter().flatten().map(|(index, _)| *index).collect();
     applied.sort_unstable_by(|a, b| b.cmp(a));
     // The last index that a majority has applied.
-    let last = applied.get(quorum - 1)? / EVERY;
-    let places: Vec<u64> = (last.saturating_sub(PLACES - 1)..=last).map(|place| place * EVERY).collect();
+    let last = applied.get(quorum - 1)? / ENTRIES_PER_DIGEST;
+    let indexes: Vec<u64> = (last.saturating_sub(COMPARED_DIGESTS_MAX - 1)..=last)
+        .map(|number| number * ENTRIES_PER_DIGEST)
+        .collect();
     let reported =
-        join_all(others.iter().map(|voter| digests_of(context, placement.shard, *voter, &places))).await;
+        join_all(others.iter().map(|voter| digests_of(context, placement.shard, *voter, &indexes))).await;
     let mut votes: BTreeMap<(u64, [u8; 16]), BTreeSet<ReplicaId>> = BTreeMap::new();
     for ((voter, state), points) in others.iter().zip(states).zip(reported) {
         for point in state.into_iter().chain(points).filter(|(at, _)| *at >= index) {
@@ -97,17 +99,22 @@ async fn majority(
 }
 
 async fn state_of(context: &Context, shard: u32, voter: ReplicaId) -> Option<(u64, [u8; 16])> {
-    let reply = context.links.get(voter.node())?.ask(PeerStatusAsk, 64, ANSWER).await.ok()?;
+    let reply = context.links.get(voter.node())?.ask(PeerStatusAsk, 64, ANSWER_TIMEOUT).await.ok()?;
     let PeerBody::PeerStatus(reply) = reply else { return None };
     let states = reply.status.shards.iter();
     let state = states.filter(|state| state.role != ShardRole::Stopped).find(|state| state.shard == shard)?;
     Some((state.applied_index, state.digest))
 }
 
-async fn digests_of(context: &Context, shard: u32, voter: ReplicaId, places: &[u64]) -> Vec<(u64, [u8; 16])> {
-    let ask = DigestsAsk { shards: vec![DigestsOf { shard, indexes: places.to_vec() }] };
+async fn digests_of(
+    context: &Context,
+    shard: u32,
+    voter: ReplicaId,
+    indexes: &[u64],
+) -> Vec<(u64, [u8; 16])> {
+    let ask = DigestsAsk { shards: vec![DigestsOf { shard, indexes: indexes.to_vec() }] };
     let Some(link) = context.links.get(voter.node()) else { return Vec::new() };
-    let Ok(PeerBody::Digests(digests)) = link.ask(ask, 256, ANSWER).await else { return Vec::new() };
+    let Ok(PeerBody::Digests(digests)) = link.ask(ask, 256, ANSWER_TIMEOUT).await else { return Vec::new() };
     let points = digests.shards.into_iter().flat_map(|shard| shard.points);
     points.map(|point| (point.index, point.digest)).collect()
 }

@@ -34,12 +34,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long a cold start waits for replicas that do not answer.
-const SILENCE: Duration = Duration::from_secs(2);
+const COLD_START_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader waits for nodes that it has never connected to, since the oldest of them decides in which format
 /// it may propose. It need not wait once a command in the newest format was applied.
-const MEETING: Duration = Duration::from_secs(1);
+const FIRST_CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between attempts to set the clock.
-const PAUSE: Duration = Duration::from_millis(50);
+const SET_CLOCK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The last leader that this replica followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,20 +109,22 @@ async fn take_over(
         return;
     }
     while leadership.confirm(term).await.is_err() {
-        sleep(PAUSE).await;
+        sleep(SET_CLOCK_INTERVAL).await;
     }
     context.links.note_format(shard.applied.lock().format);
     let meeting = Instant::now();
-    while !context.links.is_format_final() && meeting.elapsed() < MEETING {
-        sleep(PAUSE).await;
+    while !context.links.is_format_final() && meeting.elapsed() < FIRST_CONTACT_TIMEOUT {
+        sleep(SET_CLOCK_INTERVAL).await;
     }
     let began = Instant::now();
     let log = context.log.group(placement.log_group());
     // Only if no other replica has led since.
     let previous =
         previous.filter(|previous| term_before(&log, term).is_ok_and(|it| it == Some(previous.term)));
-    while !set_clock(context, placement, raft, shard, began.elapsed() < SILENCE, previous).await {
-        sleep(PAUSE).await;
+    while !set_clock(context, placement, raft, shard, began.elapsed() < COLD_START_ANSWER_TIMEOUT, previous)
+        .await
+    {
+        sleep(SET_CLOCK_INTERVAL).await;
     }
     shard.clock.lock().lead(term);
     tracing::info!(shard = shard.shard, term, "became leader");

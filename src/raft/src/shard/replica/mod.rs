@@ -51,7 +51,7 @@ pub struct Replica {
 }
 
 /// Timeout for a task of a stopping replica.
-const STOP: Duration = Duration::from_secs(5);
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Replica {
     /// Opens the replica's log and records and starts it. `damaged` means that its records were found damaged when it
@@ -74,7 +74,7 @@ impl Replica {
             Arc::clone(&context.links),
             context.config.timing,
             shard.damaged.clone(),
-            Arc::clone(&shard.held),
+            Arc::clone(&shard.retained_log),
             Arc::clone(&shard.dispute),
         );
         let (machine, machine_released) = StateMachine::new(Arc::clone(&shard));
@@ -189,7 +189,7 @@ impl Replica {
         &self.queue
     }
 
-    /// Its shard, id and place in the layout.
+    /// Its shard, id and position in the layout.
     #[must_use]
     pub fn placement(&self) -> &Placement {
         &self.placement
@@ -200,7 +200,7 @@ impl Replica {
         self.stop.raise();
         let tasks = std::mem::take(&mut *self.tasks.lock());
         for task in tasks {
-            if timeout(STOP, task).await.is_err() {
+            if timeout(TASK_STOP_TIMEOUT, task).await.is_err() {
                 tracing::warn!(shard = self.placement.shard, "a task of a stopping replica took too long");
             }
         }
@@ -209,7 +209,7 @@ impl Replica {
         }
         // openraft does not wait for its apply worker, which may be in the middle of a batch.
         self.shard.applied.lock().is_retired = true;
-        if timeout(STOP, self.machine_released.lock().await.recv()).await.is_err() {
+        if timeout(TASK_STOP_TIMEOUT, self.machine_released.lock().await.recv()).await.is_err() {
             tracing::error!(shard = self.placement.shard, "a stopped replica is still applying entries");
         }
     }
@@ -221,7 +221,8 @@ impl Replica {
     }
 }
 
-/// openraft's settings. Heartbeats, snapshots and purging are triggered here, not by openraft; see [`heartbeats`] and [`purge`].
+/// openraft's settings. Heartbeats, snapshots and purging are triggered here, not by openraft; see
+/// [`crate::shard::tasks::heartbeats`] and [`purge`].
 fn raft_config(context: &Context, shard: u32) -> Config {
     let timing = &context.config.timing;
     Election::of(timing).set(Config {

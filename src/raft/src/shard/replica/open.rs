@@ -25,8 +25,8 @@ use tokio::sync::watch;
 
 /// Number of calls whose prevented value is remembered as counted: per shard, and for all shards of a node together
 /// (about 100 bytes each).
-const COUNTED: usize = 65_536;
-const COUNTED_BY_NODE: usize = 1 << 20;
+const COUNTED_CALLS_PER_SHARD_MAX: usize = 65_536;
+const COUNTED_CALLS_PER_NODE_MAX: usize = 1 << 20;
 
 /// The log and records of an opened replica.
 pub struct Opened {
@@ -129,7 +129,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
     let clock = context.clocks.clock(placement.shard);
     clock.lock().open(opened.newest);
     let shards = usize::try_from(context.shards).unwrap_or(usize::MAX).max(1);
-    let counted = COUNTED.min(COUNTED_BY_NODE / shards);
+    let counted = COUNTED_CALLS_PER_SHARD_MAX.min(COUNTED_CALLS_PER_NODE_MAX / shards);
     ReplicaState {
         shard: placement.shard,
         replica: placement.replica,
@@ -143,7 +143,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         is_orphaned: AtomicBool::new(false),
         damaged: StopFlag::new(),
         installing: tokio::sync::Mutex::default(),
-        held: Arc::default(),
+        retained_log: Arc::default(),
         dispute: Arc::default(),
         appends: Appends::default(),
         differs: StopFlag::new(),

@@ -33,7 +33,7 @@ pub enum OpenError {
     /// The records are damaged and there is no other replica to rebuild them from.
     #[error(
         "the records are damaged ({0}); the log does not reach back to the beginning, and the shard has no other \
-         replica. Nothing was removed: see \"Damaged records\" in docs/operating/deploy.md"
+         replica. Nothing was removed: see docs/runbooks/damaged-records.md"
     )]
     Lost(String),
     /// The records are damaged and no other replica can provide them at present.

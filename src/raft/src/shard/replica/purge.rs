@@ -15,10 +15,10 @@ use tokio::time::Instant;
 
 /// Minimum interval between such flushes while the disk is short of space: many small batches are more work than a few
 /// large ones.
-const FLUSH_EVERY: Duration = Duration::from_secs(5);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a follower may leave heartbeats unanswered.
-const SILENT: Duration = Duration::from_secs(5);
+const FOLLOWER_SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// When the record store was last flushed in order to purge the log.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl Purge {
             (index(&metrics.last_applied), index(&metrics.snapshot), index(&metrics.purged))
         };
         let kept = if is_short { 0 } else { context.config.limits.log_kept_entries };
-        let has_rested = !is_short || self.flushed_at.is_none_or(|at| at.elapsed() >= FLUSH_EVERY);
+        let has_rested = !is_short || self.flushed_at.is_none_or(|at| at.elapsed() >= FLUSH_INTERVAL);
         if applied.saturating_sub(snapshot) > kept / 2 && has_rested {
             self.flushed_at = Some(Instant::now());
             if let Err(error) = replica.raft().trigger().snapshot().await {
@@ -44,9 +44,9 @@ impl Purge {
             }
         }
         let durable = replica.state().records.durable().map_or(0, |position| position.index);
-        let held =
+        let purgeable_upto =
             purgeable(replica, if is_short { context.config.limits.log_kept_entries / 20 } else { kept });
-        let mut upto = snapshot.min(durable).saturating_sub(kept).min(held);
+        let mut upto = snapshot.min(durable).saturating_sub(kept).min(purgeable_upto);
         if is_short {
             upto = upto.min(applied).min(before_newest_stamp(context, replica));
         }
@@ -65,9 +65,9 @@ fn purgeable(replica: &Replica, kept: u64) -> u64 {
     let matched = |follower: u64| {
         let answered = metrics.heartbeat.as_ref()?.get(&follower)?.as_ref()?.elapsed();
         let matched = metrics.replication.as_ref()?.get(&follower)?.as_ref().map_or(0, |id| id.index);
-        (answered < SILENT).then_some(matched)
+        (answered < FOLLOWER_SILENCE_TIMEOUT).then_some(matched)
     };
-    replica.state().held.purgeable(metrics.last_log_index.unwrap_or(0), kept, matched)
+    replica.state().retained_log.purgeable(metrics.last_log_index.unwrap_or(0), kept, matched)
 }
 
 /// The index before the last stamped entry. That entry is kept: from it, a cold start finds out whether a quorum can

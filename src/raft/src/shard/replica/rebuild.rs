@@ -23,7 +23,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// Timeout for the next chunk.
-const CHUNK: Duration = Duration::from_secs(30);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How far a snapshot must reach.
 #[derive(Clone, Copy)]
@@ -165,7 +165,7 @@ async fn fetch_from(
     let mut sink = records.install()?;
     let receiving = context.links.transfers().receiving(records.id().shard);
     loop {
-        let frame = timeout(CHUNK, next_frame(&mut stream, &mut decoder)).await;
+        let frame = timeout(CHUNK_TIMEOUT, next_frame(&mut stream, &mut decoder)).await;
         let frame = frame.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
         let frame = frame.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
         let part = PeerFrame::take(&frame).map_err(|fault| FetchError::Connection(fault.to_string()))?;

@@ -15,9 +15,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// Timeout for a peer's answer.
-const ANSWER: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of shards that are listed.
-const NAMED: usize = 10;
+const LISTED_SHARDS_MAX: usize = 10;
 
 /// Shards whose records no peer can provide at present.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,10 +30,10 @@ pub struct Missing {
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let named: Vec<String> = self.shards.iter().take(NAMED).map(u32::to_string).collect();
+        let named: Vec<String> = self.shards.iter().take(LISTED_SHARDS_MAX).map(u32::to_string).collect();
         write!(f, "shards {}", named.join(", "))?;
-        if self.shards.len() > NAMED {
-            write!(f, " and {} more", self.shards.len() - NAMED)?;
+        if self.shards.len() > LISTED_SHARDS_MAX {
+            write!(f, " and {} more", self.shards.len() - LISTED_SHARDS_MAX)?;
         }
         self.peers.iter().try_for_each(|(name, reason)| write!(f, "; {name}: {reason}"))
     }
@@ -48,7 +48,7 @@ pub async fn find(config: &NodeConfig, wanted: &[(GroupId, LogPosition)]) -> Res
     let me = Introduction::of(config);
     let peers = config.peers.iter().filter(|peer| peer.name != config.name);
     let answers = join_all(peers.map(|peer| async {
-        let answer = timeout(ANSWER, ask(&me, peer)).await;
+        let answer = timeout(ANSWER_TIMEOUT, ask(&me, peer)).await;
         (peer.name.clone(), answer.unwrap_or_else(|_| Err("it does not answer".to_owned())))
     }));
     let answers = answers.await;
@@ -75,7 +75,7 @@ pub async fn find(config: &NodeConfig, wanted: &[(GroupId, LogPosition)]) -> Res
 }
 
 async fn ask(me: &Introduction, peer: &PeerConfig) -> Result<NodeStatus, String> {
-    let dialled = dial(&peer.peer_addr, me, Channel::Control, ANSWER).await;
+    let dialled = dial(&peer.peer_addr, me, Channel::Control, ANSWER_TIMEOUT).await;
     let (mut stream, mut decoder, _) = dialled.map_err(|error| error.to_string())?;
     match request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: PeerStatusAsk.into() }).await? {
         PeerBody::PeerStatus(reply) => Ok(reply.status),

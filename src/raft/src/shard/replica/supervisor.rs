@@ -24,20 +24,19 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Backoff before a failed replica is restarted.
-const RESTART_FIRST: Duration = Duration::from_millis(200);
-const RESTART_LONGEST: Duration = Duration::from_secs(10);
+const RESTART_BACKOFF: Duration = Duration::from_millis(200);
+const RESTART_BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// The trouble reported for a replica that was stopped because its digest differs.
 const OUTVOTED: &str =
     "its digest differed from that of its peers; its records are being replaced with theirs";
-const UNDECIDED: &str =
-    "replicas differ and no majority agrees: see \"Digests differ\" in docs/operating/deploy.md";
+const UNDECIDED: &str = "replicas differ and no majority agrees: see docs/runbooks/digests-differ.md";
 
 /// The trouble of a replica that is a quorum by itself: peers cannot keep a copy of it from granting keys.
 const DISPLACED: &str = "it is the only voter, and waits until the other process of this node has ended; \
     if there is none and no peer answers, restart this node";
 
-/// The place of a replica on this node, whether it is running, starting or out of service.
+/// Supervises one replica of this node, whether it is running, starting or out of service.
 pub(crate) struct ReplicaSupervisor {
     /// The replica's shard and id.
     pub(crate) placement: Placement,
@@ -81,12 +80,12 @@ enum Next {
 /// Keeps one replica running: starts it, and restarts it from disk when its consensus dies.
 pub(crate) async fn supervise(context: Arc<Context>, supervisor: Arc<ReplicaSupervisor>, stop: Stopping) {
     forget_predecessor(&context, &supervisor.placement);
-    let mut task = Supervision { context, supervisor, stop, backoff: RESTART_FIRST, is_damaged: false };
+    let mut task = Supervision { context, supervisor, stop, backoff: RESTART_BACKOFF, is_damaged: false };
     loop {
         match task.attempt().await {
             Next::Retry => {}
             Next::RetryAfterBackoff => tokio::select! {
-                () = sleep(task.backoff) => task.backoff = (task.backoff * 2).min(RESTART_LONGEST),
+                () = sleep(task.backoff) => task.backoff = (task.backoff * 2).min(RESTART_BACKOFF_MAX),
                 () = task.stop.wait() => return,
             },
             Next::StayStopped => return,
@@ -160,8 +159,8 @@ impl Supervision {
             () = wait_until_displaced_alone(context, replica) => Some(Ended::Displaced),
             () = stop.wait() => None,
         };
-        if began.elapsed() > RESTART_LONGEST {
-            self.backoff = RESTART_FIRST;
+        if began.elapsed() > RESTART_BACKOFF_MAX {
+            self.backoff = RESTART_BACKOFF;
         }
         self.is_damaged = replica.state().damaged.is_up();
         supervisor.running.write().take();
@@ -228,7 +227,7 @@ async fn wait_until_displaced_alone(context: &Context, replica: &Replica) {
 fn forget_predecessor(context: &Context, placement: &Placement) {
     let log = context.log.group(placement.log_group());
     if placement.replica.incarnation() > 0 && log.state().is_ok_and(|log| log.vote.is_none()) {
-        // A seed goes on with the time that its source knew: a cold start would trust this one wall clock.
+        // A seed continues with the time that its source knew: a cold start would trust this one wall clock.
         let seed = context.map.row(placement.shard).and_then(|row| row.lineage.seed);
         let is_seed = seed.is_some_and(|seed| seed.replica == placement.replica);
         if !is_seed || context.clocks.clock(placement.shard).lock().anchor().is_none() {

@@ -4,17 +4,19 @@
 //! Callers that wait for answers come in waves: those answered together call again together, each on any shard. Proposing
 //! at once would split them into groups that wait for each other's syncs. So commands wait until one of these holds:
 //! - Two thirds of the known callers have come. If the node leads all of several shards, the rest cannot have gone elsewhere
-//!   and is only answered a moment later. Then it is waited for too: while commands are in flight, and for [`GRACE`] more.
-//!   Callers that are independent of each other never complete a wave. So where the rest often fails to come, it is no longer
-//!   waited for, except to try again now and then.
-//! - No command is in flight, and none has come for [`QUIET`].
+//!   and is only answered a moment later. Then it is waited for too: while commands are in flight, and for
+//!   [`WAVE_REST_TIMEOUT`] more. Callers that are independent of each other never complete a wave. So where the rest often
+//!   fails to come, it is no longer waited for, except to try again now and then.
+//! - No command is in flight, and none has come for [`QUIET_TIMEOUT`].
 //! - The oldest has waited for [`DELAY_MAX`].
 //!
-//! A large wave takes longer to come back. While all of it is waited for, `GRACE` and `QUIET` grow by [`PER_CALLER`].
+//! A large wave takes longer to come back. While all of it is waited for, `WAVE_REST_TIMEOUT` and `QUIET_TIMEOUT` grow by
+//! [`CALLER_INTERVAL`].
 //!
-//! Contract: with fewer than [`FEW`] known callers nothing waits. The known callers are the calls that were ready or in flight
-//! when the last wait ended. Their number decays while fewer come, and is reset after a wait in vain. A slow shard decides
-//! alone ([`Member`]). Only latency depends on this module: each waiting shard has a timer of its own. No I/O and no clock.
+//! Contract: with fewer than [`WAITING_CALLERS_MIN`] known callers nothing waits. The known callers are the calls that were
+//! ready or in flight when the last wait ended. Their number decays while fewer come, and is reset after a wait in vain. A
+//! slow shard decides alone ([`Member`]). Only latency depends on this module: each waiting shard has a timer of its own.
+//! No I/O and no clock.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,23 +29,23 @@ use tokio::time::Instant;
 pub const DELAY_MAX: Duration = Duration::from_millis(4);
 
 /// The pause that ends a wave. The runtime's timer rounds it up to its next millisecond.
-pub const QUIET: Duration = Duration::from_micros(100);
+pub const QUIET_TIMEOUT: Duration = Duration::from_micros(100);
 
 /// How long the last third of a wave is waited for.
-/// It has no timer: the next command ends the wait, or the timer of [`QUIET`] does.
-pub const GRACE: Duration = Duration::from_micros(300);
+/// It has no timer: the next command ends the wait, or the timer of [`QUIET_TIMEOUT`] does.
+pub const WAVE_REST_TIMEOUT: Duration = Duration::from_micros(300);
 
 /// About what a caller's client needs to take an answer and send the next call.
-pub const PER_CALLER: Duration = Duration::from_micros(5);
+pub const CALLER_INTERVAL: Duration = Duration::from_micros(5);
 
-/// The most that [`PER_CALLER`] adds up to.
+/// The most that [`CALLER_INTERVAL`] adds up to.
 const SLACK_MAX: Duration = Duration::from_micros(700);
 
 /// An entry as old as this hangs: its callers will not be back soon.
-const HANGS_AFTER: Duration = Duration::from_millis(100);
+const ENTRY_HANG_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Fewer callers than this never wait.
-pub const FEW: usize = 5;
+pub const WAITING_CALLERS_MIN: usize = 5;
 
 /// The calls of all shards that a node leads, and an estimate of how many callers there are.
 #[derive(Debug, Default)]
@@ -143,10 +145,10 @@ impl Wave {
         self.callers - self.callers / 3
     }
 
-    /// What its size adds to [`GRACE`] and [`QUIET`].
+    /// What its size adds to [`WAVE_REST_TIMEOUT`] and [`QUIET_TIMEOUT`].
     fn slack(self) -> Duration {
         let callers = if self.waits_for_all { u32::try_from(self.callers).unwrap_or(u32::MAX) } else { 0 };
-        (PER_CALLER * callers).min(SLACK_MAX)
+        (CALLER_INTERVAL * callers).min(SLACK_MAX)
     }
 }
 
@@ -177,7 +179,11 @@ impl Wait {
 
     fn until(&self, wave: Wave) -> Instant {
         let latest = self.since + DELAY_MAX;
-        if self.backlog.proposed > 0 { latest } else { latest.min(self.changed_at + QUIET + wave.slack()) }
+        if self.backlog.proposed > 0 {
+            latest
+        } else {
+            latest.min(self.changed_at + QUIET_TIMEOUT + wave.slack())
+        }
     }
 
     fn note(&mut self, shard: u32, backlog: Backlog, wave: Wave, now: Instant) {
@@ -191,15 +197,15 @@ impl Wait {
     /// Whether the last third came within its grace; `None` if its grace has not begun before now.
     fn came_in_time(&self, wave: Wave, now: Instant) -> Option<bool> {
         let at = self.nearly_over_at.filter(|at| *at < now)?;
-        Some(self.backlog.ready >= wave.callers && now < at + GRACE + wave.slack())
+        Some(self.backlog.ready >= wave.callers && now < at + WAVE_REST_TIMEOUT + wave.slack())
     }
 
     /// Whether enough callers have come.
     fn has_enough(&self, wave: Wave, now: Instant) -> bool {
         let needed = if wave.waits_for_all { wave.callers } else { wave.two_thirds() };
-        wave.callers < FEW
+        wave.callers < WAITING_CALLERS_MIN
             || self.backlog.ready >= needed
-            || self.nearly_over_at.is_some_and(|at| now >= at + GRACE + wave.slack())
+            || self.nearly_over_at.is_some_and(|at| now >= at + WAVE_REST_TIMEOUT + wave.slack())
     }
 }
 
@@ -308,7 +314,7 @@ impl Member {
     pub fn report(&mut self, backlog: Backlog, oldest: Duration, now: Instant) -> Advice {
         // A shard near the limit must not change sides with each entry.
         let limit = if self.own.is_some() { DELAY_MAX * 3 / 4 } else { DELAY_MAX };
-        if self.round_trip <= limit && oldest < HANGS_AFTER {
+        if self.round_trip <= limit && oldest < ENTRY_HANG_TIMEOUT {
             self.own = None;
             return self.node.lock().report(self.shard, backlog, now);
         }

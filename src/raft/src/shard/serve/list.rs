@@ -8,10 +8,10 @@ use hapax_store::codec::meta::AppliedMeta;
 use hapax_store::records::StoreError;
 
 /// Maximum number of records scanned for one page: a selective filter continues with the next page.
-const SCANNED: usize = 4 * limits::LIST_ROWS as usize;
+const SCANNED_RECORDS_MAX: usize = 4 * limits::LIST_ROWS as usize;
 
 /// Estimated limit of the rows in one page, bytes: a page must fit into a client's frame.
-const PAGE_BYTES: usize = 512 * 1024;
+const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The page that `ask` requests. Every record is shown as of the log time of the position that was read, which also
 /// labels the page, and not as of the leader's stamp: if a claim's deadline lies between the two, another leader might
@@ -32,7 +32,7 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
     };
     // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
     let prefixes: Vec<_> = std::iter::once(own).chain(Address::prefixes_below(&ask.tenant)).collect();
-    let (scanned, at) = shard.records.scan_at(&prefixes, after, SCANNED).map_err(failed)?;
+    let (scanned, at) = shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX).map_err(failed)?;
     let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
     let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
     let is_wanted = |address: &Address, view: &View| {
@@ -48,7 +48,7 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
             bytes += size_bytes(&address, &view);
             rows.push(Row { address: address.clone(), view });
         }
-        if rows.len() == limit || bytes >= PAGE_BYTES {
+        if rows.len() == limit || bytes >= PAGE_BYTES_MAX {
             return Ok((Reply::Page(Page { rows, next: Some(address) }), witness(shard, &at)));
         }
     }

@@ -3,15 +3,16 @@
 //! Queues are bounded by the number of calls, but one call may bring a result of 256 KiB: a few thousand of them take
 //! all the memory of a machine. So large payloads share one limit, over all shards and connections of a node.
 //!
-//! Contract: over the limit, a call is refused as `overloaded`, definite. A payload of up to [`SMALL`] bytes never is:
-//! the limits on the number of calls suffice for it, and large results must not block small ones, renewals and claims.
+//! Contract: over the limit, a call is refused as `overloaded`, definite. A payload of up to [`UNCOUNTED_BYTES_MAX`] bytes
+//! never is: the limits on the number of calls suffice for it, and large results must not block small ones, renewals and
+//! claims.
 
 use hapax_core::{Ask, Blob, ErrorCode, Outcome, Refusal};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Payloads up to this size are not counted, bytes: the maximum size of a checkpoint.
-pub const SMALL: usize = hapax_core::limits::CHECKPOINT_BYTES;
+pub const UNCOUNTED_BYTES_MAX: usize = hapax_core::limits::CHECKPOINT_BYTES;
 
 /// The memory that large payloads may take together.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl Payloads {
     /// `overloaded`, definite.
     pub fn take(self: &Arc<Self>, ask: &Ask) -> Result<Option<Share>, Refusal> {
         let bytes = size_bytes(ask);
-        if bytes <= SMALL {
+        if bytes <= UNCOUNTED_BYTES_MAX {
             return Ok(None);
         }
         let fits = |used: usize| used.checked_add(bytes).filter(|used| *used <= self.max);

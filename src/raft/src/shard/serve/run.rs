@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 /// Maximum number of events that the scheduler handles in one turn.
-const EVENTS: usize = 1024;
+const EVENTS_PER_TURN_MAX: usize = 1024;
 
 /// The running replica, as the scheduler sees it.
 pub struct LiveReplica {
@@ -136,10 +136,10 @@ impl Server {
             tokio::select! {
                 biased;
                 () = stop.wait() => break,
-                _ = events.recv_many(&mut batch, EVENTS) => {
+                _ = events.recv_many(&mut batch, EVENTS_PER_TURN_MAX) => {
                     // Events that other tasks have ready by now can share the entry.
                     tokio::task::yield_now().await;
-                    while batch.len() < EVENTS && let Ok(event) = events.try_recv() {
+                    while batch.len() < EVENTS_PER_TURN_MAX && let Ok(event) = events.try_recv() {
                         batch.push(event);
                     }
                 }
@@ -166,7 +166,7 @@ impl Server {
         {
             let wake = wake.unwrap_or_else(|| Instant::now() + Duration::from_secs(1));
             tokio::select! {
-                _ = events.recv_many(&mut batch, EVENTS) => {}
+                _ = events.recv_many(&mut batch, EVENTS_PER_TURN_MAX) => {}
                 () = sleep_until(wake) => {}
             }
         }

@@ -14,8 +14,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a tenant counts as active; also the period of the shortest round trip.
-const PERIOD: Duration = Duration::from_secs(10);
-/// The smallest share. A lower one costs throughput and no longer shortens the wait of others (docs/operating/performance.md).
+const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(10);
+/// The smallest share. A lower one costs throughput and no longer shortens the wait of others
+/// (docs/operating/performance.md).
 const SHARE_MIN: usize = 24;
 /// The commands that a shard handles at least.
 const COMMANDS_PER_MS: u128 = 24;
@@ -38,7 +39,7 @@ impl Window {
         for tenant in tenants.take(2) {
             if tenant != self.tenant.as_slice() {
                 if !self.tenant.is_empty() {
-                    self.shared_until = Some(now + PERIOD);
+                    self.shared_until = Some(now + MEASUREMENT_INTERVAL);
                 }
                 self.tenant.clear();
                 self.tenant.extend_from_slice(tenant);
@@ -49,7 +50,9 @@ impl Window {
     /// Notes the round trip of an entry.
     pub fn applied(&mut self, round_trip: Duration, now: Instant) {
         match &mut self.shortest {
-            Some((shortest, since)) if now < *since + PERIOD => *shortest = round_trip.min(*shortest),
+            Some((shortest, since)) if now < *since + MEASUREMENT_INTERVAL => {
+                *shortest = round_trip.min(*shortest)
+            }
             old => self.previous = old.replace((round_trip, now)).map(|(shortest, _)| shortest),
         }
     }
@@ -92,10 +95,10 @@ impl NextEntry {
         Self { commands, is_full: commands < ready || commands == ENTRY_COMMANDS, window }
     }
 
-    /// The part of a pipeline with `places` places that it takes if it gets so many commands.
+    /// The part of a pipeline with `slots` slots that it takes if it gets so many commands.
     #[must_use]
-    pub fn places(&self, commands: usize, places: usize) -> usize {
-        self.window.map_or(1, |window| (places * commands).div_ceil(window).clamp(1, places))
+    pub fn slots(&self, commands: usize, slots: usize) -> usize {
+        self.window.map_or(1, |window| (slots * commands).div_ceil(window).clamp(1, slots))
     }
 }
 
@@ -125,10 +128,10 @@ mod tests {
         let mut window = shared(now);
         assert_eq!(window.share(now), Some(SHARE_MIN));
         // Even if their commands are never ready at the same time.
-        window.seen([b"noisy".as_slice()].into_iter(), now + PERIOD / 2);
-        assert_eq!(window.share(now + PERIOD), Some(SHARE_MIN));
-        window.seen([b"noisy".as_slice()].into_iter(), now + PERIOD);
-        assert_eq!(window.share(now + PERIOD * 2), None);
+        window.seen([b"noisy".as_slice()].into_iter(), now + MEASUREMENT_INTERVAL / 2);
+        assert_eq!(window.share(now + MEASUREMENT_INTERVAL), Some(SHARE_MIN));
+        window.seen([b"noisy".as_slice()].into_iter(), now + MEASUREMENT_INTERVAL);
+        assert_eq!(window.share(now + MEASUREMENT_INTERVAL * 2), None);
     }
 
     #[test]
@@ -141,17 +144,17 @@ mod tests {
         assert_eq!(window.share(now), Some(240), "by the shortest round trip: the others had a queue");
         // Round trips older than two periods no longer count.
         for _ in 0..2 {
-            now += PERIOD;
+            now += MEASUREMENT_INTERVAL;
             window.seen([b"noisy".as_slice(), b"quiet"].into_iter(), now);
             window.applied(Duration::from_millis(100), now);
         }
         assert_eq!(window.share(now), Some(2400));
     }
 
-    /// The commands of the next entry, and its places out of four.
+    /// The commands of the next entry, and its slots out of four.
     fn next(lanes: &[usize], share: Option<usize>) -> (usize, usize) {
         let next = NextEntry::new(lanes.iter().sum(), lanes.iter().copied(), share);
-        (next.commands, next.places(next.commands, 4))
+        (next.commands, next.slots(next.commands, 4))
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Exchanges lives between nodes regularly, so that each knows how much the others have written.
+//! Exchanges boot records between nodes regularly, so that each knows how much the others have written.
 
 use crate::boot_record::BootRecords;
 use crate::shard::context::Context;
@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// How often nodes exchange lives.
-pub const EVERY: Duration = Duration::from_millis(500);
+/// How often nodes exchange boot records.
+pub const EXCHANGE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Counts what is written, and exchanges lives with all peers until `stop`.
+/// Counts what is written, and exchanges boot records with all peers until `stop`.
 pub async fn run(context: Arc<Context>, mut stop: Stopping) {
     let mut entries = 0;
     loop {
@@ -22,7 +22,7 @@ pub async fn run(context: Arc<Context>, mut stop: Stopping) {
             () = stop.wait() => return,
         }
         tokio::select! {
-            () = sleep(EVERY) => {}
+            () = sleep(EXCHANGE_INTERVAL) => {}
             () = stop.wait() => return,
         }
     }
@@ -31,7 +31,7 @@ pub async fn run(context: Arc<Context>, mut stop: Stopping) {
 /// Reports to all peers how much was written by the end of an orderly shutdown.
 pub async fn last_round(context: &Context) {
     // A peer that misses this has received nearly the same count before.
-    let _some_may_be_away = timeout(EVERY, round(context, &mut 0)).await;
+    let _some_may_be_away = timeout(EXCHANGE_INTERVAL, round(context, &mut 0)).await;
 }
 
 async fn round(context: &Context, entries: &mut u64) {
@@ -43,18 +43,18 @@ async fn round(context: &Context, entries: &mut u64) {
     // Peers learn only what is durable, so that they never know more of this node than its next process will.
     match boot_records.save().await {
         Ok(()) => drop(join_all(links.all().iter().map(|link| exchange_with(boot_records, link))).await),
-        Err(error) => tracing::debug!(%error, "could not save what peers have reported of their lives"),
+        Err(error) => tracing::debug!(%error, "could not save the boot records that peers have reported"),
     }
 }
 
 async fn exchange_with(boot_records: &BootRecords, link: &Arc<PeerLink>) {
     let Ok(report) = boot_records.report().await else { return };
-    if !link.knows_lives() {
+    if !link.knows_boot_records() {
         return;
     }
     let size = 64 + 32 * (report.own.len() + report.known.len());
     if let Ok(PeerBody::BootReportReply(reply)) =
-        link.ask(BootReportAsk { boot_records: report }, size, 2 * EVERY).await
+        link.ask(BootReportAsk { boot_records: report }, size, 2 * EXCHANGE_INTERVAL).await
     {
         boot_records.receive(link.peer(), &reply.boot_records).await;
     }

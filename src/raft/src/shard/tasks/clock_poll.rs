@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often every peer is asked; well below the time for which a reading is valid.
-const EVERY: Duration = Duration::from_millis(1_000);
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_millis(1_000);
 
 /// Polls until `stop`.
 pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
@@ -24,7 +24,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
         let links = replicas.context().links.all();
         join_all(links.iter().map(|link| ask(&replicas, link))).await;
         tokio::select! {
-            () = sleep(EVERY) => {}
+            () = sleep(CLOCK_POLL_INTERVAL) => {}
             () = stop.wait() => return,
         }
     }
@@ -37,7 +37,8 @@ async fn ask(replicas: &Replicas, link: &PeerLink) {
     let shards: Vec<u32> = followed.iter().map(|(replica, _)| replica.placement().shard).collect();
     let sent_boot_ms = context.env.clock.boot_ms();
     let size = 64 + 4 * shards.len();
-    let Ok(PeerBody::ClockReply(reply)) = link.ask(Clock { shards: shards.clone() }, size, EVERY).await
+    let Ok(PeerBody::ClockReply(reply)) =
+        link.ask(Clock { shards: shards.clone() }, size, CLOCK_POLL_INTERVAL).await
     else {
         return;
     };

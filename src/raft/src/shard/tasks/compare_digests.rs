@@ -6,7 +6,7 @@
 //! reports its digests so that the others can judge.
 //!
 //! While replicas that have not answered could still decide a difference, the judgement waits for them, but for ten
-//! seconds at most: then the replicas that differ stop too, since one of them is wrong and no node can tell which.
+//! seconds at most: then the replicas that differ stop too, since one of them is wrong and no node knows which.
 
 use crate::base::observe::Anomaly;
 use crate::shard::consensus::digests::{self, Digest, Judgement, judge};
@@ -45,19 +45,19 @@ pub async fn run(replicas: Arc<Replicas>, every: Duration, mut stop: Stopping) {
         }
         let (context, replicas) = (replicas.context(), replicas.running());
         let offered: Offered =
-            replicas.iter().map(|replica| (replica.placement().shard, places(replica))).collect();
+            replicas.iter().map(|replica| (replica.placement().shard, samples(replica))).collect();
         let answers = ask_all(context, &replicas, &offered, every).await;
         for replica in &replicas {
             let shard = replica.placement().shard;
-            let places = offered.get(&shard).map(Vec::as_slice).unwrap_or_default();
+            let samples = offered.get(&shard).map(Vec::as_slice).unwrap_or_default();
             let answers = answers.get(&shard).map(Vec::as_slice).unwrap_or_default();
-            judge_group(context, replica, places, answers, differences.entry(shard).or_default()).await;
+            judge_group(context, replica, samples, answers, differences.entry(shard).or_default()).await;
         }
     }
 }
 
-fn places(replica: &Replica) -> Vec<(u64, Digest)> {
-    replica.state().applied.lock().digests.places()
+fn samples(replica: &Replica) -> Vec<(u64, Digest)> {
+    replica.state().applied.lock().digests.samples()
 }
 
 /// Asks every peer about the shards that it shares with this node; returns the answers by shard.
@@ -75,8 +75,8 @@ async fn ask_all(
         let shards: Vec<DigestsOf> = shared
             .filter_map(|replica| {
                 let shard = replica.placement().shard;
-                let places = offered.get(&shard).filter(|places| !places.is_empty())?;
-                Some(DigestsOf { shard, indexes: places.iter().map(|(index, _)| *index).collect() })
+                let samples = offered.get(&shard).filter(|samples| !samples.is_empty())?;
+                Some(DigestsOf { shard, indexes: samples.iter().map(|(index, _)| *index).collect() })
             })
             .collect();
         if shards.is_empty() {
@@ -117,21 +117,21 @@ struct Judged {
 }
 
 impl Differences {
-    /// Judges this replica's digests (`places`) by the `answers` of the others, in a group of `replicas`.
+    /// Judges this replica's digests (`samples`) by the `answers` of the others, in a group of `replicas`.
     fn judge(
         &mut self,
-        places: &[(u64, Digest)],
+        samples: &[(u64, Digest)],
         answers: &[&ShardDigests],
         replicas: usize,
     ) -> Option<Judged> {
         self.outvoted.retain(|replica, since| {
             let agrees = |answer: &&ShardDigests| {
-                let mut later = places.iter().filter(|(index, _)| index > since);
+                let mut later = samples.iter().filter(|(index, _)| index > since);
                 later.any(|(index, own)| digest_at(answer, *index) == Some(*own))
             };
             !answers.iter().filter(|answer| answer.replica == *replica).any(agrees)
         });
-        for (index, own) in places.iter().rev() {
+        for (index, own) in samples.iter().rev() {
             let counted = answers.iter().filter(|answer| !self.outvoted.contains_key(&answer.replica));
             let others: Vec<(u64, Digest)> =
                 counted.filter_map(|answer| Some((answer.replica, digest_at(answer, *index)?))).collect();
@@ -175,7 +175,7 @@ fn digest_at(answer: &ShardDigests, index: u64) -> Option<Digest> {
 async fn judge_group(
     context: &Arc<Context>,
     replica: &Replica,
-    places: &[(u64, Digest)],
+    samples: &[(u64, Digest)],
     answers: &[ShardDigests],
     known: &mut Differences,
 ) {
@@ -190,11 +190,11 @@ async fn judge_group(
     });
     let answers: Vec<&ShardDigests> = answers.collect();
     let was_open = known.open_since.is_some();
-    let judged = known.judge(places, &answers, group.len());
+    let judged = known.judge(samples, &answers, group.len());
     let stops = known.must_stop(judged.as_ref().map(|judged| judged.judgement), Instant::now());
     let Some(Judged { index, judgement, majority }) = judged else { return };
     if judgement == Judgement::OthersDiffer {
-        shard.dispute.settle();
+        shard.dispute.end();
     } else {
         shard.dispute.note(Instant::now());
     }
@@ -254,8 +254,8 @@ mod tests {
     /// How a correct replica judges the answers of two others.
     fn judgement(known: &mut Differences, answers: &[ShardDigests]) -> Option<Judgement> {
         let answers: Vec<&ShardDigests> = answers.iter().collect();
-        let places = [(64, RIGHT), (128, RIGHT), (192, RIGHT)];
-        known.judge(&places, &answers, 3).map(|judged| judged.judgement)
+        let samples = [(64, RIGHT), (128, RIGHT), (192, RIGHT)];
+        known.judge(&samples, &answers, 3).map(|judged| judged.judgement)
     }
 
     #[test]
@@ -295,9 +295,9 @@ mod tests {
 
     #[test]
     fn the_majority_that_outvotes_a_replica_is_returned() {
-        let places = [(64, RIGHT), (128, WRONG)];
+        let samples = [(64, RIGHT), (128, WRONG)];
         let answers = [answered(2, &[RIGHT, RIGHT]), answered(3, &[RIGHT, RIGHT])];
-        let judged = Differences::default().judge(&places, &answers.each_ref(), 3);
+        let judged = Differences::default().judge(&samples, &answers.each_ref(), 3);
         let majority = vec![2, 3];
         assert_eq!(judged, Some(Judged { index: 128, judgement: Judgement::InTheMinority, majority }));
     }

@@ -19,11 +19,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Records per page: a page is added under the lock of the applied state, which takes some ten microseconds.
-const ROWS: usize = 256;
+const PAGE_ROWS_MAX: usize = 256;
 /// Pages counted for a leader per page of any other replica.
 const PAGES_IF_LEADS: usize = 32;
 /// The pause after a page that could not be read.
-const PAUSE: Duration = Duration::from_secs(1);
+const READ_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Counts until `stop`, whenever there is something to count.
 pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
@@ -39,7 +39,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
                     () = uncounted.notified() => {}
                     Ok(()) = maps.changed() => {}
                 },
-                Err(_) => sleep(PAUSE).await,
+                Err(_) => sleep(READ_BACKOFF).await,
             }
         };
         tokio::select! {
@@ -84,7 +84,7 @@ async fn count_page(shard: &Arc<ReplicaState>) -> Result<bool, StoreError> {
         return Ok(false);
     };
     let (records, after) = (Arc::clone(&shard.records), page.after.clone());
-    let read = env::aside(move || records.scan(&[], after.as_deref(), ROWS)).await;
+    let read = env::aside(move || records.scan(&[], after.as_deref(), PAGE_ROWS_MAX)).await;
     let read = read.unwrap_or(Err(StoreError::Closed)).inspect_err(|error| {
         tracing::warn!(shard = shard.shard, %error, "could not count the records for quotas");
         shard.note(error);

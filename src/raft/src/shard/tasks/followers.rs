@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often an idle leader is confirmed.
-const IDLE: Duration = Duration::from_millis(500);
+const IDLE_CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Answers leaders on other nodes whether this node's replicas follow them.
 #[must_use]
@@ -28,13 +28,14 @@ pub fn answer(replicas: &Replicas, ask: &FollowsAsk) -> FollowsReply {
 pub async fn confirm_idle(replicas: Arc<Replicas>, mut stop: Stopping) {
     loop {
         tokio::select! {
-            () = sleep(IDLE) => {}
+            () = sleep(IDLE_CONFIRM_INTERVAL) => {}
             () = stop.wait() => return,
         }
         let replicas = replicas.running();
         let confirmed = replicas.iter().map(|replica| async {
             let leadership = replica.leadership();
-            let is_recent = leadership.last_confirmed().is_some_and(|began| began.elapsed() < IDLE);
+            let is_recent =
+                leadership.last_confirmed().is_some_and(|began| began.elapsed() < IDLE_CONFIRM_INTERVAL);
             if let (false, Some(lead)) = (is_recent, replica.state().lead()) {
                 let _see_last_confirmed = leadership.confirm(lead.term).await;
             }

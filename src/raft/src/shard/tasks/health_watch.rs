@@ -22,20 +22,20 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often this node checks itself.
-const LOOK: Duration = Duration::from_millis(250);
+const SELF_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often each peer is asked.
-const ASK: Duration = Duration::from_secs(1);
+const PEER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a peer that did not know the request is not asked again: it logs each one.
-const REFUSED: Duration = Duration::from_secs(15);
+const UNSUPPORTED_BACKOFF: Duration = Duration::from_secs(15);
 /// After this time without a leader, any replica stands for election, whatever the state of its disk.
-const LEADERLESS: Duration = Duration::from_secs(2);
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Checks this node until `stop`.
 pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
     let mut leaderless: HashMap<u32, Instant> = HashMap::new();
     loop {
         tokio::select! {
-            () = sleep(LOOK) => {}
+            () = sleep(SELF_CHECK_INTERVAL) => {}
             () = stop.wait() => return,
         }
         let (context, now) = (replicas.context(), Instant::now());
@@ -104,7 +104,7 @@ fn look_at_shard(context: &Context, replica: &Replica, leaderless: &mut HashMap<
     replica.state().is_orphaned.store(serving.is_orphaned(), Ordering::Relaxed);
     let has_counted = replica.state().has_counted();
     let yields = context.health.yields(&replica.voters(), &context.links, None, has_counted);
-    let stands = now - since >= LEADERLESS || !yields;
+    let stands = now - since >= LEADERLESS_TIMEOUT || !yields;
     replica.raft().runtime_config().elect(stands);
 }
 
@@ -149,15 +149,15 @@ async fn keep_asking(context: &Context, request: PeerBody) {
             let mut asked = context.links.all();
             asked.retain(|link| !left_alone.contains_key(&link.peer()));
             let refused = join_all(asked.iter().map(|link| ask(context, link, &request))).await;
-            left_alone.extend(refused.into_iter().flatten().map(|peer| (peer, now + REFUSED)));
+            left_alone.extend(refused.into_iter().flatten().map(|peer| (peer, now + UNSUPPORTED_BACKOFF)));
         }
-        sleep(ASK).await;
+        sleep(PEER_POLL_INTERVAL).await;
     }
 }
 
 /// Asks one peer; returns it if it refuses.
 async fn ask(context: &Context, link: &PeerLink, request: &PeerBody) -> Option<NodeId> {
-    match link.ask(request.clone(), 16, ASK).await {
+    match link.ask(request.clone(), 16, PEER_POLL_INTERVAL).await {
         Ok(PeerBody::Health(report)) => {
             let name = context.links.config_of(link.peer()).map(|peer| peer.name).unwrap_or_default();
             context.health.update(link.peer(), &name, &report);

@@ -22,14 +22,14 @@ const HEARTBEATS_PER_S: u64 = 1_000;
 
 /// The times that follow from the configuration and the number of groups that a node leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Pace {
+struct Schedule {
     /// The interval between two rounds.
     interval: Duration,
     /// The silence of a leader after which its follower's timer must be started in this round: the next one could be late.
     silence: Duration,
 }
 
-impl Pace {
+impl Schedule {
     fn of(timing: &Timing, led: u64) -> Self {
         let election = Election::of(timing);
         let lease_ms = election.timeout_max;
@@ -56,7 +56,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
 async fn round(replicas: &Replicas) -> Instant {
     let now = Instant::now();
     let (leaders, others): (Vec<_>, Vec<_>) = replicas.running().into_iter().partition(|it| is_leader(it));
-    let pace = Pace::of(&replicas.context().config.timing, leaders.len() as u64);
+    let schedule = Schedule::of(&replicas.context().config.timing, leaders.len() as u64);
     for leader in &leaders {
         leader.raft().runtime_config().tick(false);
         // This only queues it. A group that has ended is restarted by its supervisor.
@@ -64,10 +64,10 @@ async fn round(replicas: &Replicas) -> Instant {
     }
     for replica in &others {
         let contact = *replica.state().leader_contact.lock();
-        let may_be_due = contact.is_none_or(|at| now.saturating_duration_since(at) >= pace.silence);
+        let may_be_due = contact.is_none_or(|at| now.saturating_duration_since(at) >= schedule.silence);
         replica.raft().runtime_config().tick(may_be_due);
     }
-    now + pace.interval
+    now + schedule.interval
 }
 
 fn is_leader(replica: &Replica) -> bool {
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn many_leaders_send_fewer_heartbeats_but_keep_their_leases() {
-        let interval = |led| Pace::of(&Timing::default(), led).interval.as_millis();
+        let interval = |led| Schedule::of(&Timing::default(), led).interval.as_millis();
         assert_eq!([0, 1, 100, 170, 200, 1024].map(interval), [100, 100, 100, 170, 200, 200]);
     }
 
@@ -93,9 +93,9 @@ mod tests {
             let election = Election::of(&timing);
             let earliest = Duration::from_millis(election.timeout_max + election.timeout_min);
             for led in [0, 200, 1024] {
-                let pace = Pace::of(&timing, led);
-                assert!(pace.silence + pace.interval <= earliest, "{timing:?} {led}");
-                assert!(pace.silence > Pace::of(&timing, 1024).interval, "{timing:?} {led}");
+                let schedule = Schedule::of(&timing, led);
+                assert!(schedule.silence + schedule.interval <= earliest, "{timing:?} {led}");
+                assert!(schedule.silence > Schedule::of(&timing, 1024).interval, "{timing:?} {led}");
             }
         }
     }

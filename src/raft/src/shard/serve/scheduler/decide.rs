@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// How far a listing's log time may lag behind the leader's, ms.
-const LIST_BEHIND_MS: u64 = 1000;
+const LIST_LAG_MAX_MS: u64 = 1000;
 
 /// A record, as of an applied entry.
 #[derive(Clone, Debug)]
@@ -93,7 +93,7 @@ pub fn decide(
         }
         // The log time of an idle shard stands still, but its listing must not. It is advanced once for each listing:
         // an entry may take longer than the lag that a listing may have.
-        Work::List(_) if !waiting.is_ticked && seen.time.after(LIST_BEHIND_MS) < stamp => Decision::Tick,
+        Work::List(_) if !waiting.is_ticked && seen.time.after(LIST_LAG_MAX_MS) < stamp => Decision::Tick,
         Work::List(_) => Decision::Page,
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Backoff after an entry that was not applied, before one is proposed only to advance log time.
-const BACKOFF: Duration = Duration::from_millis(20);
+const TICK_BACKOFF: Duration = Duration::from_millis(20);
 
 /// An entry that is not applied yet.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Entry {
     time: LogTime,
     proposed_at: Instant,
     /// Its share of the pipeline.
-    places: usize,
+    slots: usize,
     /// The calls of its commands, in order. Some may have been answered because their deadline has passed.
     calls: Vec<CallId>,
     /// The addresses of those answered calls.
@@ -71,7 +71,7 @@ impl Scheduler {
         self.calls.set_stage(id, Stage::Queued);
     }
 
-    /// Proposes as many entries as the pipeline has places for.
+    /// Proposes as many entries as the pipeline has slots for.
     pub(super) fn propose(&mut self, now: &Now<'_>) {
         self.delayed_until = None;
         let Some((term, stamp)) = now.leads else { return };
@@ -83,8 +83,8 @@ impl Scheduler {
             if next.commands == 0 && !is_tick_due {
                 return;
             }
-            let taken: usize = self.entries.iter().map(|entry| entry.places).sum();
-            if taken + next.places(next.commands, self.limits.entries) > self.limits.entries {
+            let taken: usize = self.entries.iter().map(|entry| entry.slots).sum();
+            if taken + next.slots(next.commands, self.limits.entries) > self.limits.entries {
                 return;
             }
             if !is_due && !is_tick_due && !next.is_full {
@@ -101,8 +101,8 @@ impl Scheduler {
                 continue;
             }
             // Large commands fill an entry with fewer of them.
-            let places = next.places(calls.len(), self.limits.entries);
-            self.propose_entry((term, stamp), calls, places, now);
+            let slots = next.slots(calls.len(), self.limits.entries);
+            self.propose_entry((term, stamp), calls, slots, now);
         }
     }
 
@@ -115,7 +115,7 @@ impl Scheduler {
         let reads = self.confirmations.replies() + self.new_loads;
         let ready = if next.commands > 0 { self.ready.len() + reads } else { 0 };
         let oldest = self.entries.front().map_or(Duration::ZERO, |entry| now - entry.proposed_at);
-        // A shard with more than its next entry takes waits for nobody, so nobody must wait for it.
+        // A shard with more than its next entry takes waits for no other, so none must wait for it.
         let backlog = if next.is_full {
             Backlog::default()
         } else {
@@ -133,7 +133,7 @@ impl Scheduler {
         &mut self,
         (term, time): (u64, LogTime),
         calls: Vec<CallId>,
-        places: usize,
+        slots: usize,
         now: &Now<'_>,
     ) {
         (self.is_tick_wanted, self.tick_retry_at) = (false, None);
@@ -153,7 +153,7 @@ impl Scheduler {
             self.calls.set_stage(*id, Stage::Proposed(number));
         }
         let abandoned = Vec::new();
-        self.entries.push_back(Entry { number, time, proposed_at: now.at, places, calls, abandoned });
+        self.entries.push_back(Entry { number, time, proposed_at: now.at, slots, calls, abandoned });
         self.actions.push(Action::Propose { entry: number, term, proposal: Proposal(bytes), commands });
     }
 
@@ -239,8 +239,8 @@ impl Scheduler {
     }
 
     pub(super) fn end_entry(&mut self, number: u64, result: Result<AppliedEntry, EntryError>, now: &Now<'_>) {
-        let Some(place) = self.entries.iter().position(|entry| entry.number == number) else { return };
-        let Some(entry) = self.entries.remove(place) else { return };
+        let Some(position) = self.entries.iter().position(|entry| entry.number == number) else { return };
+        let Some(entry) = self.entries.remove(position) else { return };
         let mut freed = entry.abandoned;
         let mut waiters = Vec::new();
         match result {
@@ -263,7 +263,7 @@ impl Scheduler {
                 };
                 freed.extend(entry.calls.into_iter().filter_map(|id| self.take_command(id, &refusal)));
                 // The consensus may refuse the next entry just as fast.
-                self.tick_retry_at = Some(now.at + BACKOFF);
+                self.tick_retry_at = Some(now.at + TICK_BACKOFF);
                 self.is_tick_wanted |= !self.ticking.is_empty();
                 self.end_commands(freed, now);
             }

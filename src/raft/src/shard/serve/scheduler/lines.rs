@@ -3,7 +3,7 @@
 //! Contract:
 //! - While a command on an address is queued or proposed, no other call looks up the record: no change can overtake a
 //!   decision, and no wake-up can be missed.
-//! - Claims and reads wait for the commands before them, and all later calls wait behind such a call. Other commands
+//! - Claims and reads wait for the commands before them, and all later calls wait for such a call. Other commands
 //!   follow one another into the log without waiting.
 //! - Calls that wait for the holder of a claim block no others. They are kept in order of arrival.
 
@@ -22,7 +22,7 @@ pub struct Line {
     /// The call that waits for the disk or for log time to advance.
     pub stalled: Option<CallId>,
     /// The calls that wait for all of these.
-    pub behind: VecDeque<CallId>,
+    pub blocked: VecDeque<CallId>,
     /// The calls that wait for the holder, in order of arrival.
     pub for_holder: VecDeque<(Instant, CallId)>,
     /// The holder that they wait for.
@@ -33,26 +33,26 @@ impl Line {
     /// Whether a new call must wait. `looks_first` says whether it looks up the record before anything else.
     #[must_use]
     pub fn is_blocked(&self, looks_first: bool) -> bool {
-        self.stalled.is_some() || !self.behind.is_empty() || (looks_first && self.commands > 0)
+        self.stalled.is_some() || !self.blocked.is_empty() || (looks_first && self.commands > 0)
     }
 
     /// Adds a call that waits for the holder, in order of arrival.
     pub fn wait_for_holder(&mut self, arrived: Instant, id: CallId) {
-        let place = self.for_holder.partition_point(|(other, _)| *other <= arrived);
-        self.for_holder.insert(place, (arrived, id));
+        let position = self.for_holder.partition_point(|(other, _)| *other <= arrived);
+        self.for_holder.insert(position, (arrived, id));
     }
 
     /// Removes a call that no longer waits for the holder.
     pub fn leave_holder(&mut self, arrived: Instant, id: CallId) {
         let first = self.for_holder.partition_point(|(other, _)| *other < arrived);
         let same = self.for_holder.range(first..).position(|(_, other)| *other == id);
-        if let Some(place) = same {
-            self.for_holder.remove(first + place);
+        if let Some(position) = same {
+            self.for_holder.remove(first + position);
         }
     }
 
     fn is_idle(&self) -> bool {
-        self.commands == 0 && self.stalled.is_none() && self.behind.is_empty() && self.for_holder.is_empty()
+        self.commands == 0 && self.stalled.is_none() && self.blocked.is_empty() && self.for_holder.is_empty()
     }
 }
 

@@ -52,7 +52,7 @@ use tokio::time::Instant;
 use waiting::{CallId, Calls, Stage};
 
 /// How far the stamp may lag behind the clock that is used to wait for the end of a lease.
-const STAMP_LAG: Duration = Duration::from_millis(5);
+const STAMP_LAG_MAX: Duration = Duration::from_millis(5);
 
 /// A record that was read from the disk.
 pub type Loaded = Result<Seen, StoreError>;
@@ -294,8 +294,8 @@ impl Scheduler {
     pub fn next_wake(&self, now: &Now<'_>) -> Option<Instant> {
         let lapse = self.lines.next_lapse().filter(|lapse| !self.is_time_proposed(*lapse));
         let lapse = lapse.and_then(|lapse| now.replica.instant_of(lapse));
-        let soon = now.at + STAMP_LAG;
-        // A retry that is already due waits for a place in the pipeline: the end of an entry wakes the task.
+        let soon = now.at + STAMP_LAG_MAX;
+        // A retry that is already due waits for a slot in the pipeline: the end of an entry wakes the task.
         let tick = self.tick_retry_at.filter(|at| self.is_tick_wanted && *at > now.at);
         [
             self.calls.next_end(),
@@ -334,13 +334,13 @@ impl Scheduler {
         queued > room && self.calls.queued_of(call.tenant()) > room
     }
 
-    /// Finds a call's place among those on its address.
+    /// Finds a call's position among those on its address.
     fn admit(&mut self, id: CallId, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let looks_first = waiting.call.is_claim() || !matches!(waiting.call.work, Work::Command { .. });
         let line = waiting.call.address().and_then(|address| self.lines.get_mut(address));
         match line {
-            Some(line) if line.is_blocked(looks_first) => line.behind.push_back(id),
+            Some(line) if line.is_blocked(looks_first) => line.blocked.push_back(id),
             Some(line) if line.commands > 0 => self.enqueue(id, None, now),
             _ => self.look(id, None, now),
         }
@@ -405,7 +405,7 @@ impl Scheduler {
         }
     }
 
-    /// Continues a call that has what it waited for, and then the calls behind it.
+    /// Continues a call that has what it waited for, and then the calls after it.
     fn go_on(&mut self, id: CallId, address: &Address, loaded: Option<&Loaded>, now: &Now<'_>) {
         self.lines.of(address).stalled = None;
         self.look(id, loaded, now);
@@ -416,16 +416,16 @@ impl Scheduler {
     fn advance(&mut self, address: &Address, loaded: Option<&Loaded>, now: &Now<'_>) {
         self.look_for_waiters(address, loaded, now);
         while let Some(line) = self.lines.get_mut(address) {
-            let Some(id) = line.behind.front().copied() else { break };
+            let Some(id) = line.blocked.front().copied() else { break };
             let Some(waiting) = self.calls.get(id) else {
-                line.behind.pop_front();
+                line.blocked.pop_front();
                 continue;
             };
             let looks_first = waiting.call.is_claim() || !matches!(waiting.call.work, Work::Command { .. });
             if line.stalled.is_some() || (looks_first && line.commands > 0) {
                 break;
             }
-            line.behind.pop_front();
+            line.blocked.pop_front();
             if line.commands > 0 {
                 self.enqueue(id, None, now);
             } else {
@@ -469,7 +469,7 @@ impl Scheduler {
         if !waiting.call.is_wanted() {
             return self.refuse(id, refusals::gave_up());
         }
-        if !matches!(waiting.stage(), Stage::Holder) && !self.has_place_to_wait(id, &address) {
+        if !matches!(waiting.stage(), Stage::Holder) && !self.has_slot_to_wait(id, &address) {
             return self.refuse(id, refusals::overloaded("too many callers are waiting"));
         }
         let Some(waiting) = self.calls.get_mut(id) else { return };
@@ -480,7 +480,7 @@ impl Scheduler {
         self.calls.set_stage(id, Stage::Holder);
     }
 
-    fn has_place_to_wait(&mut self, id: CallId, address: &Address) -> bool {
+    fn has_slot_to_wait(&mut self, id: CallId, address: &Address) -> bool {
         let waiters = |lines: &Lines| lines.get(address).map_or(0, |line| line.for_holder.len());
         if waiters(&self.lines) >= self.limits.waiters_per_address {
             self.drop_unwanted(address);
@@ -490,15 +490,15 @@ impl Scheduler {
             return false;
         }
         let Some(waiting) = self.calls.get_mut(id) else { return false };
-        // A call that waited before still has its place.
-        if let (Some(usage), None) = (waiting.call.caller.usage(), &waiting.client_place) {
-            waiting.client_place = usage.wait(max);
-            return waiting.client_place.is_some();
+        // A call that waited before still has its slot.
+        if let (Some(usage), None) = (waiting.call.caller.usage(), &waiting.client_slot) {
+            waiting.client_slot = usage.wait(max);
+            return waiting.client_slot.is_some();
         }
         true
     }
 
-    /// Frees places on an address by refusing the calls whose callers have gone. Even these get their one answer.
+    /// Frees slots on an address by refusing the calls whose callers have gone. Even these get their one answer.
     fn drop_unwanted(&mut self, address: &Address) {
         let Some(line) = self.lines.get_mut(address) else { return };
         let is_wanted = |id| self.calls.get(id).is_some_and(|waiting| waiting.call.is_wanted());
@@ -559,7 +559,7 @@ impl Scheduler {
         }
         for address in lines {
             if let Some(line) = self.lines.get_mut(&address) {
-                line.behind.retain(|id| calls.get(*id).is_some());
+                line.blocked.retain(|id| calls.get(*id).is_some());
                 line.for_holder.retain(|(_, id)| calls.get(*id).is_some());
             }
             self.lines.tidy(&address);

@@ -17,10 +17,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a reply waits for an entry to confirm leadership before a round is started for it.
-const ENTRY: Duration = Duration::from_millis(100);
+const CONFIRMING_ENTRY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Backoff after a round without a quorum.
-const BACKOFF: Duration = Duration::from_millis(20);
+const ROUND_BACKOFF: Duration = Duration::from_millis(20);
 
 /// Rounds and entries that confirm leadership, and the replies that wait for one.
 #[derive(Debug, Default)]
@@ -102,7 +102,7 @@ impl Scheduler {
         self.confirmations.round = None;
         match result {
             Ok(()) => self.confirmations.succeeded(round),
-            Err(Unconfirmed::NoQuorum) => self.confirmations.retry_at = Some(now.at + BACKOFF),
+            Err(Unconfirmed::NoQuorum) => self.confirmations.retry_at = Some(now.at + ROUND_BACKOFF),
             Err(Unconfirmed::Replaced) => self.refuse_replies(now),
         }
     }
@@ -151,14 +151,14 @@ impl Scheduler {
         // soon.
         let has_entry = self.entries.back().is_some_and(|entry| entry.number > wait.newest);
         let has_entry = has_entry || !self.ready.is_empty() || self.is_tick_wanted;
-        !has_entry || now >= since + ENTRY
+        !has_entry || now >= since + CONFIRMING_ENTRY_TIMEOUT
     }
 
     /// When a round may have to be begun.
     pub(super) fn next_round(&self, now: Instant) -> Option<Instant> {
         let wait = &self.confirmations;
         let since = wait.since.filter(|_| wait.round.is_none())?;
-        Some(wait.retry_at.filter(|at| *at > now).unwrap_or(since + ENTRY))
+        Some(wait.retry_at.filter(|at| *at > now).unwrap_or(since + CONFIRMING_ENTRY_TIMEOUT))
     }
 
     fn refuse_replies(&mut self, now: &Now<'_>) {

@@ -17,7 +17,7 @@ const ENDS_MIN: usize = 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId {
     serial: u64,
-    place: usize,
+    slot: usize,
 }
 
 /// The stage of a call: what it waits for.
@@ -29,7 +29,7 @@ pub enum Stage {
     Loading,
     /// Log time to advance: its answer depends on a deadline that has passed only by the leader's clock.
     Tick,
-    /// A place in an entry.
+    /// Room in an entry.
     Queued,
     /// The entry with this number to be applied.
     Proposed(u64),
@@ -76,8 +76,8 @@ pub struct Waiting {
     pub came_after: u64,
     /// Whether log time was advanced for it.
     pub is_ticked: bool,
-    /// Its place among its client's calls that wait for a holder, from its first such wait until it is answered.
-    pub client_place: Option<Used>,
+    /// Its slot among its client's calls that wait for a holder, from its first such wait until it is answered.
+    pub client_slot: Option<Used>,
     serial: u64,
 }
 
@@ -139,9 +139,9 @@ impl Calls {
         let serial = self.serial;
         self.tenants.add(call.tenant());
         let waiting =
-            Waiting { call, stage: Stage::New, came_after, is_ticked: false, client_place: None, serial };
+            Waiting { call, stage: Stage::New, came_after, is_ticked: false, client_slot: None, serial };
         let ends_at = waiting.ends_at();
-        let id = CallId { place: self.calls.insert(waiting), serial };
+        let id = CallId { slot: self.calls.insert(waiting), serial };
         self.note_end(ends_at, id);
         id
     }
@@ -149,7 +149,7 @@ impl Calls {
     fn note_end(&mut self, ends_at: Instant, id: CallId) {
         if self.ends.len() > ENDS_MIN + 4 * self.calls.len() {
             let calls = &self.calls;
-            self.ends.retain(|Reverse((_, id))| calls.get(id.place).is_some_and(|it| it.serial == id.serial));
+            self.ends.retain(|Reverse((_, id))| calls.get(id.slot).is_some_and(|it| it.serial == id.serial));
         }
         self.ends.push(Reverse((ends_at, id)));
     }
@@ -175,18 +175,18 @@ impl Calls {
     /// A call, unless it was answered.
     #[must_use]
     pub fn get(&self, id: CallId) -> Option<&Waiting> {
-        self.calls.get(id.place).filter(|waiting| waiting.serial == id.serial)
+        self.calls.get(id.slot).filter(|waiting| waiting.serial == id.serial)
     }
 
     /// The same, mutable.
     pub fn get_mut(&mut self, id: CallId) -> Option<&mut Waiting> {
-        self.calls.get_mut(id.place).filter(|waiting| waiting.serial == id.serial)
+        self.calls.get_mut(id.slot).filter(|waiting| waiting.serial == id.serial)
     }
 
     /// Moves a call to another stage; returns the previous one.
     pub fn set_stage(&mut self, id: CallId, stage: Stage) -> Option<Stage> {
         self.count(&stage, 1);
-        let Some(waiting) = self.calls.get_mut(id.place).filter(|waiting| waiting.serial == id.serial) else {
+        let Some(waiting) = self.calls.get_mut(id.slot).filter(|waiting| waiting.serial == id.serial) else {
             self.count(&stage, -1);
             return None;
         };
@@ -207,7 +207,7 @@ impl Calls {
     /// Removes a call that is answered now.
     pub fn remove(&mut self, id: CallId) -> Option<Waiting> {
         self.get(id)?;
-        let waiting = self.calls.remove(id.place);
+        let waiting = self.calls.remove(id.slot);
         self.count(&waiting.stage, -1);
         if waiting.stage.is_queued() {
             self.tenants.subtract(waiting.call.tenant());
@@ -217,7 +217,7 @@ impl Calls {
 
     /// All calls, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = (CallId, &Waiting)> {
-        self.calls.iter().map(|(place, waiting)| (CallId { place, serial: waiting.serial }, waiting))
+        self.calls.iter().map(|(slot, waiting)| (CallId { slot, serial: waiting.serial }, waiting))
     }
 
     /// Whether all calls are answered.

@@ -35,7 +35,7 @@ const STARTS_MAX: usize = 256;
 
 /// The comparisons of one replica.
 struct Scrub {
-    /// The walk through all records, which goes on while the replica leads.
+    /// The walk through all records, which continues while the replica leads.
     cycle: Option<Walk>,
     /// How many more rows the cycle may read. Keys that are written in ascending order could keep it from ever ending.
     rows_left: u64,

@@ -1,4 +1,4 @@
-//! Compares one page of records with the other voters, exactly, while the log goes on.
+//! Compares one page of records with the other voters, exactly, while the log grows.
 //!
 //! The replicas read the page at different log positions. The result counts only if they must have read the same:
 //! - The asking replica watches the page from before it reads it. The others read it at that position or a later one.
