@@ -10,7 +10,7 @@ use std::future::pending;
 use std::time::Duration;
 
 /// How long connecting may take before the user is notified.
-const QUIET: Duration = Duration::from_secs(1);
+const CONNECT_NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A client with the command's options.
 pub(crate) struct Session {
@@ -23,7 +23,7 @@ impl Session {
     pub(crate) async fn open(globals: &Globals, screen: Screen) -> Result<Self, hapax_client::Error> {
         let config = client_config(globals);
         let stopped = async {
-            tokio::time::sleep(QUIET.min(globals.timeout / 4)).await;
+            tokio::time::sleep(CONNECT_NOTICE_TIMEOUT.min(globals.timeout / 4)).await;
             if !have_all_stopped(&Client::connect_later(config.clone())?).await {
                 return pending().await;
             }
@@ -32,7 +32,7 @@ impl Session {
             Client::connect_to_stopped(config.clone()).await
         };
         let notify = async {
-            tokio::time::sleep(QUIET).await;
+            tokio::time::sleep(CONNECT_NOTICE_TIMEOUT).await;
             let (seeds, within) = (globals.cluster.0.join(", "), span(ms(globals.timeout)));
             let _unread = screen.err(&format!("hapax: no answer from {seeds} yet; trying for {within}\n"));
             pending().await

@@ -1,7 +1,7 @@
 //! What the surviving nodes have, and which replica a shard is best recovered from.
 //!
-//! Contract: once [`Survey::lost`] has passed, every node that is not declared lost has answered, and no lost one shows a sign of
-//! life. So the newest map and the newest log found here are the best that are left.
+//! Contract: once [`Survey::lost`] has passed, every node that is not declared lost has answered, and no lost one is
+//! known to be running. So the newest map and the newest log found here are the best that are left.
 
 use anyhow::{Context as _, bail, ensure};
 use hapax_client::admin::{AdminReply, AdminRequest, Inventory, StoredReplica};
@@ -112,7 +112,7 @@ impl Survey {
         all.filter(move |stored| stored.shard == shard)
     }
 
-    /// Those that belong to its present group.
+    /// The stored replicas that belong to a shard's current group.
     fn members<'a>(&'a self, row: &'a Row) -> impl Iterator<Item = &'a StoredReplica> {
         self.stored(row.shard).filter(|stored| !row.is_old(stored.replica))
     }

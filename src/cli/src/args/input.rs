@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 /// The maximum size of a body whose fingerprint is computed here.
-pub(crate) const BODY_BYTES: usize = 64 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// Reads all of `path`, or of standard input if it is `-`.
 ///

@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const CLUSTER_VARIABLE: &str = "HAPAX_CLUSTER";
-const CLUSTER: &str = "127.0.0.1:7401,7402,7403";
+const DEFAULT_CLUSTER: &str = "127.0.0.1:7401,7402,7403";
 const SECURITY_VARIABLE: &str = "HAPAX_SECURITY_DIR";
 const TENANT_VARIABLE: &str = "HAPAX_TENANT";
-const TENANT: &str = "default";
+const DEFAULT_TENANT: &str = "default";
 
 /// The initial nodes, `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,38 +30,38 @@ fn seeds(text: &str) -> Result<Seeds, String> {
 /// Options that may appear anywhere before a `--`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Globals {
-    /// Initial nodes to contact, HOST:PORT,…; a port alone uses the previous host
+    /// Contact these nodes first, HOST:PORT,…; a port alone uses the previous host
     #[arg(
         long,
         global = true,
         env = CLUSTER_VARIABLE,
         value_name = "HOST:PORT,…",
-        default_value = CLUSTER,
+        default_value = DEFAULT_CLUSTER,
         value_parser = seeds,
         help_heading = "Everywhere"
     )]
     pub(crate) cluster: Seeds,
-    /// The tenant: 1 to 4 segments joined by '/'
+    /// Act in this tenant: 1 to 4 segments of a-z 0-9 . _ -, joined by '/'
     #[arg(
         long,
         global = true,
         env = TENANT_VARIABLE,
         value_name = "TENANT",
-        default_value = TENANT,
+        default_value = DEFAULT_TENANT,
         value_parser = tenant,
         help_heading = "Everywhere"
     )]
     pub(crate) tenant: Tenant,
-    /// The directory with this client's certificate, as created by `hapax cert client`
+    /// Authenticate with the certificate in this directory, as created by `hapax cert client`
     #[arg(long, global = true, env = SECURITY_VARIABLE, value_name = "DIR", help_heading = "Everywhere")]
     pub(crate) security_dir: Option<PathBuf>,
-    /// Without a certificate: connect to nodes on other machines without encryption
+    /// Connect to nodes on other machines without a certificate and without encryption
     #[arg(long, global = true, conflicts_with = "security_dir", help_heading = "Everywhere")]
     pub(crate) open: bool,
-    /// Print one JSON object
+    /// Print one JSON object instead of text
     #[arg(long, global = true, help_heading = "Everywhere")]
     pub(crate) json: bool,
-    /// The time limit for the whole command, not including --wait
+    /// Give up after this time, such as 500ms, 30s or 2m; the time of --wait is not included
     #[arg(
         long,
         global = true,
@@ -79,10 +79,10 @@ impl Globals {
         let implied =
             |variable, default: &str| std::env::var(variable).unwrap_or_else(|_| default.to_owned());
         let mut options = Vec::new();
-        if implied(TENANT_VARIABLE, TENANT) != self.tenant.as_str() {
+        if implied(TENANT_VARIABLE, DEFAULT_TENANT) != self.tenant.as_str() {
             options.push(format!("--tenant {}", self.tenant.as_str()));
         }
-        if seeds(&implied(CLUSTER_VARIABLE, CLUSTER)).as_ref() != Ok(&self.cluster) {
+        if seeds(&implied(CLUSTER_VARIABLE, DEFAULT_CLUSTER)).as_ref() != Ok(&self.cluster) {
             options.push(format!("--cluster {}", paste::word(&self.cluster.0.join(","))));
         }
         if let Some(dir) = self.security_dir.as_ref().and_then(|dir| dir.to_str())
@@ -100,13 +100,13 @@ impl Globals {
 /// The record to act on.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Target {
-    /// The operation, such as payments.charge
+    /// Act on this operation, such as payments.charge: 1 to 128 of a-z 0-9 . _ -
     #[arg(value_name = "OPERATION", value_parser = operation)]
     pub(crate) operation: Operation,
-    /// The idempotency key: any 1 to 255 bytes
+    /// Act on this idempotency key: any 1 to 255 bytes
     #[arg(value_name = "KEY", value_parser = key(), required_unless_present = "key_hex")]
     key: Option<Key>,
-    /// The key in hex digits, for keys that cannot be typed
+    /// Give the key in hex digits, if it cannot be typed
     #[arg(long, value_name = "HEX", value_parser = values::key_hex, conflicts_with = "key")]
     key_hex: Option<Key>,
 }
@@ -137,14 +137,15 @@ impl Target {
 /// The fingerprint of the request.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Print {
-    /// The SHA-256 of the request body as 64 hex digits (or json:HEX, opaque:HEX for other algorithms)
+    /// Use this fingerprint: the SHA-256 of the request body as 64 hex digits, or json:HEX or opaque:HEX for other
+    /// algorithms
     #[arg(long, value_name = "HEX", value_parser = values::fingerprint, conflicts_with_all = ["body", "json_body"])]
     pub(crate) fingerprint: Option<Fingerprint>,
-    /// The request body, from a file or '-' for standard input: its SHA-256 is the fingerprint
+    /// Use the SHA-256 of this request body as the fingerprint: a file, or '-' for standard input
     #[arg(long, value_name = "FILE|-", conflicts_with = "json_body")]
     pub(crate) body: Option<PathBuf>,
-    /// The request body as JSON, from a file or '-'; the order of fields, whitespace and the notation of numbers are
-    /// ignored
+    /// Take the fingerprint from this JSON request body, a file or '-'; the order of fields, whitespace and the
+    /// notation of numbers are ignored
     #[arg(long, value_name = "FILE|-")]
     json_body: Option<PathBuf>,
     /// Compare only these fields of the JSON body, each given by a JSON pointer: amount=/amount,source=/source/id. A
@@ -162,7 +163,7 @@ pub(crate) struct Print {
 impl Print {
     /// The fingerprint, if one was given.
     pub(crate) fn given(&self) -> anyhow::Result<Option<fingerprint::Print>> {
-        let read = |path: &Path, what| input::read(path, input::BODY_BYTES, what);
+        let read = |path: &Path, what| input::read(path, input::BODY_BYTES_MAX, what);
         if let Some(fingerprint) = self.fingerprint {
             return Ok(Some(fingerprint.into()));
         }
@@ -188,8 +189,8 @@ impl Print {
 
 /// The holder's token.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Held {
-    /// The token from the grant
+pub(crate) struct Holder {
+    /// Act with this token, the number from the grant
     #[arg(long, value_name = "TOKEN", value_parser = token)]
     pub(crate) token: Token,
 }
@@ -197,22 +198,22 @@ pub(crate) struct Held {
 /// A result and its metadata.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct About {
-    /// The result, from a file or '-' for standard input; default: empty
+    /// Store this result: a file, or '-' for standard input; default: empty
     #[arg(long, value_name = "FILE|-")]
     pub(crate) result: Option<PathBuf>,
-    /// Store only the length and SHA-256 of the result: if it is too large, or must not be stored here
+    /// Store only the length and SHA-256 of the result, if it is too large or must not be stored here
     #[arg(long, requires = "result")]
     pub(crate) omit_result: bool,
-    /// The media type of the result; default: application/json if the result is a JSON object
+    /// Store this media type with the result; default: application/json if the result is a JSON object
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,
-    /// A status code to store with the result, such as an HTTP status or an exit status
+    /// Store this status code with the result, such as an HTTP status or an exit status: 0 to 65535
     #[arg(long, value_name = "NUMBER")]
     pub(crate) status: Option<u16>,
-    /// A header to store with the result; may be repeated
+    /// Store this header with the result; may be repeated
     #[arg(long, value_name = "NAME: VALUE", value_parser = header)]
     pub(crate) header: Vec<(String, String)>,
-    /// How long the result is replayed; default: from the policy
+    /// Replay the result for this long, such as 1h or 7d; the policy sets the default and the bounds
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     pub(crate) retention: Option<Duration>,
 }
@@ -220,7 +221,7 @@ pub(crate) struct About {
 impl About {
     /// The outcome with this class.
     pub(crate) fn outcome(&self, class: OutcomeClass) -> anyhow::Result<Outcome> {
-        let bytes_max = if self.omit_result { input::BODY_BYTES } else { limits::RESULT_BYTES };
+        let bytes_max = if self.omit_result { input::BODY_BYTES_MAX } else { limits::RESULT_BYTES };
         let result = match &self.result {
             Some(path) => input::read(path, bytes_max, "--result")?,
             None => Vec::new(),

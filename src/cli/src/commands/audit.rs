@@ -45,25 +45,25 @@ pub(super) struct AuditArgs {
 enum AuditCommand {
     /// Verify that no line was changed, removed or moved
     Verify {
-        /// The files or directories of one node
+        /// Verify these files or directories, all of one node
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
-        /// A line that must exist, with its chain, as written to the process log
+        /// Also require this line and chain, as written to the process log
         #[arg(long, value_name = "SEQ:CHAIN", value_parser = head)]
         head: Option<Head>,
     },
-    /// Show lines
+    /// Show the lines of audit logs
     Show {
-        /// Files or directories, of any nodes
+        /// Read these files or directories, of any nodes
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
-        /// Only entries about this key
+        /// Show only entries about this key
         #[arg(long, value_name = "KEY")]
         key: Option<String>,
-        /// Only entries of this client
+        /// Show only entries of this client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
-        /// Only this kind of event
+        /// Show only this kind of event
         #[arg(long, value_name = "EVENT", value_parser = EVENTS)]
         event: Option<String>,
     },
@@ -147,14 +147,14 @@ fn verify(screen: Screen, files: &[PathBuf], head: Option<&Head>) -> anyhow::Res
     let (mut checker, mut has_head) = (Checker::default(), false);
     for file in files {
         let mut is_first = true;
-        lines(file, &mut |line, place| {
+        lines(file, &mut |line, location| {
             let hint = if is_first && file != &files[0] { " (verify one node's log at a time)" } else { "" };
-            checker.take(line).map_err(|why| anyhow::anyhow!("{place}: {why}{hint}"))?;
+            checker.take(line).map_err(|why| anyhow::anyhow!("{location}: {why}{hint}"))?;
             let last = checker.head();
             // A file is named after the number of its first line.
             let named = file.file_stem().and_then(|name| name.to_str()?.parse::<u64>().ok());
             if std::mem::take(&mut is_first) && named.is_some_and(|named| named != last.seq) {
-                bail!("{place}: the first line of this file is missing: this one is {}", last.seq);
+                bail!("{location}: the first line of this file is missing: this one is {}", last.seq);
             }
             has_head |= head.is_some_and(|head| *head == last);
             Ok(())
@@ -188,8 +188,8 @@ fn show(
     is_wanted: impl Fn(&Map<String, Value>) -> bool,
 ) -> anyhow::Result<Exit> {
     for file in files {
-        lines(file, &mut |line, place| {
-            let parsed: Map<String, Value> = serde_json::from_str(line).with_context(|| place.clone())?;
+        lines(file, &mut |line, location| {
+            let parsed: Map<String, Value> = serde_json::from_str(line).with_context(|| location.clone())?;
             if !is_wanted(&parsed) {
                 return Ok(());
             }
@@ -205,12 +205,13 @@ fn show(
 /// A line for people: time, node, event, and the rest by name. Values stay quoted as in JSON, so that none can imitate
 /// other fields.
 fn human(line: &Map<String, Value>) -> String {
-    const FIRST: [&str; 4] = ["at", "node", "event", "client"];
+    const LEADING_FIELDS: [&str; 4] = ["at", "node", "event", "client"];
     let text =
         |name: &&str| line.get(*name).and_then(Value::as_str).unwrap_or("-").escape_debug().to_string();
-    let first: Vec<String> = FIRST.iter().map(text).collect();
-    let is_rest =
-        |name: &&String| !FIRST.contains(&name.as_str()) && !["chain", "seq"].contains(&name.as_str());
+    let first: Vec<String> = LEADING_FIELDS.iter().map(text).collect();
+    let is_rest = |name: &&String| {
+        !LEADING_FIELDS.contains(&name.as_str()) && !["chain", "seq"].contains(&name.as_str())
+    };
     let rest = line
         .iter()
         .filter(|(name, _)| is_rest(name))

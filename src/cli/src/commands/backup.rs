@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The pause after no replica could export a shard.
-const BACKOFF: Duration = Duration::from_millis(250);
+const EXPORT_BACKOFF: Duration = Duration::from_millis(250);
 /// Rounds over a shard's replicas that are made even if they take longer than the timeout.
 const ROUNDS_MIN: u32 = 3;
 
@@ -32,7 +32,7 @@ Examples:
   hapax verify-data /backups/monday
   hapax restore /backups/monday --config node-1.toml")]
 pub(super) struct BackupArgs {
-    /// A new or empty directory on this machine
+    /// Write the backup to this new or empty directory on this machine
     dir: PathBuf,
 }
 
@@ -85,7 +85,7 @@ async fn save(client: &Client, backup: &Backup, shard: u32, patience: Duration) 
         if failing_since.get_or_insert_with(Instant::now).elapsed() >= patience && rounds >= ROUNDS_MIN {
             bail!("it has no leader that answers ({})", reasons.join("; "));
         }
-        sleep(BACKOFF).await;
+        sleep(EXPORT_BACKOFF).await;
         let _old_one_is_tried = client.refresh_table().await;
     }
 }

@@ -34,10 +34,10 @@ pub(super) struct CertArgs {
 enum CertCommand {
     /// Create a certificate authority, and certificates for all nodes of a configuration
     Init {
-        /// The configuration of any node, for the names and addresses in its [cluster]
+        /// Take the names and addresses of the nodes from this configuration file, of any node
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// The output directory
+        /// Write the authority and the certificates to this directory
         #[arg(long, value_name = "DIR", default_value = "pki")]
         out: PathBuf,
         #[command(flatten)]
@@ -45,19 +45,19 @@ enum CertCommand {
     },
     /// Create or renew a client's certificate
     Client {
-        /// Its name, to which access.toml grants roles: 1 to 64 of a-z 0-9 . _ -
+        /// Name the client, as access.toml does to grant it roles: 1 to 64 of a-z 0-9 . _ -
         name: String,
         #[command(flatten)]
         by: By,
     },
     /// Create or renew a node's certificate
     Node {
-        /// Its name in [cluster], or '*' for one certificate that serves every node
+        /// Name the node as in cluster.nodes, or give '*' for one certificate that serves every node
         name: String,
-        /// The configuration of any node, for the addresses under which HTTP tools reach this one
+        /// Take the addresses under which HTTP tools reach the node from this configuration file, of any node
         #[arg(long, value_name = "FILE", required_unless_present = "host")]
         config: Option<PathBuf>,
-        /// An additional name or address of this kind; may be repeated
+        /// Add a host name or address under which HTTP tools reach the node; may be repeated
         #[arg(long, value_name = "HOST")]
         host: Vec<String>,
         #[command(flatten)]
@@ -65,24 +65,24 @@ enum CertCommand {
     },
     /// Show the holder and expiry of the certificate in a directory
     Show {
-        /// The security directory
+        /// Read this security directory
         dir: PathBuf,
     },
 }
 
 #[derive(Args, Clone, Debug)]
 struct Validity {
-    /// The validity of the certificates, in days
+    /// Make the certificates valid for this many days: 1 to 3650
     #[arg(long, value_name = "NUMBER", default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=3650))]
     days: u64,
 }
 
 #[derive(Args, Clone, Debug)]
 struct By {
-    /// The authority's directory
+    /// Sign with the authority in this directory
     #[arg(long, value_name = "DIR", default_value = "pki/ca")]
     ca: PathBuf,
-    /// The output directory
+    /// Write the certificate to this directory
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     #[command(flatten)]

@@ -28,26 +28,26 @@ pub(super) struct ClaimArgs {
     pub(super) target: Target,
     #[command(flatten)]
     print: Print,
-    /// Identifies this logical call, 32 hex digits: a retry with the same nonce gets the same grant. Default: random
+    /// Identify this call by 32 hex digits: a retry with the same nonce gets the same grant; default: random
     #[arg(long, value_name = "HEX", value_parser = values::nonce)]
     nonce: Option<Nonce>,
-    /// How long the claim lasts without renewal; default: from the policy
+    /// Hold the claim for this long without renewal, such as 30s; the policy sets the default and the bounds
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     lease: Option<Duration>,
-    /// How long to wait while another caller is running it
+    /// Wait up to this long, such as 30s, while another caller is running the operation
     #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = values::duration)]
     wait: Duration,
-    /// When this request was first sent, ms since 1970; a request older than the time for which keys are remembered is
-    /// not run (exit status 18)
+    /// State when this request was first sent, in milliseconds since 1970; a request older than the time for which keys
+    /// are remembered is not run (exit status 18)
     #[arg(long, value_name = "MS")]
     first_sent: Option<u64>,
-    /// The value at stake, for the estimate of prevented losses: 12.34EUR
+    /// State the value at stake, such as 12.34EUR, for the estimate of prevented losses
     #[arg(long, value_name = "AMOUNT", value_parser = values::money)]
     value: Option<Money>,
-    /// Free text for operators
+    /// Store this text for operators with the claim: at most 256 bytes
     #[arg(long, value_name = "TEXT", value_parser = label)]
     label: Option<Label>,
-    /// The trace parent of the caller
+    /// Store the caller's trace parent with the claim: at most 128 bytes
     #[arg(long, value_name = "TRACEPARENT", value_parser = trace)]
     trace: Option<Trace>,
 }

@@ -35,19 +35,19 @@ enum ClusterCommand {
 #[derive(Args, Clone, Debug)]
 #[group(required = true, multiple = true)]
 struct SetArgs {
-    /// The replicas of each shard: 1, 3, 5 or 7; a lower number deletes replicas
+    /// Keep this many replicas of each shard: 1, 3, 5 or 7; a lower number deletes replicas
     #[arg(long, value_name = "NUMBER")]
     replication: Option<u8>,
-    /// How long a node may be silent before its replicas are rebuilt on other nodes
+    /// Rebuild a node's replicas on other nodes once it has been silent for this long, such as 10m; at least 1s
     #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     lost_after: Option<Duration>,
-    /// How many replicas a node receives at a time, and how many it gives away: 1 to 64
+    /// Let each node receive this many replicas at a time, and give away as many: 1 to 64
     #[arg(long, value_name = "NUMBER")]
     moves: Option<u8>,
-    /// How fast a node sends snapshots, and how fast it receives them, in MiB/s
+    /// Let each node send snapshots at this rate, and receive them at this rate, in MiB/s: 1 or more
     #[arg(long, value_name = "MIB")]
     snapshot_rate: Option<u32>,
-    /// Start no moves or repairs; those under way finish, and `hapax shard move` still works
+    /// With true, start no moves or repairs; those under way finish, and `hapax shard move` still works
     #[arg(long, value_name = "BOOL")]
     paused: Option<bool>,
 }

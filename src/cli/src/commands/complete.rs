@@ -1,6 +1,6 @@
 //! `hapax complete`: end a claim with an outcome.
 
-use crate::args::{About, Globals, Held, Target, outcome_class};
+use crate::args::{About, Globals, Holder, Target, outcome_class};
 use crate::render::clamped::Asked;
 use clap::Args;
 use hapax_core::OutcomeClass;
@@ -21,8 +21,8 @@ pub(super) struct CompleteArgs {
     #[command(flatten)]
     pub(super) target: Target,
     #[command(flatten)]
-    held: Held,
-    /// How it ended: success, rejected or error
+    holder: Holder,
+    /// Store this class of outcome: success, rejected or error
     #[arg(long, value_name = "CLASS", default_value = "success", value_parser = outcome_class)]
     outcome: OutcomeClass,
     #[command(flatten)]
@@ -39,7 +39,7 @@ impl CompleteArgs {
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
         Ok(Ask::Complete(CompleteAsk {
             address: self.target.address(globals),
-            token: self.held.token,
+            token: self.holder.token,
             outcome: self.about.outcome(self.outcome)?,
             retention_ms: self.about.retention_ms(),
         }))

@@ -27,22 +27,22 @@ Examples:
   hapax dev --reset
       deletes the data of earlier runs")]
 pub(super) struct DevArgs {
-    /// The number of nodes: 1, 3, 5 or 7; an existing cluster grows or shrinks to it. Default: as before, or 3
+    /// Run this many nodes: 1, 3, 5 or 7; an existing cluster grows or shrinks to it; default: as before, or 3
     #[arg(long, value_name = "NUMBER", value_parser = nodes)]
     nodes: Option<u16>,
-    /// The directory for data, configuration and logs
+    /// Keep data, configuration and logs in this directory
     #[arg(long, value_name = "DIR", default_value = "hapax-dev")]
     dir: PathBuf,
-    /// The port from which all others are derived
+    /// Derive all ports from this one: 1 to 65500
     #[arg(long, value_name = "PORT", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..=65_500))]
     base_port: u16,
-    /// The number of shards; default: the number of nodes
+    /// Create this many shards: 1 to 1024; default: the number of nodes
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: Option<u32>,
-    /// The record store's engine: fjall or sled
+    /// Store records with this engine: fjall or sled
     #[arg(long, value_name = "ENGINE", default_value = "fjall", value_parser = engine)]
     engine: Engine,
-    /// With certificates and authentication, as in production
+    /// Use certificates and authentication, as in production
     #[arg(long)]
     secure: bool,
     /// Start empty: delete the data of earlier runs

@@ -20,7 +20,7 @@ Examples:
 pub(super) struct ForgetArgs {
     #[command(flatten)]
     pub(super) target: Target,
-    /// Applies only if this is the record's last token; default: read from the record
+    /// Delete only if this is the record's last token; default: read from the record
     #[arg(long, value_name = "TOKEN", value_parser = token)]
     pub(super) token: Option<Token>,
     /// Also delete the memory that the key was used, so that it may run again
@@ -29,7 +29,7 @@ pub(super) struct ForgetArgs {
     /// Also delete a running claim
     #[arg(long)]
     force: bool,
-    /// The reason, for the audit log
+    /// Write this reason to the audit log: at most 512 bytes
     #[arg(long, value_name = "TEXT")]
     reason: String,
 }

@@ -38,7 +38,7 @@ In production, configure how callers are identified, and which routes are protec
 `hapax gateway --config FILE --dump-config` prints every field with its value. SIGTERM and SIGINT stop the gateway
 gracefully.")]
 pub(super) struct GatewayArgs {
-    /// The configuration file, TOML
+    /// Read the configuration from this TOML file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
     /// Print the effective configuration, and exit

@@ -19,7 +19,7 @@ pub(super) struct GetArgs {
     pub(super) target: Target,
     #[command(flatten)]
     print: Print,
-    /// How long to wait while a caller is running it
+    /// Wait up to this long, such as 30s, while a caller is running the operation
     #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = values::duration)]
     wait: Duration,
     /// Accept a completed record from a follower, which may lag behind

@@ -9,7 +9,7 @@ use serde::Serialize;
 use std::time::Duration;
 
 /// Timeout for the statuses: a lost node must not delay the output for long.
-const ANSWER: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The statuses of the nodes that answered.
 pub(super) struct Groups(Vec<NodeStatus>);
@@ -29,7 +29,7 @@ pub(super) struct Progress {
 impl Groups {
     /// Asks all nodes.
     pub(super) async fn ask(client: &Client) -> Self {
-        let reports = client.within(ANSWER).status().await;
+        let reports = client.within(STATUS_TIMEOUT).status().await;
         Self(reports.into_iter().filter_map(|report| report.status.ok()).collect())
     }
 
@@ -43,7 +43,7 @@ impl Groups {
         row.members.iter().map(|member| self.progress(map, row.shard, member.replica)).collect()
     }
 
-    /// The same in one line.
+    /// The replicas of a row, in one line.
     pub(super) fn line(&self, map: &Map, row: &Row) -> String {
         self.of(map, row).iter().map(Progress::to_string).collect::<Vec<_>>().join(", ")
     }

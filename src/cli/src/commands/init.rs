@@ -14,8 +14,8 @@ use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the command waits before it says what for.
-const QUIET_MAX: Duration = Duration::from_secs(2);
+/// How long the command waits before it reports what it is waiting for.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Found a cluster, unless there is one
 ///
@@ -29,7 +29,7 @@ Examples:
   hapax init --cluster node-1:7401,node-2:7401,node-3:7401 --timeout 2m
   hapax init --cluster node-1:7401,node-2:7401,node-3:7401 --keep 5f0c2a7be1d94c38")]
 pub(super) struct InitArgs {
-    /// Of several clusters with one cluster.id, let the one with this founding id go on, and stop the others
+    /// If several clusters have one cluster.id, keep the one with this founding id, and stop the others
     #[arg(long, value_name = "ID")]
     keep: Option<FoundingId>,
 }
@@ -39,7 +39,7 @@ impl InitArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let (began, has_said) = (Instant::now(), Cell::new(false));
         let waits = |why: &str| {
-            if began.elapsed() >= QUIET_MAX && !has_said.replace(true) {
+            if began.elapsed() >= NOTICE_TIMEOUT && !has_said.replace(true) {
                 let _unread = screen.err(&format!("hapax: waiting: {}\n", printable(why)));
             }
         };

@@ -18,13 +18,13 @@ Examples:
       the same for acme and for acme/m-42, acme/m-43, …
   hapax list payments.charge --limit 1000 --json | jq -r '.rows[].key'")]
 pub(super) struct ListArgs {
-    /// Only this operation, such as payments.charge
+    /// List only this operation, such as payments.charge
     #[arg(value_name = "OPERATION", value_parser = operation)]
     pub(super) operation: Option<Operation>,
-    /// Only this state: claimed, open, in_doubt, completed or spent
+    /// List only this state: claimed, open, in_doubt, completed or spent
     #[arg(long, value_name = "STATE", value_parser = values::state)]
     pub(super) state: Option<StateKind>,
-    /// The maximum number of records
+    /// List at most this many records: 1 to 100000
     #[arg(long, value_name = "NUMBER", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(super) limit: u32,
 }

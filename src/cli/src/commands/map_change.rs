@@ -8,10 +8,10 @@ use hapax_client::map::{Map, MapNode};
 use serde_json::Value;
 use std::time::Duration;
 
-/// How often a change that takes time is looked at.
-const LOOK: Duration = Duration::from_millis(500);
+/// How often the map is read while a change is in progress.
+const MAP_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Reports progress until a change is carried out. It goes on when the command is interrupted.
+/// Reports progress until a change is complete. The change continues if the command is interrupted.
 pub(super) async fn wait(
     session: &Session,
     screen: Screen,
@@ -26,12 +26,12 @@ pub(super) async fn wait(
             screen.err(&format!("{now}\n"))?;
             said = now;
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(MAP_POLL_INTERVAL).await;
         map = session
             .client()
             .map(Vec::new())
             .await
-            .context("the change goes on; `hapax shard list` shows it")?;
+            .context("the change continues; `hapax shard list` shows it")?;
     }
     Ok(map)
 }

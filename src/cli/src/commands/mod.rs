@@ -106,7 +106,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     run_in(arguments, World::real)
 }
 
-/// Like [`run`]; `world` creates the environment of a node when it starts.
+/// Like [`run()`]; `world` creates the environment of a node when it starts.
 pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce() -> World) -> Exit {
     let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,

@@ -31,9 +31,9 @@ enum NodeCommand {
     List,
     /// Move all replicas of a node to others; it stays in the cluster
     Drain {
-        /// The node's name, or its id
+        /// Drain the node with this name or id
         node: String,
-        /// Let it have replicas again
+        /// Undo the drain: let the node have replicas again
         #[arg(long)]
         undo: bool,
         /// Return at once instead of when the node is empty
@@ -42,7 +42,7 @@ enum NodeCommand {
     },
     /// Move all replicas of a node to others, and forget the node
     Remove {
-        /// The node's name, or its id
+        /// Remove the node with this name or id
         node: String,
         /// Return at once instead of when the node has left
         #[arg(long)]

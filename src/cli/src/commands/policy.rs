@@ -39,12 +39,12 @@ enum PolicyCommand {
     Show,
     /// Check a file, and show what setting it would change
     Diff {
-        /// A TOML file with a `policies` section, such as a node's configuration
+        /// Compare with this TOML file with a `policies` section, such as a node's configuration
         file: PathBuf,
     },
     /// Replace all policies with those of a file
     Set {
-        /// A TOML file with a `policies` section, such as a node's configuration
+        /// Take the policies from this TOML file with a `policies` section, such as a node's configuration
         file: PathBuf,
         /// Fail unless the policies still have this version; 0 is required the first time
         #[arg(long, value_name = "VERSION")]

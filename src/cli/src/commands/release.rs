@@ -1,6 +1,6 @@
 //! `hapax release`: end a claim without an outcome.
 
-use crate::args::{Globals, Held, Target, reason};
+use crate::args::{Globals, Holder, Target, reason};
 use clap::Args;
 use hapax_core::request::{Ask, ReleaseAsk};
 
@@ -16,11 +16,11 @@ pub(super) struct ReleaseArgs {
     #[command(flatten)]
     pub(super) target: Target,
     #[command(flatten)]
-    held: Held,
-    /// It may have happened: it does not run again until it is resolved
+    holder: Holder,
+    /// State that the effect may have happened: the key is in doubt, and does not run again until it is resolved
     #[arg(long)]
     unknown: bool,
-    /// The reason
+    /// Give this reason for the release: at most 512 bytes
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }
@@ -30,7 +30,7 @@ impl ReleaseArgs {
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
         let ask = ReleaseAsk {
             address: self.target.address(globals),
-            token: self.held.token,
+            token: self.holder.token,
             reason: self.reason.as_deref().map(reason).transpose()?,
         };
         Ok(if self.unknown { Ask::ReleaseUnknown(ask) } else { Ask::Release(ask) })

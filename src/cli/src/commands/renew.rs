@@ -1,7 +1,7 @@
 //! `hapax renew`: extend a claim, move its recovery point, set its mark.
 
 use super::values;
-use crate::args::{Globals, Held, Target, input, ms};
+use crate::args::{Globals, Holder, Target, input, ms};
 use crate::render::clamped::Asked;
 use crate::session::Session;
 use clap::Args;
@@ -25,18 +25,19 @@ pub(super) struct RenewArgs {
     #[command(flatten)]
     pub(super) target: Target,
     #[command(flatten)]
-    held: Held,
-    /// The lease from now; default: from the policy. A longer remaining lease is not shortened
+    holder: Holder,
+    /// Extend the lease to this long from now, such as 30s; default: from the policy. A longer remaining lease is not
+    /// shortened
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     lease: Option<Duration>,
-    /// Must increase with each renewal of a token, so that a delayed duplicate changes nothing; default: the
-    /// milliseconds since 1970. If it does not increase, mark and checkpoint are ignored, and the command fails
+    /// Number this renewal, so that a delayed duplicate changes nothing; default: the milliseconds since 1970. If the
+    /// number does not increase with each renewal of a token, mark and checkpoint are ignored, and the command fails
     #[arg(long, value_name = "NUMBER")]
     seq: Option<u64>,
-    /// The new recovery point, from a file or '-', at most 4 KiB; an empty one clears it
+    /// Store this checkpoint for the next attempt: a file or '-', at most 4 KiB; an empty one clears it
     #[arg(long, value_name = "FILE|-")]
     checkpoint: Option<PathBuf>,
-    /// Declare that from here on the effect may have happened
+    /// Set the no-return mark: from here on the effect may have happened
     #[arg(long)]
     mark: bool,
 }
@@ -55,7 +56,7 @@ impl RenewArgs {
         };
         Ok(Ask::Renew(RenewAsk {
             address: self.target.address(globals),
-            token: self.held.token,
+            token: self.holder.token,
             seq: self.seq.unwrap_or(now_ms),
             lease_ms: self.lease.map(ms),
             checkpoint,

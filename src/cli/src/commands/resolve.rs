@@ -1,7 +1,7 @@
 //! `hapax resolve`: decide a claim in doubt.
 
 use super::values;
-use crate::args::{About, Globals, Held, Target, outcome_class, reason};
+use crate::args::{About, Globals, Holder, Target, outcome_class, reason};
 use crate::render::clamped::Asked;
 use clap::{ArgGroup, Args};
 use hapax_core::OutcomeClass;
@@ -26,19 +26,19 @@ pub(super) struct ResolveArgs {
     #[command(flatten)]
     pub(super) target: Target,
     #[command(flatten)]
-    held: Held,
-    /// It happened, with this outcome: success, rejected or error
+    holder: Holder,
+    /// Decide that it happened, with this outcome: success, rejected or error
     #[arg(long, value_name = "CLASS", value_parser = outcome_class)]
     complete: Option<OutcomeClass>,
-    /// It did not happen: the next claim may run it
+    /// Decide that it did not happen: the next claim may run it
     #[arg(long, conflicts_with_all = ["result", "content_type", "status", "header", "retention", "replaces"])]
     release: bool,
-    /// The digest of the wrong outcome that an earlier resolve stored, as shown by `hapax get`
+    /// Correct the outcome that an earlier resolve stored; give its digest, as shown by `hapax get`
     #[arg(long, value_name = "DIGEST", value_parser = values::digest, requires = "complete")]
     replaces: Option<[u8; 16]>,
     #[command(flatten)]
     about: About,
-    /// The reason, stored with the record
+    /// Store this reason with the record: at most 512 bytes
     #[arg(long, value_name = "TEXT")]
     reason: String,
 }
@@ -51,7 +51,7 @@ impl ResolveArgs {
 
     /// The request.
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
-        let (address, token) = (self.target.address(globals), self.held.token);
+        let (address, token) = (self.target.address(globals), self.holder.token);
         let outcome = self.complete.map(|class| self.about.outcome(class)).transpose()?;
         let (retention_ms, reason) = (self.about.retention_ms(), reason(&self.reason)?);
         Ok(match (self.replaces, outcome) {

@@ -23,7 +23,7 @@ warning: a key whose record was lost is granted again, unless its claim says whe
   Reconcile with your own records before callers retry: see docs/operating/backup.md.
 ";
 
-/// Other systems are restored on every node.
+/// A warning for operators who know systems that are restored on every node.
 const ONE_NODE: &str = "warning: restore on one node only. Each restore is a cluster of its own; the others get the records from this one.\n";
 
 /// Create the first node of a new cluster from a backup
@@ -38,15 +38,16 @@ Examples:
   hapax server --config /etc/hapax/node-1.toml
   hapax init --cluster node-1:7401,node-2:7401,node-3:7401")]
 pub(super) struct RestoreArgs {
-    /// The directory that `hapax backup` wrote
+    /// Restore from this directory, which `hapax backup` wrote
     dir: PathBuf,
-    /// The new node's configuration file, TOML
+    /// Read the new node's configuration from this TOML file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
     /// Set a field of the configuration; may be repeated
     #[arg(long, value_name = "FIELD=VALUE", value_parser = setting)]
     set: Vec<Flag>,
-    /// The highest token that callers have seen; needed if the old cluster was recovered or restored after this backup
+    /// Give the highest token that callers have seen; needed if the old cluster was recovered or restored after this
+    /// backup
     #[arg(long, value_name = "TOKEN")]
     above_token: Option<u64>,
     /// Restore although this machine's clock is before the backup, or more than seven days after it

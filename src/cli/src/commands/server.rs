@@ -21,37 +21,37 @@ Examples:
 
 SIGTERM and SIGINT stop the node gracefully: leadership is transferred first.")]
 pub(super) struct ServerArgs {
-    /// The configuration file, TOML
+    /// Read the configuration from this TOML file
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Set a field, such as cluster.shards=32; may be repeated
     #[arg(long, value_name = "FIELD=VALUE", value_parser = setting)]
     set: Vec<Flag>,
-    /// This node's name [node.name]
+    /// Set this node's name [node.name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// The data directory [node.data_dir]
+    /// Keep the data in this directory [node.data_dir]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
     /// Join the cluster of the nodes with these peer addresses, and never found one [cluster.join]
     #[arg(long, value_name = "HOST:PORT,…")]
     join: Option<String>,
-    /// The address for clients [node.client_listen]
+    /// Listen for clients on this IP:PORT [node.client_listen]
     #[arg(long, value_name = "IP:PORT")]
     client_listen: Option<String>,
-    /// The address for the other nodes [node.peer_listen]
+    /// Listen for the other nodes on this IP:PORT [node.peer_listen]
     #[arg(long, value_name = "IP:PORT")]
     peer_listen: Option<String>,
-    /// The address for metrics and health [http.listen]
+    /// Serve metrics and health on this IP:PORT [http.listen]
     #[arg(long, value_name = "IP:PORT")]
     http_listen: Option<String>,
-    /// The address for the HTTP API [api.listen]
+    /// Serve the HTTP API on this IP:PORT [api.listen]
     #[arg(long, value_name = "IP:PORT")]
     api_listen: Option<String>,
-    /// The log format: human or json [log.format]
+    /// Log in this format: human or json [log.format]
     #[arg(long, value_name = "FORMAT")]
     log_format: Option<String>,
-    /// The log level: error, warn, info, debug, trace, or directives [log.level]
+    /// Log from this level up: error, warn, info, debug, trace, or directives such as info,hapax_raft=debug [log.level]
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
     /// Print the effective configuration, and exit

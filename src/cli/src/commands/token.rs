@@ -35,9 +35,9 @@ pub(super) struct TokenArgs {
 enum TokenCommand {
     /// Create a token for a client listed in access.toml
     Create {
-        /// The name of the client
+        /// Create the token for the client with this name
         client: String,
-        /// The access table to update
+        /// Add the token's SHA-256 to this access table
         #[arg(long, value_name = "FILE", default_value = "access.toml")]
         access: PathBuf,
     },

@@ -32,9 +32,9 @@ Examples:
   hapax verify-data /backups/monday
   hapax verify-data /var/lib/hapax --scratch /var/tmp")]
 pub(super) struct VerifyDataArgs {
-    /// A backup or a data directory
+    /// Check this backup or data directory
     dir: PathBuf,
-    /// Where the copy of a data directory is made [default: the system's temporary directory]
+    /// Make the copy of a data directory here; default: the system's temporary directory
     #[arg(long, value_name = "DIR")]
     scratch: Option<PathBuf>,
 }
@@ -74,7 +74,7 @@ impl VerifyDataArgs {
         let mut report = Report { screen, shards: Vec::new(), damaged: 0 };
         let advice = if ["identity", "log", "records"].iter().any(|name| self.dir.join(name).exists()) {
             self.data_dir(&mut report)?;
-            "a node replaces them from other replicas, if there are any; see docs/operating/deploy.md"
+            "a node replaces them from other replicas, if there are any; see docs/runbooks/damaged-records.md"
         } else {
             let backup = Backup::at(&self.dir);
             for file in backup.open()?.0.shards {
@@ -128,8 +128,9 @@ impl VerifyDataArgs {
         let is_free = lock.as_ref().is_none_or(|lock| lock.try_lock_shared().is_ok());
         ensure!(is_free, "a node is running in {}: stop it first", self.dir.display());
         let scratch = self.scratch.clone().unwrap_or_else(std::env::temp_dir);
-        let failed =
-            || format!("cannot copy the directory to {} (--scratch names another place)", scratch.display());
+        let failed = || {
+            format!("cannot copy the directory to {} (--scratch names another directory)", scratch.display())
+        };
         ensure!(
             !scratch.canonicalize().with_context(failed)?.starts_with(self.dir.canonicalize()?),
             "--scratch is inside the data directory"

@@ -25,7 +25,7 @@ use supervise::Cluster;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// How long the nodes may take to become ready.
-const READY_WITHIN: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the cluster until SIGINT or SIGTERM. `say` prints a line for the user.
 ///
@@ -85,7 +85,7 @@ pub(crate) async fn change(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)
 async fn found(plan: &Plan, numbers: &[u16]) -> anyhow::Result<()> {
     let addrs: Vec<String> = numbers.iter().map(|number| plan.ports(*number).client.to_string()).collect();
     let config = ClientConfig { security: plan.secure.then(|| plan.user()), ..ClientConfig::new(addrs) };
-    let init = Init { client: &Client::connect_later(config)?, within: READY_WITHIN, keep: None };
+    let init = Init { client: &Client::connect_later(config)?, within: READY_TIMEOUT, keep: None };
     let failed =
         || format!("the cluster was not founded; the logs of its nodes are in {}", plan.dir.display());
     init.run(&|_| ()).await.map(drop).with_context(failed)
@@ -104,8 +104,9 @@ async fn wait_ready(plan: &Plan, ask_within: Duration) -> anyhow::Result<()> {
     let spinner = indicatif::ProgressBar::new_spinner();
     spinner.enable_steady_tick(Duration::from_millis(100));
     let waits = |why| spinner.set_message(why);
-    let waited = tokio::time::timeout(READY_WITHIN, ready::all(plan, tls.as_ref(), ask_within, &waits)).await;
+    let waited =
+        tokio::time::timeout(READY_TIMEOUT, ready::all(plan, tls.as_ref(), ask_within, &waits)).await;
     spinner.finish_and_clear();
-    let (seconds, dir) = (READY_WITHIN.as_secs(), plan.dir.display());
+    let (seconds, dir) = (READY_TIMEOUT.as_secs(), plan.dir.display());
     waited.ok().with_context(|| format!("the nodes are not ready after {seconds} s; their logs are in {dir}"))
 }

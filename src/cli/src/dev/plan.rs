@@ -89,7 +89,7 @@ impl Plan {
         Ports { client: at(0), peer: at(10), http: at(20), api: at(30) }
     }
 
-    /// The node's configuration in this cluster, which so many nodes have founded; the others join it.
+    /// The node's configuration in this cluster. The first `founders` nodes found it; the others join it.
     pub(super) fn config(&self, number: u16, cluster: &str, founders: u16) -> Config {
         let (own, joins) = (self.ports(number), number > founders);
         let peer = |number: u16| PeerSection {

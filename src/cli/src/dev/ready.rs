@@ -8,9 +8,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// The polling interval.
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum size of an answer.
-const ANSWER_BYTES: u64 = 16 * 1024;
+const ANSWER_BYTES_MAX: u64 = 16 * 1024;
 
 /// Returns when every node is ready; each request may take `within`. `waits` is called with the node that is not ready,
 /// and the reason.
@@ -23,7 +23,7 @@ pub(super) async fn all(plan: &Plan, tls: Option<&Tls>, within: Duration, waits:
                 Ok(()) => break,
                 Err(why) => waits(format!("{}: {why}", Plan::name(number))),
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(READY_POLL_INTERVAL).await;
         }
     }
 }
@@ -39,7 +39,7 @@ async fn ask(address: SocketAddr, tls: Option<&Tls>) -> Result<(), String> {
         stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await?;
         stream.flush().await?;
         let mut answer = Vec::new();
-        stream.take(ANSWER_BYTES).read_to_end(&mut answer).await?;
+        stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
         Ok::<_, std::io::Error>(answer)
     };
     let answer = asked.await.map_err(|error| error.to_string())?;

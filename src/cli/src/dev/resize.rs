@@ -3,7 +3,7 @@
 //! Contract: this changes only the map and the nodes' directories; the command that runs the cluster starts and ends processes to
 //! match. Each step starts from what is there, so an interrupted change is finished by asking for it again.
 
-use super::{Plan, READY_WITHIN, files};
+use super::{Plan, READY_TIMEOUT, files};
 use anyhow::{Context as _, ensure};
 use hapax_client::map::{Change, Map, MapNode, Row, SettingsUpdate, Standing};
 use hapax_client::{Client, ClientConfig};
@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The polling interval.
-const LOOK: Duration = Duration::from_millis(200);
+const RESIZE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the ports of a node that has ended may stay in use.
-const PORTS_WITHIN: Duration = Duration::from_secs(5);
+const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds the plan's nodes that are missing, removes all others, and waits until the replicas have moved.
 pub(super) async fn resize(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)) -> anyhow::Result<()> {
@@ -22,7 +22,7 @@ pub(super) async fn resize(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)
     let present = plan.present();
     let mut config =
         ClientConfig::new(present.iter().map(|it| plan.ports(*it).client.to_string()).collect::<Vec<_>>());
-    (config.security, config.timeout) = (plan.secure.then(|| plan.user()), READY_WITHIN);
+    (config.security, config.timeout) = (plan.secure.then(|| plan.user()), READY_TIMEOUT);
     let client = Client::connect(config).await?;
     let map = wait(&client, |_| true).await?;
     for number in plan.numbers().filter(|number| !present.contains(number)) {
@@ -40,12 +40,12 @@ pub(super) async fn resize(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)
     }
     remove_others(plan, &client, say).await?;
     say("waiting for the replicas to move");
-    let is_settled = |map: &Map| {
+    let is_resized = |map: &Map| {
         map.nodes.len() == usize::from(plan.nodes)
             && !map.rows.iter().any(Row::is_moving)
             && plan::plan(map, &Seen::default()).is_empty()
     };
-    wait(&client, is_settled).await.map(drop)
+    wait(&client, is_resized).await.map(drop)
 }
 
 /// Removes the nodes that the plan does not have: from the map, and then from the disk.
@@ -72,32 +72,32 @@ async fn remove_others(plan: &Plan, client: &Client, say: &dyn Fn(&str)) -> anyh
     }
 }
 
-/// Waits for a map of which something holds. Gives up if the map stops changing.
-async fn wait(client: &Client, holds: impl Fn(&Map) -> bool) -> anyhow::Result<Map> {
+/// Waits for a map that meets a condition. Gives up if the map stops changing.
+async fn wait(client: &Client, is_met: impl Fn(&Map) -> bool) -> anyhow::Result<Map> {
     let (mut version, mut since) = (None, Instant::now());
     loop {
         let map = client.map(Vec::new()).await.context("cannot read the cluster's map")?;
         ensure!(!map.settings.paused, "the cluster is paused: run `hapax cluster set --paused false` first");
-        if holds(&map) {
+        if is_met(&map) {
             return Ok(map);
         }
         if version != Some(map.version) {
             (version, since) = (Some(map.version), Instant::now());
         }
         ensure!(
-            since.elapsed() < READY_WITHIN,
-            "no replica has moved for {} s: see `hapax shard list`, and repeat this command to go on",
-            READY_WITHIN.as_secs()
+            since.elapsed() < READY_TIMEOUT,
+            "no replica has moved for {} s: see `hapax shard list`, and repeat this command to continue",
+            READY_TIMEOUT.as_secs()
         );
-        sleep(LOOK).await;
+        sleep(RESIZE_POLL_INTERVAL).await;
     }
 }
 
 async fn ports_are_free(plan: &Plan, number: u16) -> anyhow::Result<()> {
-    let deadline = Instant::now() + PORTS_WITHIN;
+    let deadline = Instant::now() + PORT_RELEASE_TIMEOUT;
     loop {
         match plan.check_ports(&[number]) {
-            Err(_) if Instant::now() < deadline => sleep(LOOK).await,
+            Err(_) if Instant::now() < deadline => sleep(RESIZE_POLL_INTERVAL).await,
             checked => return checked,
         }
     }

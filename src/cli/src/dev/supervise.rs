@@ -10,15 +10,15 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::Instant;
 
 /// How often the processes and directories are checked.
-const LOOK: Duration = Duration::from_millis(100);
+const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay before a node is restarted: doubles from the first value up to the second.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 /// After running this long, a node counts as stable, and the delay is reset.
-const STEADY_AFTER: Duration = Duration::from_secs(10);
+const STABLE_UPTIME_MIN: Duration = Duration::from_secs(10);
 /// The number of consecutive immediate failures after which a node is no longer restarted.
-const FAILED_STARTS: u32 = 6;
+const FAILED_STARTS_MAX: u32 = 6;
 /// How long a node may take to stop gracefully.
-const STOP_WITHIN: Duration = Duration::from_secs(20);
+const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The running nodes of a plan.
 pub(super) struct Cluster<'a> {
@@ -38,7 +38,7 @@ impl<'a> Cluster<'a> {
     /// Keeps a process running for each configuration, and no other; returns only if one keeps failing.
     pub(super) async fn supervise(&mut self) -> anyhow::Result<()> {
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(PROCESS_POLL_INTERVAL).await;
             let present = self.plan.present();
             while let Some(at) = self.nodes.iter().position(|node| !present.contains(&node.number)) {
                 let mut node = self.nodes.remove(at);
@@ -64,10 +64,14 @@ impl<'a> Cluster<'a> {
             // Closing the pipe makes the node stop.
             node.pipe = None;
         }
-        let deadline = Instant::now() + STOP_WITHIN;
+        let deadline = Instant::now() + NODE_STOP_TIMEOUT;
         for node in &mut self.nodes {
             if tokio::time::timeout_at(deadline, node.child.wait()).await.is_err() {
-                (self.say)(&format!("{} did not stop within {} s: killed", node.name, STOP_WITHIN.as_secs()));
+                (self.say)(&format!(
+                    "{} did not stop within {} s: killed",
+                    node.name,
+                    NODE_STOP_TIMEOUT.as_secs()
+                ));
                 if let Err(error) = node.child.kill().await {
                     (self.say)(&format!("{} cannot be killed: {error}", node.name));
                 }
@@ -108,15 +112,16 @@ impl Node {
                 (self.since, self.restart_at) = (now, None);
             }
             None => {
-                self.failed = if now - self.since >= STEADY_AFTER { 1 } else { self.failed + 1 };
-                if self.failed >= FAILED_STARTS {
+                self.failed = if now - self.since >= STABLE_UPTIME_MIN { 1 } else { self.failed + 1 };
+                if self.failed >= FAILED_STARTS_MAX {
                     let (name, log) = (&self.name, tail(&self.dir.join("log")));
                     bail!(
-                        "{name} exited {FAILED_STARTS} times in a row ({ended}); the end of its log:\n{log}"
+                        "{name} exited {FAILED_STARTS_MAX} times in a row ({ended}); the end of its log:\n{log}"
                     );
                 }
                 say(&format!("{} exited ({ended}); restarting it", self.name));
-                self.restart_at = Some(now + (PAUSE.0 * 2_u32.pow(self.failed - 1)).min(PAUSE.1));
+                self.restart_at =
+                    Some(now + (RESTART_BACKOFF.0 * 2_u32.pow(self.failed - 1)).min(RESTART_BACKOFF.1));
             }
         }
         Ok(())
@@ -143,9 +148,9 @@ fn spawn(program: &Path, dir: &Path) -> anyhow::Result<(Child, Option<ChildStdin
 
 /// The last lines of a file, for the user.
 fn tail(path: &Path) -> String {
-    const LINES: usize = 10;
+    const TAIL_LINES: usize = 10;
     let text =
         std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(LINES)..].join("\n")
+    lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
 }

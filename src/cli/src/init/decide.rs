@@ -15,7 +15,7 @@ pub(super) enum Step<'a> {
     Wait(String),
     /// These nodes found the cluster, or this restored one begins to serve.
     Found(Vec<Founder>),
-    /// The cluster of the `kept` nodes goes on, and the others stop.
+    /// The cluster of the `kept` nodes continues, and the others stop.
     Choose { winner: Winner, kept: Vec<&'a NodeState>, others: Vec<&'a NodeState> },
     /// The operator's choice is in force.
     Chosen,
@@ -43,7 +43,7 @@ impl Cluster<'_> {
         self.nodes.iter().filter_map(|node| node.side.as_ref())
     }
 
-    /// An id that tells clusters of one founding apart.
+    /// An id that distinguishes clusters of one founding.
     fn branch_id(&self) -> FoundingId {
         let node = self.side.members.iter().min().filter(|_| self.side.recoveries.is_empty());
         FoundingId(self.side.id().0 ^ node.map_or(self.side.recovery(), |node| node.as_u64()))
@@ -92,7 +92,7 @@ pub(crate) fn clusters<'a>(nodes: impl IntoIterator<Item = &'a NodeState>) -> Ve
 /// The next step, if the operator wants to `keep` this cluster or has not chosen.
 ///
 /// # Errors
-/// What only the operator can settle.
+/// A conflict that only the operator can decide.
 pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> anyhow::Result<Step<'_>> {
     let clusters = clusters(&survey.nodes);
     let silent = [survey.silent_named.as_slice(), &survey.silent_listed].concat();
@@ -104,9 +104,8 @@ pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> 
     let (serving, others): (Vec<_>, Vec<_>) = clusters.iter().partition(|cluster| cluster.serves());
     ensure!(serving.len() <= 1, "{}", several("there are several clusters with this cluster.id", &clusters));
     if !serving.is_empty() || survey.has_earlier_version {
-        let unused = others
-            .iter()
-            .map(|it| format!("not a part of it: {it}; see \"Two clusters\" in docs/operating/cluster.md"));
+        let unused =
+            others.iter().map(|it| format!("not a part of it: {it}; see docs/runbooks/two-clusters.md"));
         return Ok(Step::Done {
             id: serving.first().map(|it| it.id),
             warnings: unused.chain(silent).collect(),
@@ -130,7 +129,7 @@ pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> 
 fn several(what: &str, clusters: &[Cluster<'_>]) -> String {
     format!(
         "{what}:\n{}\nnext: choose one with `hapax init --keep ID`, and start the other nodes with empty data directories; see \
-         \"Two clusters\" in docs/operating/cluster.md",
+         docs/runbooks/two-clusters.md",
         list(clusters)
     )
 }

@@ -1,8 +1,8 @@
 //! Founds a cluster, once: what `hapax init` and `hapax dev` do.
 //!
-//! Contract: in rounds it has every named node ask all that it knows of, [decides](mod@decide) from the answers, and gives the next
-//! order. No order is given on silence. Every order may be given again, so the command may be repeated, interrupted, or run
-//! several times at once.
+//! Contract: in each round, every named node queries all nodes that it knows. The command [decides](mod@decide) from
+//! the answers, and sends the next order. It sends no order while a node is silent. Every order may be sent again, so
+//! the command may be repeated, interrupted, or run several times at once.
 
 mod decide;
 #[cfg(test)]
@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 const ROUND_BACKOFF: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(500));
 /// How long a node may take to answer; it waits 2 s for its peers.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
-/// The same at the end of the command's time.
+/// The shorter limit for an answer when the command's timeout is nearly over.
 const LAST_ANSWER_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// A node's answer; it has no reply if its version has no such requests.
@@ -56,7 +56,7 @@ pub(crate) struct Init<'a> {
     pub(crate) client: &'a Client,
     /// How long to wait for nodes.
     pub(crate) within: Duration,
-    /// The cluster that goes on if there are several.
+    /// The cluster to keep if there are several.
     pub(crate) keep: Option<FoundingId>,
 }
 
@@ -192,7 +192,8 @@ async fn survey(client: &Client) -> anyhow::Result<Survey> {
     Ok(survey)
 }
 
-/// Adds an answer of a node. The node's `own` goes before what others say of it, but a map is never forgotten.
+/// Adds an answer of a node. The node's `own` answer overrides what others report about it, but a map is never
+/// forgotten.
 fn merge(nodes: &mut BTreeMap<NodeId, NodeState>, state: NodeState, is_own: bool) {
     let known = nodes.entry(state.node).or_insert_with(|| state.clone());
     let client_addr = if is_own { state.client_addr.clone() } else { known.client_addr.clone() };

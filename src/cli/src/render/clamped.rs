@@ -37,7 +37,7 @@ impl Asked {
     }
 }
 
-/// The same for a lease alone.
+/// A note if the granted lease differs from the requested one.
 pub(crate) fn lease(asked: Option<Duration>, given_ms: u64) -> Option<String> {
     said("the lease is", asked?, given_ms, SHORTEST)
 }

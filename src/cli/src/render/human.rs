@@ -246,9 +246,13 @@ fn yes(so: bool) -> String {
 
 /// Short byte strings, on one line.
 fn bytes(bytes: &[u8]) -> String {
-    const SHOWN: usize = 64;
-    let shown = bytes[..bytes.len().min(SHOWN)].escape_ascii();
-    if bytes.len() > SHOWN { format!("{shown}… ({} bytes)", bytes.len()) } else { shown.to_string() }
+    const SHOWN_BYTES_MAX: usize = 64;
+    let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
+    if bytes.len() > SHOWN_BYTES_MAX {
+        format!("{shown}… ({} bytes)", bytes.len())
+    } else {
+        shown.to_string()
+    }
 }
 
 /// A title, rows below it, and a body.

@@ -1,6 +1,6 @@
 //! User output: one JSON object, or text.
 //!
-//! Contract: nothing that is printed here can control a terminal, whoever wrote it: see [`printable`]. Only a stored
+//! Contract: nothing that is printed here can control a terminal, whatever its source: see [`printable`]. Only a stored
 //! result that goes to a file or a pipe keeps its bytes.
 
 pub(crate) mod clamped;

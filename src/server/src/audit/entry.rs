@@ -155,7 +155,7 @@ impl Entry {
         self.event == Event::Stopping
     }
 
-    /// What became of them.
+    /// The result of requested changes of the map.
     pub(crate) fn changed(asked: &Self, changed: Result<&Map, &Refusal>) -> Self {
         let (reply, why, count) = match changed {
             Ok(map) => ("changed", None, Some(map.version)),

@@ -1,6 +1,6 @@
 //! The files of the audit log.
 
-use super::LOOK_AGAIN;
+use super::WRITE_RETRY_INTERVAL;
 use super::chain::{self, Checker, Head};
 use super::entry::Entry;
 use anyhow::Context as _;
@@ -44,7 +44,7 @@ pub(super) struct AuditFile {
     head: Head,
     /// Whether the end of the file may not be on disk, because a write or a sync failed, possibly in the previous
     /// process.
-    is_in_doubt: bool,
+    needs_repair: bool,
     rewritten_at: Option<Instant>,
     set_aside: u64,
 }
@@ -67,7 +67,7 @@ impl AuditFile {
             path: None,
             length: 0,
             head: Head::default(),
-            is_in_doubt: false,
+            needs_repair: false,
             rewritten_at: None,
             set_aside: 0,
         };
@@ -108,7 +108,7 @@ impl AuditFile {
 
     /// Checks that there is free space beyond what the node needs for itself.
     pub(super) fn check_room(&mut self) -> Result<(), String> {
-        self.settle()?;
+        self.repair()?;
         let named = |error| format!("{}: {error}", self.dir.display());
         let free_bytes = self.disk.free_bytes(&self.dir).map_err(named)?;
         if free_bytes < self.bounds.free_bytes_min {
@@ -122,7 +122,7 @@ impl AuditFile {
 
     /// Appends and syncs lines, all or none.
     pub(super) fn append(&mut self, entries: Vec<Entry>) -> Result<(), String> {
-        self.settle()?;
+        self.repair()?;
         let (mut text, mut head) = (String::new(), self.head.clone());
         for mut entry in entries {
             head.seq += 1;
@@ -136,11 +136,11 @@ impl AuditFile {
         }
         let file = self.file().map_err(|error| format!("{}: {error}", self.dir.display()))?;
         if let Err(error) = write_all_at(&*file, &mut [IoSlice::new(text.as_bytes())], self.length) {
-            self.is_in_doubt = file.set_len(self.length).is_err();
+            self.needs_repair = file.set_len(self.length).is_err();
             return Err(error.to_string());
         }
         if let Err(error) = file.sync_data() {
-            self.is_in_doubt = true;
+            self.needs_repair = true;
             return Err(error.to_string());
         }
         self.length += text.len() as u64;
@@ -148,17 +148,18 @@ impl AuditFile {
         Ok(())
     }
 
-    /// Rewrites the file after a failed sync, at most once per [`LOOK_AGAIN`], so as not to add load to a failing disk.
-    fn settle(&mut self) -> Result<(), String> {
-        if !self.is_in_doubt {
+    /// Rewrites the file after a failed sync, at most once per [`WRITE_RETRY_INTERVAL`], so as not to add load to a
+    /// failing disk.
+    fn repair(&mut self) -> Result<(), String> {
+        if !self.needs_repair {
             return Ok(());
         }
-        if self.rewritten_at.is_some_and(|at| at.elapsed() < LOOK_AGAIN) {
+        if self.rewritten_at.is_some_and(|at| at.elapsed() < WRITE_RETRY_INTERVAL) {
             return Err("a sync failed; retrying in a few seconds".to_owned());
         }
         self.rewritten_at = Some(Instant::now());
         self.rewrite().map_err(|error| error.to_string())?;
-        self.is_in_doubt = false;
+        self.needs_repair = false;
         Ok(())
     }
 
@@ -201,7 +202,7 @@ impl AuditFile {
         let path = self.dir.join(format!("{:016}{SUFFIX}", self.head.seq + 1));
         let file = self.disk.open(&path, OpenMode::CreateNew)?;
         (self.path, self.length) = (Some(path), 0);
-        self.disk.sync_dir(&self.dir).inspect_err(|_| self.is_in_doubt = true)?;
+        self.disk.sync_dir(&self.dir).inspect_err(|_| self.needs_repair = true)?;
         Ok(file)
     }
 }

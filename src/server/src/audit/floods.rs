@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 /// The maximum number of lines per minute from one source.
-const OF_ONE: u32 = 100;
+const SOURCE_LINES_MAX: u32 = 100;
 /// The maximum number of lines per minute in total.
-const OF_ALL: u32 = 1000;
+const TOTAL_LINES_MAX: u32 = 1000;
 
 /// Whether a refusal is logged or only counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,11 +30,11 @@ impl Floods {
         if self.minute != minute {
             *self = Self { minute, ..Self::default() };
         }
-        if self.all >= OF_ALL {
+        if self.all >= TOTAL_LINES_MAX {
             return Decision::Count;
         }
         let own = self.sources.entry(source.to_owned()).or_default();
-        if *own >= OF_ONE {
+        if *own >= SOURCE_LINES_MAX {
             return Decision::Count;
         }
         *own += 1;

@@ -36,15 +36,15 @@ use tokio::sync::{mpsc, oneshot};
 use witness::Witness;
 
 /// The maximum number of queued entries. Beyond it, privileged calls wait; other entries are counted and omitted.
-const QUEUE: usize = 8192;
+const QUEUED_ENTRIES_MAX: usize = 8192;
 /// The maximum number of entries in one write.
-const BATCH: usize = 1024;
+const BATCH_ENTRIES_MAX: usize = 1024;
 /// How long a call may wait for its entry.
-const WITHIN: Duration = Duration::from_secs(2);
+const ENTRY_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a log that could not be written is retried.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
+const WRITE_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How often the number of omitted entries is logged.
-const MINUTE: Duration = Duration::from_secs(60);
+const OMITTED_REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A logged change of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +97,7 @@ impl Audit {
         disk: Arc<dyn Disk>,
     ) -> anyhow::Result<Arc<Self>> {
         let file = AuditFile::open(disk, dir, bounds)?;
-        let (queue, queued) = mpsc::channel(QUEUE);
+        let (queue, queued) = mpsc::channel(QUEUED_ENTRIES_MAX);
         let set_aside = file.set_aside();
         let (has_failed, left_out) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         hapax_host::task::spawn(write(file, queued, (Arc::clone(&has_failed), Arc::clone(&left_out))));
@@ -134,17 +134,17 @@ impl Audit {
         let mut written = Vec::new();
         let all = async {
             for entry in entries {
-                let (tell, told) = oneshot::channel();
-                let queued = Queued { entry: self.stamped(entry), written: Some(tell) };
+                let (sender, receiver) = oneshot::channel();
+                let queued = Queued { entry: self.stamped(entry), written: Some(sender) };
                 self.queue.send(queued).await.map_err(|_| unavailable("is closed"))?;
-                written.push(told);
+                written.push(receiver);
             }
-            for told in written {
-                told.await.map_err(|_| unavailable("is closed"))??;
+            for receiver in written {
+                receiver.await.map_err(|_| unavailable("is closed"))??;
             }
             Ok(())
         };
-        tokio::time::timeout(WITHIN, all)
+        tokio::time::timeout(ENTRY_WRITE_TIMEOUT, all)
             .await
             .unwrap_or_else(|_| Err(unavailable("did not take the entry in time")))
     }
@@ -213,10 +213,10 @@ async fn write(
         // cause does.
         let is_over = !has_failed.load(Ordering::Relaxed);
         let received = tokio::select! {
-            received = queued.recv_many(&mut batch, BATCH) => received,
-            () = tokio::time::sleep(LOOK_AGAIN), if !is_over => usize::MAX,
+            received = queued.recv_many(&mut batch, BATCH_ENTRIES_MAX) => received,
+            () = tokio::time::sleep(WRITE_RETRY_INTERVAL), if !is_over => usize::MAX,
             () = witness.due() => {
-                witness.tell();
+                witness.log_head();
                 continue;
             }
         };
@@ -249,7 +249,7 @@ async fn write(
         });
         witness.moved_to(own.head());
         if batch.iter().any(|queued| queued.entry.is_last()) {
-            witness.tell();
+            witness.log_head();
         }
         for written in batch.into_iter().filter_map(|queued| queued.written) {
             // The caller may have gone.
@@ -262,7 +262,7 @@ async fn write(
 /// Logs the number of omitted entries each minute.
 async fn count_left_out(audit: std::sync::Weak<Audit>) {
     loop {
-        tokio::time::sleep(MINUTE).await;
+        tokio::time::sleep(OMITTED_REPORT_INTERVAL).await;
         let Some(audit) = audit.upgrade() else { return };
         let count = audit.left_out.swap(0, Ordering::Relaxed);
         if count > 0 {

@@ -257,7 +257,7 @@ async fn an_alarm_ends_by_itself_when_there_is_room_again() {
     assert_eq!(audit.first(vec![entry("ann")]).await.unwrap_err().code, ErrorCode::Unavailable);
     assert!(audit.has_failed());
     disk.limit_capacity(None);
-    tokio::time::sleep(super::LOOK_AGAIN * 2).await;
+    tokio::time::sleep(super::WRITE_RETRY_INTERVAL * 2).await;
     assert!(!audit.has_failed(), "nobody has asked for anything meanwhile");
     audit.first(vec![entry("ann")]).await.unwrap();
 }

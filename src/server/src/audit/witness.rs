@@ -6,7 +6,7 @@
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-const WITHIN: Duration = Duration::from_secs(60);
+const HEAD_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The head that has yet to be written.
 #[derive(Default)]
@@ -21,11 +21,11 @@ impl Witness {
     pub(super) fn moved_to(&mut self, (seq, chain): (u64, &str)) {
         if seq != self.head.0 {
             self.head = (seq, chain.to_owned());
-            self.due.get_or_insert_with(|| Instant::now() + WITHIN);
+            self.due.get_or_insert_with(|| Instant::now() + HEAD_LOG_INTERVAL);
         }
     }
 
-    /// Ends when the head must be written.
+    /// Completes when the head must be written.
     pub(super) async fn due(&self) {
         match self.due {
             Some(due) => sleep_until(due).await,
@@ -34,7 +34,7 @@ impl Witness {
     }
 
     /// Writes the head.
-    pub(super) fn tell(&mut self) {
+    pub(super) fn log_head(&mut self) {
         let (seq, chain) = &self.head;
         tracing::info!(
             seq,
@@ -54,12 +54,12 @@ mod tests {
     async fn a_head_is_due_a_minute_after_the_first_line_that_none_covers() {
         let (mut witness, begun) = (Witness::default(), Instant::now());
         witness.moved_to((1, "a"));
-        advance(WITHIN / 2).await;
+        advance(HEAD_LOG_INTERVAL / 2).await;
         witness.moved_to((2, "b"));
         witness.due().await;
-        assert_eq!(begun.elapsed(), WITHIN);
-        witness.tell();
+        assert_eq!(begun.elapsed(), HEAD_LOG_INTERVAL);
+        witness.log_head();
         witness.moved_to((2, "b"));
-        assert!(timeout(WITHIN * 10, witness.due()).await.is_err(), "it has not moved");
+        assert!(timeout(HEAD_LOG_INTERVAL * 10, witness.due()).await.is_err(), "it has not moved");
     }
 }

@@ -11,8 +11,8 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
 
-/// The oldest protocol version at which a cluster can be held.
-const HELD_VERSION_MIN: u16 = 2;
+/// The oldest protocol version to which a cluster can be pinned.
+const PINNED_VERSION_MIN: u16 = 2;
 /// The possible numbers of nodes in a fixed cluster.
 const NODE_COUNTS: [usize; 4] = [1, 3, 5, 7];
 
@@ -128,14 +128,14 @@ impl Config {
         let id = hex::<16>(&self.cluster.id);
         errors.that(id.is_some_and(|id| id != [0; 16]), "cluster.id", "is not 32 hex digits, or all zero");
         errors.between("cluster.shards", self.cluster.shards, 1, limits::SHARDS);
-        if let Some(held) = self.cluster.protocol_version {
+        if let Some(pinned) = self.cluster.protocol_version {
             let field = "cluster.protocol_version";
             errors.that(
-                (HELD_VERSION_MIN..=VERSION).contains(&held),
+                (PINNED_VERSION_MIN..=VERSION).contains(&pinned),
                 field,
-                format!("is not between {HELD_VERSION_MIN} and {VERSION}"),
+                format!("is not between {PINNED_VERSION_MIN} and {VERSION}"),
             );
-            let may_join = held >= VERSION_OF_MAPS || self.cluster.join.is_empty();
+            let may_join = pinned >= VERSION_OF_MAPS || self.cluster.join.is_empty();
             errors.that(
                 may_join,
                 field,
@@ -292,8 +292,8 @@ fn is_host_port(text: &str) -> bool {
 pub(crate) struct Errors(pub(crate) Vec<FieldError>);
 
 impl Errors {
-    pub(crate) fn that(&mut self, holds: bool, field: impl Into<String>, why: impl Into<String>) {
-        if !holds {
+    pub(crate) fn that(&mut self, is_valid: bool, field: impl Into<String>, why: impl Into<String>) {
+        if !is_valid {
             self.add(field, why);
         }
     }

@@ -59,7 +59,7 @@ pub fn load_with_warnings(layers: &Layers) -> Result<(Config, Vec<String>), Conf
     }
 }
 
-/// Reads a TOML file. Durations and sizes with units become numbers: see [`units`].
+/// Reads a TOML file. Durations and sizes with units, such as `"30s"` and `"1GiB"`, become numbers.
 ///
 /// # Errors
 /// [`ConfigError::Read`] and [`ConfigError::Syntax`]; [`ConfigError::Fields`] for a malformed duration or size.
@@ -102,7 +102,7 @@ pub fn load_text(text: &str, layers: &Layers) -> Result<Config, ConfigError> {
 }
 
 fn load_table(mut table: Table, layers: &Layers) -> Result<(Config, Vec<String>), ConfigError> {
-    place_security(&mut table, layers.file.as_deref());
+    anchor_security_dir(&mut table, layers.file.as_deref());
     let (template, mut warnings) = (template(), Vec::new());
     let mut apply = |kind: &Value, text: &str, from: &str, path: &str| {
         let value = typed(kind, text, from, path)?;
@@ -158,13 +158,13 @@ fn fill_shards(table: &mut Table) {
     }
 }
 
-/// Resolves a relative security directory against the directory of the configuration file.
-fn place_security(table: &mut Table, file: Option<&Path>) {
+/// Makes a relative security directory start at the directory of the configuration file.
+fn anchor_security_dir(table: &mut Table, file: Option<&Path>) {
     if let Some(Value::Table(security)) = table.get_mut("security")
         && let Some(Value::String(dir)) = security.get_mut("dir")
-        && let Some(placed) = beside(file, Path::new(dir)).to_str()
+        && let Some(anchored) = beside(file, Path::new(dir)).to_str()
     {
-        *dir = placed.to_owned();
+        *dir = anchored.to_owned();
     }
 }
 
@@ -265,20 +265,20 @@ fn set(table: &mut Table, path: &str, value: Value) -> Result<(), ConfigError> {
 /// Rewrites a parser error so that it starts with the field's path.
 pub(crate) fn field_error(error: &toml::de::Error) -> ConfigError {
     let text = error.to_string();
-    let place = text.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
+    let parent = text.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
     let message = error.message();
     let quoted = message.split('`').nth(1).unwrap_or_default();
     let names_field = message.starts_with("unknown field") || message.starts_with("missing field");
-    let field = match (place, names_field) {
-        (Some(place), true) => format!("{place}.{quoted}"),
-        (Some(place), false) => place.to_owned(),
+    let field = match (parent, names_field) {
+        (Some(parent), true) => format!("{parent}.{quoted}"),
+        (Some(parent), false) => parent.to_owned(),
         (None, true) => quoted.to_owned(),
         (None, false) => "configuration".to_owned(),
     };
     ConfigError::field(field, message)
 }
 
-/// Resolves a directory relative to the configuration file.
+/// The path of a directory that is given relative to the configuration file.
 pub(crate) fn beside(file: Option<&Path>, dir: &Path) -> PathBuf {
     match file.and_then(Path::parent) {
         Some(parent) if dir.is_relative() => parent.join(dir),

@@ -1,6 +1,7 @@
 //! The meaning of `log.level`.
 //!
-//! Contract: only a level that says so silences the log. If the text names no general level, that is `info`.
+//! Contract: the log is silent only if a level explicitly turns it off. If the text names no general level, that is
+//! `info`.
 
 use super::check::Errors;
 use super::schema::LogSection;
@@ -17,7 +18,7 @@ impl LogSection {
         Ok(directives.collect::<Vec<_>>().join(",").parse()?)
     }
 
-    /// One warning for each word that is no level. The filter takes it for the name of a module.
+    /// One warning for each word that is not a level. The filter treats such a word as the name of a module.
     pub fn warnings(&self) -> Vec<String> {
         let is_unknown = |word: &String| !word.contains('=') && word.parse::<LevelFilter>().is_err();
         let level = self.targets().ok().and_then(|it| it.default_level()).unwrap_or(LevelFilter::INFO);

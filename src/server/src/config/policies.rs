@@ -34,8 +34,8 @@ pub fn to_toml(table: &PolicyTable) -> String {
     text
 }
 
-/// One line for each rule that is added or removed, and for each value that changes for the default or under a rule. Values are
-/// compared as they apply, so a removed rule shows what takes its place.
+/// One line for each rule that is added or removed, and for each value that changes for the default or under a rule.
+/// Values are compared as they apply, so a removed rule shows what replaces it.
 pub fn differences(old: &PolicyTable, new: &PolicyTable) -> Vec<String> {
     let (Ok(before), Ok(after)) = (Policies::new(old), Policies::new(new)) else {
         return vec!["the policies are invalid".to_owned()];

@@ -1,4 +1,4 @@
-//! The fields, their units and their defaults.
+//! The fields of a node's configuration. Their doc comments are the text of docs/reference/config.md.
 
 use hapax_core::PolicyTable;
 use serde::{Deserialize, Serialize};
@@ -8,38 +8,39 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// This node.
+    /// This section names the node, its data directory and the addresses that it listens on.
     pub node: NodeSection,
-    /// Its cluster.
+    /// This section describes the cluster that the node founds or joins.
     pub cluster: ClusterSection,
-    /// Storage on disk.
+    /// This section configures the log and the record store on disk.
     #[serde(default)]
     pub storage: StorageSection,
-    /// Heartbeats and elections.
+    /// This section sets heartbeats, elections, and the time for founding and stopping.
     #[serde(default)]
     pub timing: TimingSection,
-    /// Resource limits.
+    /// This section limits the connections, queues and memory of the node.
     #[serde(default)]
     pub limits: LimitsSection,
-    /// Metrics and health.
+    /// This section configures the port for metrics and health.
     #[serde(default)]
     pub http: HttpSection,
-    /// The HTTP API.
+    /// This section configures the port of the HTTP API.
     #[serde(default)]
     pub api: ApiSection,
-    /// Authentication and access control.
+    /// This section turns on TLS, authentication and access control.
     #[serde(default)]
     pub security: SecuritySection,
-    /// The audit log.
+    /// This section configures the audit log. A node writes one if `security.dir` or any field of this section is set.
     #[serde(default)]
     pub audit: AuditSection,
-    /// The process log.
+    /// This section configures the process log, which goes to standard error.
     #[serde(default)]
     pub log: LogSection,
-    /// Anomaly detection.
+    /// This section tunes the detection of unusual rates of mismatches, takeovers and fenced verbs.
     #[serde(default)]
     pub anomaly: AnomalySection,
-    /// The policies, by tenant and operation. The same on every node.
+    /// This section sets the policies by tenant and operation, and must be the same on every node. It applies until the
+    /// first `hapax policy set`.
     #[serde(default)]
     pub policies: PolicyTable,
 }
@@ -48,18 +49,18 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeSection {
-    /// Its name among `cluster.nodes`.
+    /// The node has this name: 1 to 64 of `a-z 0-9 . _ -`. It must be one of `cluster.nodes`.
     pub name: String,
-    /// The directory for all persistent data; one for each node, never shared or copied.
+    /// The node keeps all persistent data in this directory. Each node needs its own; never share or copy it.
     pub data_dir: PathBuf,
-    /// The listen address for clients, `ip:port`.
+    /// The node listens for clients on this address, `ip:port`.
     #[serde(default = "default_client_listen")]
     pub client_listen: String,
-    /// The listen address for the other nodes, `ip:port`.
+    /// The node listens for the other nodes on this address, `ip:port`.
     #[serde(default = "default_peer_listen")]
     pub peer_listen: String,
-    /// The number of threads for the node's tasks, 1–1024; default: the number of cores. Nodes that share a machine
-    /// work best if each has a share of its cores.
+    /// The node runs its tasks on this many threads, 1 to 1024; by default, one for each core. Nodes that share a
+    /// machine work best if each has a share of its cores.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threads: Option<u16>,
 }
@@ -76,28 +77,33 @@ fn default_peer_listen() -> String {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSection {
-    /// 32 hex digits, generated once for the cluster (`openssl rand -hex 16`): nodes and clients of other clusters are
-    /// rejected by it.
+    /// This id identifies the cluster: 32 hex digits, not all zero. Generate it once, with `openssl rand -hex 16`. The
+    /// node rejects nodes and clients with another id.
     pub id: String,
-    /// The number of shards, 1–1024; fixed when the cluster is created. Default: the number of nodes.
+    /// The key space is divided into this many shards, 1 to 1024; by default, one for each node. The number is fixed
+    /// when the cluster is founded. With `fjall`, a node holds at most 480 replicas.
     pub shards: u32,
-    /// The number of replicas of each shard: odd, and at most the number of nodes. Default: 3, or 1 with one node.
+    /// Each shard starts with this many replicas: an odd number, at most the number of nodes. The default is 3, or 1
+    /// with fewer than three nodes. `hapax cluster set` changes it in a running cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<u8>,
-    /// All nodes that found the cluster, including this one: 1, 3, 5 or 7. Of a node that joins later: itself.
+    /// These nodes found the cluster, including this one: 1, 3, 5 or 7, unless `founding` is `init`. A node that joins
+    /// later needs to list only itself.
     pub nodes: Vec<PeerSection>,
-    /// The peer addresses, `host:port`, of nodes whose cluster this node joins. Such a node never founds one by itself.
+    /// The node joins the cluster of the nodes with these peer addresses, `host:port`, and never founds one by itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub join: Vec<String>,
-    /// How the cluster is founded. Default: by the nodes of `nodes`, once all have met and none has found a cluster.
+    /// With `init`, the only value, the cluster is founded only by `hapax init`. By default the nodes of `nodes` found
+    /// it, once all have met and none has discovered an existing cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founding: Option<Founding>,
-    /// Whether leaders are always spread over the nodes. By default those of a small cluster gather on one node until it is
-    /// busy, which is faster; but then the loss of that node interrupts all shards.
+    /// If `true`, leaders are always spread over the nodes. Otherwise those of a small cluster gather on one node until
+    /// it is busy, which is faster; but then the loss of that node interrupts all shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spread_leaders: bool,
-    /// Holds this node at the previous version of the protocol between nodes, so that the cluster does nothing that the previous
-    /// program could not follow. Default: the newest.
+    /// The node speaks at most this version of the protocol between nodes, from 2 to the newest, which is the default.
+    /// Set it during an upgrade, so that the cluster does nothing that the previous program could not follow. Version 2
+    /// cannot be combined with `join`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol_version: Option<u16>,
 }
@@ -114,13 +120,15 @@ pub enum Founding {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PeerSection {
-    /// Its name, 1–64 of `a-z 0-9 . _ -`. Placement depends on it: never change it.
+    /// The node has this unique name: 1 to 64 of `a-z 0-9 . _ -`. Never change it: the placement of replicas depends on
+    /// it.
     pub name: String,
-    /// Its address for the other nodes, `host:port`.
+    /// The other nodes connect to the node at this address, `host:port`.
     pub peer: String,
-    /// Its address for clients, `host:port`.
+    /// Clients connect to the node at this address, `host:port`.
     pub client: String,
-    /// Its failure domain; replicas of a shard are spread over zones. Empty: none.
+    /// The node is in this failure domain: 1 to 64 of `a-z 0-9 . _ -`, or empty for none. The replicas of a shard are
+    /// spread over zones.
     #[serde(default)]
     pub zone: String,
 }
@@ -140,14 +148,15 @@ pub enum Engine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StorageSection {
-    /// The record store's engine; fixed when the data directory is created.
+    /// The record store uses this engine: `fjall`, which is faster and returns deleted space to the file system, or
+    /// `sled`. It is fixed when the data directory is created.
     pub engine: Engine,
-    /// The size of a log segment file, bytes.
+    /// Each segment file of the log has this size, in bytes: a multiple of 64 KiB from 48 MiB to 1 GiB.
     pub segment_bytes: u64,
-    /// New writes are refused if the file system has less free space than this, bytes.
+    /// The node refuses new claims if they would leave less free disk space than this, in bytes: 0 to 1024 TiB.
     pub reserve_bytes: u64,
-    /// The size of each shard's in-memory log cache, for followers that lag slightly; at most 256 MiB for all shards
-    /// together.
+    /// Each shard caches this much of its log in memory for followers that lag slightly, in bytes: 64 KiB to 1 GiB. All
+    /// shards together cache at most 256 MiB.
     pub cache_bytes_per_shard: u64,
 }
 
@@ -166,16 +175,18 @@ impl Default for StorageSection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TimingSection {
-    /// The interval between a leader's heartbeats, ms.
+    /// A leader sends heartbeats at this interval, in milliseconds: 10 to 60000. It must be the same on all nodes.
     pub heartbeat_ms: u64,
-    /// The minimum election timeout of a follower without heartbeats, ms; at least half of the maximum plus one
-    /// heartbeat.
+    /// A follower without heartbeats waits at least this long before it starts an election, in milliseconds: three
+    /// heartbeats or more. The wait is also at least half of `election_max_ms` plus one heartbeat. It must be the same
+    /// on all nodes.
     pub election_min_ms: u64,
-    /// The maximum election timeout, ms.
+    /// A follower without heartbeats waits at most this long before it starts an election, in milliseconds: more than
+    /// `election_min_ms`, and at most 600000. It must be the same on all nodes.
     pub election_max_ms: u64,
-    /// How long a stopping node may take to transfer leadership and drain connections, ms.
+    /// A stopping node may take this long to transfer leadership and drain connections, in milliseconds: 0 to 600000.
     pub shutdown_ms: u64,
-    /// How long a node listens for an existing cluster before it founds one, ms.
+    /// A node listens this long for an existing cluster before it founds one, in milliseconds: 0 to 600000.
     pub founding_ms: u64,
 }
 
@@ -195,24 +206,26 @@ impl Default for TimingSection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
-    /// The maximum number of client connections.
+    /// The client port accepts at most this many connections: 1 to 1000000. The node lowers the number if its limit of
+    /// open files is too low.
     pub connections: u32,
-    /// The maximum number of calls in flight on one client connection.
+    /// One client connection may have this many calls in flight: 1 to 65536. Further calls get the error `overloaded`.
     pub calls_per_connection: u32,
-    /// The maximum size of replies queued for one slow client before it is disconnected, bytes.
+    /// A slow client is disconnected if the replies queued for it exceed this size, in bytes: 2 MiB to 1 GiB.
     pub reply_bytes_per_connection: u64,
-    /// The maximum size of replies queued for slow clients on all connections together, bytes.
+    /// The replies queued for all slow clients together may have this size, in bytes: 2 MiB to 1024 TiB.
     pub reply_bytes_per_node: u64,
-    /// The maximum size of received results that are not written yet, bytes. Results up to 4 KiB are not counted.
+    /// Results that the node has received but not yet written may have this total size, in bytes: 1 MiB to 1024 TiB.
+    /// Results up to 4 KiB are not counted.
     pub payload_bytes_per_node: u64,
-    /// The maximum number of calls queued for one shard.
+    /// One shard queues at most this many calls: 1 to 1048576.
     pub queue_calls_per_shard: u32,
-    /// The number of log entries kept for lagging followers of a shard: a follower that needs older ones gets a
-    /// snapshot.
+    /// A shard keeps this many log entries for lagging followers: 16 to 10000000. A follower that needs older ones gets
+    /// a snapshot.
     pub log_entries_per_shard: u64,
-    /// The maximum number of callers waiting for one address.
+    /// At most this many callers may wait for one record: 1 to 65536.
     pub waiters_per_address: u32,
-    /// The maximum number of callers waiting on this node.
+    /// At most this many callers may wait on this node: 1 to 10000000.
     pub waiters_per_node: u32,
 }
 
@@ -236,11 +249,11 @@ impl Default for LimitsSection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpSection {
-    /// The listen address for `/metrics`, `/healthz` and `/readyz`, `ip:port`.
+    /// The node serves `/metrics`, `/healthz` and `/readyz` on this address, `ip:port`.
     pub listen: String,
-    /// The maximum number of connections.
+    /// The port keeps at most this many connections, 1 to 65536, and closes the oldest one for a new one.
     pub connections: u32,
-    /// The maximum duration of a connection, ms.
+    /// The port closes a connection after this time, in milliseconds: 100 to 600000.
     pub connection_ms: u64,
 }
 
@@ -254,7 +267,7 @@ impl Default for HttpSection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ApiSection {
-    /// The listen address of the HTTP API, `ip:port`.
+    /// The node serves the HTTP API on this address, `ip:port`.
     pub listen: String,
 }
 
@@ -268,13 +281,13 @@ impl Default for ApiSection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SecuritySection {
-    /// The directory with `ca.crt`, `own.crt`, `own.key` and `access.toml`, as created by `hapax cert init`; a relative
-    /// path is resolved against the configuration file's directory. If it is set, all ports use TLS, and every caller
-    /// must authenticate.
+    /// This directory holds `ca.crt`, `own.crt`, `own.key` and `access.toml`, as created by `hapax cert init`. A
+    /// relative path starts at the directory of the configuration file. If it is set, all ports use TLS, and every
+    /// caller must authenticate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dir: Option<PathBuf>,
-    /// Allows a node without `dir` to listen on addresses reachable from other machines: anyone who can reach a port
-    /// can then do everything.
+    /// If `true`, a node without `dir` may listen on addresses that other machines can reach: anyone who can reach a
+    /// port can then do everything. It cannot be combined with `dir`.
     pub open: bool,
 }
 
@@ -282,10 +295,11 @@ pub struct SecuritySection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditSection {
-    /// The directory for its files; default: `audit` in the data directory. The node never deletes them.
+    /// The node writes the audit log to this directory; by default, to `audit` in the data directory. It never deletes
+    /// the files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dir: Option<PathBuf>,
-    /// Tenants whose calls are all logged, not only the privileged ones.
+    /// The audit log records all calls of these tenants, not only the privileged ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tenants: Vec<String>,
 }
@@ -305,9 +319,10 @@ pub enum LogFormat {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LogSection {
-    /// The format.
+    /// Each event is logged in this format: `human` for a line of text, or `json` for one JSON object.
     pub format: LogFormat,
-    /// The level: `error`, `warn`, `info`, `debug`, `trace`, or directives such as `info,hapax_raft=debug`.
+    /// Events are logged from this level up: `error`, `warn`, `info`, `debug` or `trace`. Directives such as
+    /// `info,hapax_raft=debug` set levels by module.
     pub level: String,
 }
 
@@ -321,11 +336,11 @@ impl Default for LogSection {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AnomalySection {
-    /// The length of a bucket, ms.
+    /// Rates are measured in buckets of this length, in milliseconds: 100 to 3600000.
     pub bucket_ms: u64,
-    /// The approximate number of buckets in the history.
+    /// The moving average covers about this many buckets: 10 to 100000.
     pub history_buckets: u32,
-    /// The alert threshold, in standard deviations above the moving average.
+    /// A rate is an anomaly if it is this many standard deviations above its moving average: 1 or more.
     pub threshold: f64,
 }
 

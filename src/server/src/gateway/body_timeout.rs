@@ -12,22 +12,22 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Sleep, sleep};
 
-const IDLE: Duration = Duration::from_secs(75);
+const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// A body with this timeout.
-pub(super) struct Moving {
+pub(super) struct TimedBody {
     body: Body,
     /// The timeout for the next part; `None` while no part is awaited.
     until: Option<Pin<Box<Sleep>>>,
 }
 
-impl Moving {
+impl TimedBody {
     pub(super) fn new(body: Body) -> Self {
         Self { body, until: None }
     }
 }
 
-impl HttpBody for Moving {
+impl HttpBody for TimedBody {
     type Data = Bytes;
     type Error = BoxError;
 
@@ -39,7 +39,7 @@ impl HttpBody for Moving {
             self.until = None;
             return Poll::Ready(frame);
         }
-        let until = self.until.get_or_insert_with(|| Box::pin(sleep(IDLE)));
+        let until = self.until.get_or_insert_with(|| Box::pin(sleep(BODY_IDLE_TIMEOUT)));
         until.as_mut().poll(context).map(|()| Some(Err(io::Error::from(io::ErrorKind::TimedOut).into())))
     }
 
@@ -62,9 +62,9 @@ mod tests {
     async fn a_body_that_stops_arriving_ends() {
         let begun = Instant::now();
         let silent = Body::new(Silent);
-        assert!(Moving::new(silent).collect().await.is_err());
-        assert_eq!(begun.elapsed(), IDLE);
-        let whole = Moving::new(Body::from(Bytes::from_static(b"all")));
+        assert!(TimedBody::new(silent).collect().await.is_err());
+        assert_eq!(begun.elapsed(), BODY_IDLE_TIMEOUT);
+        let whole = TimedBody::new(Body::from(Bytes::from_static(b"all")));
         assert_eq!(whole.collect().await.expect("a body").to_bytes(), "all");
     }
 

@@ -26,62 +26,75 @@ const SHED_WITHIN_MAX_MS: u64 = 60_000;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GatewayConfig {
-    /// The listen address for requests, `ip:port`.
+    /// The gateway listens for requests on this address, `ip:port`.
     #[serde(default = "default_listen")]
     pub listen: String,
-    /// The listen address for `/metrics`, `/healthz` and `/readyz`, `ip:port`.
+    /// The gateway serves `/metrics`, `/healthz` and `/readyz` on this address, `ip:port`. It must differ from
+    /// `listen`.
     #[serde(default = "default_metrics")]
     pub metrics: String,
-    /// The HTTP service, `http://host:port`.
+    /// The gateway forwards requests to this HTTP service, `http://host:port`, without a path.
     pub backend: String,
-    /// Initial nodes of the cluster, `host:port,host:port`; default: from the command line.
+    /// The gateway first contacts these nodes, `host:port,host:port`; by default, those of `--cluster`.
     #[serde(default)]
     pub cluster: String,
-    /// The directory with the gateway's certificate for the cluster; a relative path is resolved against this file's
-    /// directory. Default: from the command line.
+    /// This directory holds the gateway's certificate for the cluster; by default, that of `--security-dir`. A relative
+    /// path starts at the directory of the configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<PathBuf>,
-    /// Without `security`: allows unencrypted connections to nodes on other machines.
+    /// If `true`, the gateway may connect to nodes on other machines without encryption. It cannot be combined with
+    /// `security`.
     #[serde(default)]
     pub open: bool,
-    /// The tenant of the keys; default: from the command line.
+    /// The keys belong to this tenant; by default, to that of `--tenant`. It has 1 to 4 segments of `a-z 0-9 . _ -`,
+    /// joined by `/`, or at most 3 if `caller` adds one.
     #[serde(default)]
     pub tenant: String,
-    /// The owner of a key within that tenant: `header:NAME`, `authorization`, `one`, or a list of them. Required.
+    /// This required field decides whose key a request carries: `header:NAME` separates callers by that header,
+    /// `authorization` by a hash of their credentials, and with `one` all callers share their keys. In a list,
+    /// `authorization` or else the first entry is required, and the others are headers that may be absent.
     #[serde(default)]
     pub caller: CallerConfig,
-    /// What happens to a request with a key that matches no route.
+    /// A request with a key that matches no route is forwarded unprotected with `pass`, and gets status 400 with
+    /// `refuse`.
     #[serde(default)]
     pub unmatched: Unmatched,
-    /// The web origins whose pages may read refusals and replays.
+    /// Web pages from these origins may read refusals and replays. Each is `SCHEME://HOST`, with a port unless it is
+    /// the default one, or `*` for all.
     #[serde(default)]
     pub origins: Vec<String>,
-    /// How soon a 503 or 408 must come to release its key, ms; 0 if the backend has a shorter timeout.
+    /// A 503 or 408 from the backend releases its key only if it arrives within this time, in milliseconds: 0 to 60000.
+    /// Set 0 if the backend has a shorter timeout of its own.
     #[serde(default = "default_shed_within")]
     pub shed_within_ms: u64,
-    /// Adds `Hapax-Would` to answers under the policy's mode `observe`.
+    /// If `true`, answers under the policy mode `observe` get the header `Hapax-Would`, which names the reply that
+    /// `enforce` would have given.
     #[serde(default)]
     pub warn: bool,
-    /// How long a client waits for the backend's answer, ms.
+    /// A client waits this long for the backend's answer, in milliseconds: 100 to 3600000. It then gets status 504, and
+    /// the request keeps running.
     #[serde(default = "default_answer_within")]
     pub answer_within_ms: u64,
-    /// How long the backend may take, ms.
+    /// The backend may take this long for a protected request, in milliseconds: `answer_within_ms` to 86400000. After
+    /// that, the key is in doubt.
     #[serde(default = "default_give_up")]
     pub give_up_ms: u64,
-    /// How long the gateway continues to accept requests after SIGTERM, ms. It reports that it is not ready during that
-    /// time, so that load balancers and Kubernetes can redirect requests.
+    /// After SIGTERM, the gateway accepts requests for this long, in milliseconds: 0 to 600000. It reports that it is
+    /// not ready during that time, so that load balancers and Kubernetes can redirect requests.
     #[serde(default)]
     pub leave_ms: u64,
-    /// How long running requests may take when the gateway stops, ms.
+    /// When the gateway stops, running requests may take this long to finish, in milliseconds: 0 to 3600000. The keys
+    /// of those that do not are in doubt.
     #[serde(default = "default_drain")]
     pub drain_ms: u64,
-    /// Resource limits.
+    /// This section limits the connections and memory of the gateway.
     #[serde(default)]
     pub limits: GatewayLimits,
-    /// The process log.
+    /// This section configures the process log, which goes to standard error.
     #[serde(default)]
     pub log: LogSection,
-    /// The protected routes; the first match applies. Default: every POST and PATCH with a key.
+    /// These routes are protected, and the first match applies. Without any, every POST and PATCH with a key is
+    /// protected.
     #[serde(default, rename = "route", skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteConfig>,
 }
@@ -90,13 +103,13 @@ pub struct GatewayConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GatewayLimits {
-    /// The maximum number of connections. If it is reached, the oldest connection is closed for a new one once its
-    /// request has been answered.
+    /// The gateway keeps at most this many connections: 1 to 1000000. At the limit, it closes the oldest connection for
+    /// a new one, once its request has been answered.
     pub connections: u32,
-    /// The maximum total size of the bodies of running protected requests, bytes. Each request counts with its own body
-    /// plus 256 KiB for the answer.
+    /// The bodies of all running protected requests may have this total size, in bytes: 2 MiB to 1024 TiB. Each request
+    /// counts with its own body plus 256 KiB for the answer, and one of `request_bytes` must fit.
     pub body_bytes: u64,
-    /// The maximum size of the body of one protected request, bytes.
+    /// The body of one protected request may have this size, in bytes: 1 to 1 GiB.
     pub request_bytes: u64,
 }
 
@@ -110,37 +123,41 @@ impl Default for GatewayLimits {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RouteConfig {
-    /// Method and path: `POST /charges/{id}/refund`, `POST /shops/{*path}`.
+    /// The route applies to this method (POST, PATCH, PUT or DELETE) and path, such as `POST /charges/{id}/refund` or
+    /// `POST /shops/{*path}`.
     #[serde(rename = "match")]
     pub target: String,
-    /// The operation to which the keys belong; routes with the same operation share their keys.
+    /// The keys belong to this operation: 1 to 128 of `a-z 0-9 . _ -`. Routes with the same operation share their keys.
     #[serde(default = "default_operation")]
     pub operation: String,
-    /// Whether a request needs a key.
+    /// A request without a key is refused with `required`, and forwarded unprotected with `optional`.
     #[serde(default)]
     pub key: KeyRule,
-    /// JSON pointers to the only members of a JSON body that distinguish requests.
+    /// Only these members of a JSON body distinguish requests. Each is a JSON pointer, such as `/source/id`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
-    /// JSON pointers to members of a JSON body that are ignored in the comparison.
+    /// These members of a JSON body are ignored when requests are compared. Each is a JSON pointer. It cannot be
+    /// combined with `only`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
-    /// Headers of a request that distinguish it, too.
+    /// These request headers also distinguish requests.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fingerprint_headers: Vec<String>,
-    /// Additional headers of the first answer to include in replays.
+    /// Replays include these headers of the first answer, in addition to the default ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keep_headers: Vec<String>,
-    /// Headers that replays have by default, and that are left out.
+    /// Replays omit these headers, which they would have by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drop_headers: Vec<String>,
-    /// What happens to requests while the cluster does not answer.
+    /// While the cluster does not answer, requests get status 503 with `refuse`, and are forwarded unprotected with
+    /// `pass`.
     #[serde(default)]
     pub unavailable: Unavailable,
-    /// Replaces the gateway's `shed_within_ms`.
+    /// This replaces the gateway's `shed_within_ms` for the route, in milliseconds: 0 to 60000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shed_within_ms: Option<u64>,
-    /// The outcome of the backend's answers by their status, where it differs from the default.
+    /// This table overrides the outcome of the backend's answers. It maps a status from 200 to 999 to `success`,
+    /// `rejected`, `error`, `release` or `in_doubt`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, String>,
 }

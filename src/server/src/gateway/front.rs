@@ -1,4 +1,5 @@
-//! What becomes of one request: it is refused, protected by its route, answered with the page of a problem, or passed.
+//! Dispatches one request: it is refused, protected by its route, answered with the page of a problem, or forwarded
+//! unprotected.
 
 use super::config::{GatewayConfig, Unmatched};
 use super::hops::{self, KEY};
@@ -24,7 +25,7 @@ use tower_service::Service as _;
 /// The time limit for reading the body of a refused request.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
 /// How much of that body is read, bytes.
-const DISCARD_BYTES: usize = 16 << 20;
+const DISCARD_BYTES_MAX: usize = 16 << 20;
 
 /// Dispatches requests to the routes.
 pub(super) struct Front {
@@ -58,15 +59,15 @@ impl Front {
     pub(super) async fn answer(
         &self,
         request: Request<Incoming>,
-        place: Arc<ConnectionSlot>,
+        slot: Arc<ConnectionSlot>,
     ) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
-        let mut answer = self.dispatch(request, place).await;
+        let mut answer = self.dispatch(request, slot).await;
         self.origins.allow(origin.as_ref(), &mut answer);
         answer
     }
 
-    async fn dispatch(&self, mut request: Request<Incoming>, place: Arc<ConnectionSlot>) -> Response<Body> {
+    async fn dispatch(&self, mut request: Request<Incoming>, slot: Arc<ConnectionSlot>) -> Response<Body> {
         let client_side = hyper::upgrade::on(&mut request);
         let (mut parts, body) = request.into_parts();
         let wishes = match hops::take(&mut parts) {
@@ -103,7 +104,7 @@ impl Front {
         } else {
             self.metrics.request("passed");
         }
-        self.proxy.pass(Request::from_parts(parts, Body::new(body)), &wishes, client_side, place).await
+        self.proxy.pass(Request::from_parts(parts, Body::new(body)), &wishes, client_side, slot).await
     }
 }
 
@@ -111,7 +112,7 @@ impl Front {
 async fn refuse(problem: Problem, request: &Parts, body: Incoming) -> Response<Body> {
     // A client that sent `Expect` has not sent its body.
     if !request.headers.contains_key(EXPECT) {
-        let mut body = Limited::new(body, DISCARD_BYTES);
+        let mut body = Limited::new(body, DISCARD_BYTES_MAX);
         let discarding = async { while let Some(Ok(_)) = body.frame().await {} };
         let _refused_either_way = timeout(DISCARD_TIMEOUT, discarding).await;
     }

@@ -26,25 +26,34 @@ pub(super) struct GatewayMetrics {
 impl GatewayMetrics {
     pub(super) fn new() -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
-        let requests =
-            counter_vec(&registry, "hapax_gateway_requests_total", "Requests by result", &["outcome"])?;
+        let requests = counter_vec(
+            &registry,
+            "hapax_gateway_requests_total",
+            "Counts the requests by how the gateway handled them.",
+            &["outcome"],
+        )?;
         let would_refuse = counter_vec(
             &registry,
             "hapax_gateway_would_refuse_total",
-            "Requests that ran under observe but would have been refused under enforce, by reply",
+            "Counts the requests that ran under the mode observe but would have been refused under \
+             enforce, by reply.",
             &["reply"],
         )?;
         let fallbacks = IntCounter::new(
             "hapax_gateway_fingerprint_fallbacks_total",
-            "Requests whose whole body was compared although their route has only or ignore",
+            "Counts the requests whose whole body was compared although their route sets the field only \
+             or ignore.",
         );
         let fallbacks = register(&registry, fallbacks?)?;
         let added = HistogramOpts::new(
             "hapax_gateway_added_seconds",
-            "Latency added by the gateway itself, without the backend's",
+            "Measures the latency that the gateway adds to that of the backend, in seconds.",
         );
         let added = register(&registry, Histogram::with_opts(added.buckets(ADDED_S.to_vec()))?)?;
-        let connections = Opts::new("hapax_gateway_connections", "Open connections by kind of peer");
+        let connections = Opts::new(
+            "hapax_gateway_connections",
+            "Shows the open connections by kind: client (requests) or http (metrics and health).",
+        );
         let connections = register(&registry, IntGaugeVec::new(connections, &["kind"])?)?;
         // Create all series at zero: an increase from a missing series would not be detected.
         for outcome in Handled::ALL.map(Handled::name).into_iter().chain(["passed", "unmatched", "malformed"])
@@ -109,11 +118,16 @@ impl Health for GatewayHealth {
         let mut levels = Families::new();
         let running = u32::try_from(self.client.executions().len()).unwrap_or(u32::MAX);
         let away = self.is_cluster_away.load(Ordering::Relaxed);
-        levels.single(Kind::Gauge, "hapax_gateway_running", "Protected requests in progress", running.into());
+        levels.single(
+            Kind::Gauge,
+            "hapax_gateway_running",
+            "Shows how many protected requests are in progress.",
+            running.into(),
+        );
         levels.single(
             Kind::Gauge,
             "hapax_gateway_cluster_up",
-            "1 while the cluster answers",
+            "Is 1 while the cluster answers.",
             f64::from(u8::from(!away)),
         );
         levels

@@ -39,15 +39,15 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// How soon an unresponsive node is skipped: three can be tried within the time of one call.
-const NODE_WITHIN: Duration = Duration::from_millis(700);
+const NODE_ANSWER_TIMEOUT: Duration = Duration::from_millis(700);
 /// How often the cluster's availability is checked.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const CLUSTER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time limit for one check.
-const LOOK_WITHIN: Duration = Duration::from_secs(2);
+const CLUSTER_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// The limits for the metrics and health port.
 const METRICS_LIMITS: HttpLimits = HttpLimits { connections: 64, connection: Duration::from_secs(5) };
 /// The maximum number of aborted requests whose keys are logged; more are only counted.
-const KEYS_LOGGED: usize = 1000;
+const LOGGED_KEYS_MAX: usize = 1000;
 
 /// Runs a gateway until it is stopped by SIGTERM, SIGINT or, with `end_with_stdin`, the end of standard input. Blocks.
 ///
@@ -75,7 +75,7 @@ struct Gateway {
     health: Arc<GatewayHealth>,
     stop: watch::Sender<bool>,
     /// All permits are available when no connection is open.
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     connections: u32,
     tasks: [JoinHandle<()>; 3],
 }
@@ -97,7 +97,7 @@ impl Gateway {
             is_stopping: AtomicBool::new(false),
             is_cluster_away: AtomicBool::new(false),
         });
-        let places = Arc::new(Semaphore::new(usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS)));
+        let slots = Arc::new(Semaphore::new(usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS)));
         let (stop, stopped) = watch::channel(false);
         let front = Arc::new(Front::new(config, &client, &metrics)?);
         let serving = monitor::serve(
@@ -109,12 +109,12 @@ impl Gateway {
             std::future::pending(),
         );
         let tasks = [
-            hapax_host::task::spawn(serve::accept(port, front, Arc::clone(&places), stopped)),
+            hapax_host::task::spawn(serve::accept(port, front, Arc::clone(&slots), stopped)),
             hapax_host::task::spawn(serving),
             hapax_host::task::spawn(watch_cluster(Arc::clone(&health))),
         ];
         tracing::info!(listen = config.listen, backend = config.backend, "serving");
-        Ok(Self { client, health, stop, places, connections, tasks })
+        Ok(Self { client, health, stop, slots, connections, tasks })
     }
 
     /// Reports that the gateway is not ready, and continues to serve for `span`.
@@ -132,7 +132,7 @@ impl Gateway {
         tracing::info!("stopping");
         self.stop.send_replace(true);
         // The port closes first; then every connection returns its permit.
-        let all_closed = self.places.acquire_many(self.connections);
+        let all_closed = self.slots.acquire_many(self.connections);
         if timeout_at(until, all_closed).await.is_err() {
             tracing::warn!("some connections did not close in time");
         }
@@ -140,7 +140,7 @@ impl Gateway {
         let cut_off = self.client.drain(until.saturating_duration_since(Instant::now())).await;
         if cut_off > 0 {
             tracing::warn!(requests = cut_off, "aborted these requests: their keys will be in doubt");
-            for address in self.client.executions().iter().take(KEYS_LOGGED) {
+            for address in self.client.executions().iter().take(LOGGED_KEYS_MAX) {
                 let (tenant, operation) = (address.tenant(), address.operation());
                 tracing::warn!(tenant, operation, key_sha256 = hash(address.key()), "aborted request");
             }
@@ -155,8 +155,8 @@ fn client_config(config: &GatewayConfig, connections: u32) -> ClientConfig {
         name: "hapax gateway".to_owned(),
         security: config.security.clone(),
         open: config.open,
-        attempt_timeout: NODE_WITHIN,
-        connect_timeout: NODE_WITHIN,
+        attempt_timeout: NODE_ANSWER_TIMEOUT,
+        connect_timeout: NODE_ANSWER_TIMEOUT,
         max_executions: usize::try_from(connections).unwrap_or(usize::MAX),
         ..ClientConfig::from_list(&config.cluster)
     }
@@ -164,7 +164,7 @@ fn client_config(config: &GatewayConfig, connections: u32) -> ClientConfig {
 
 /// Periodically checks whether the cluster answers, and logs changes.
 async fn watch_cluster(health: Arc<GatewayHealth>) {
-    let client = health.client.within(LOOK_WITHIN);
+    let client = health.client.within(CLUSTER_CHECK_TIMEOUT);
     loop {
         let looked = client.refresh_table().await;
         let was_away = health.is_cluster_away.swap(looked.is_err(), Ordering::Relaxed);
@@ -173,7 +173,7 @@ async fn watch_cluster(health: Arc<GatewayHealth>) {
             Ok(_) if was_away => tracing::info!("the cluster answers again"),
             _ => {}
         }
-        sleep(LOOK_EVERY).await;
+        sleep(CLUSTER_CHECK_INTERVAL).await;
     }
 }
 

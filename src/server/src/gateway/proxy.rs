@@ -3,7 +3,7 @@
 //! Contract: it never fails. If the backend does not answer, it answers itself: 503 if nothing was sent, which releases
 //! the key of a protected request, and 502 if something was, which leaves the key in doubt. Nothing is sent twice.
 
-use super::body_timeout::Moving;
+use super::body_timeout::TimedBody;
 use super::hops::{self, OUTCOME, TOKEN, Wishes};
 use super::serve::ConnectionSlot;
 use axum::http::header::{CONNECTION, EXPECT, UPGRADE};
@@ -24,12 +24,12 @@ use std::time::Duration;
 use tower_service::Service;
 
 /// The time limit for connecting to the backend.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const BACKEND_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connections are reused only within this time. Backends close idle connections after some seconds; a request sent at
 /// that moment would leave its key in doubt although nothing happened.
-const REUSED_WITHIN: Duration = Duration::from_secs(1);
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The keep-alive interval: a backend that misses several probes is considered gone.
-const PROBE_EVERY: Duration = Duration::from_secs(15);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// A backend; cheap to clone.
 #[derive(Clone, Debug)]
@@ -41,29 +41,29 @@ pub(super) struct Proxy {
 impl Proxy {
     pub(super) fn new(backend: Authority) -> Self {
         let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(CONNECT_WITHIN));
+        connector.set_connect_timeout(Some(BACKEND_CONNECT_TIMEOUT));
         connector.set_nodelay(true);
-        connector.set_keepalive(Some(PROBE_EVERY));
-        connector.set_keepalive_interval(Some(PROBE_EVERY));
+        connector.set_keepalive(Some(KEEPALIVE_INTERVAL));
+        connector.set_keepalive_interval(Some(KEEPALIVE_INTERVAL));
         let mut builder = Client::builder(TokioExecutor::new());
-        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(REUSED_WITHIN);
+        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(POOL_IDLE_TIMEOUT);
         Self { client: builder.build(connector), backend }
     }
 
-    /// Forwards an unprotected request. An upgrade creates a tunnel, which keeps its `place`.
+    /// Forwards an unprotected request. An upgrade creates a tunnel, which keeps its `slot`.
     pub(super) async fn pass(
         &self,
         mut request: Request<Body>,
         wishes: &Wishes,
         client_side: OnUpgrade,
-        place: Arc<ConnectionSlot>,
+        slot: Arc<ConnectionSlot>,
     ) -> Response<Body> {
         wishes.put(request.headers_mut());
-        let request = request.map(|body| Body::new(Moving::new(body)));
+        let request = request.map(|body| Body::new(TimedBody::new(body)));
         let mut answer = self.send(request, wishes.upgrade.is_some()).await;
         answer.headers_mut().remove(OUTCOME);
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            hapax_host::task::spawn(tunnel(client_side, hyper::upgrade::on(&mut answer), place));
+            hapax_host::task::spawn(tunnel(client_side, hyper::upgrade::on(&mut answer), slot));
         }
         answer
     }
@@ -147,7 +147,7 @@ fn stating(outcome: &'static str, problem: Problem) -> Response<Body> {
 }
 
 /// Copies data in both directions until both sides have ended.
-async fn tunnel(client_side: OnUpgrade, backend_side: OnUpgrade, place: Arc<ConnectionSlot>) {
+async fn tunnel(client_side: OnUpgrade, backend_side: OnUpgrade, slot: Arc<ConnectionSlot>) {
     let ended = match tokio::try_join!(client_side, backend_side) {
         Ok((client, backend)) => {
             tokio::io::copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(backend))
@@ -159,5 +159,5 @@ async fn tunnel(client_side: OnUpgrade, backend_side: OnUpgrade, place: Arc<Conn
     if let Err(error) = ended {
         tracing::debug!(%error, "an upgraded connection broke off");
     }
-    drop(place);
+    drop(slot);
 }

@@ -20,19 +20,19 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
 /// The time limit for idle clients, and for the head of a request.
-const IDLE: Duration = Duration::from_secs(75);
+const CLIENT_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// How long a client may read nothing of its answer, ms.
-const STALLED_MS: u32 = 60_000;
+const STALLED_READ_TIMEOUT_MS: u32 = 60_000;
 /// The maximum size of a request's head, bytes.
-const HEAD_BYTES: usize = 32 << 10;
+const HEAD_BYTES_MAX: usize = 32 << 10;
 /// The read and write buffer size of one connection, bytes.
 const BUFFER_BYTES: usize = 64 << 10;
 /// How long one connection may take to yield to a new one, before another is asked.
-const YIELD_WITHIN: Duration = Duration::from_millis(20);
+const SLOT_YIELD_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a connection that should yield may take to send its first request.
-const FIRST_WITHIN: Duration = Duration::from_secs(1);
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The slot of one connection.
 pub(super) struct ConnectionSlot {
@@ -46,17 +46,17 @@ impl Drop for ConnectionSlot {
     }
 }
 
-/// Accepts connections until the gateway is stopped. `places` are the connection slots.
+/// Accepts connections, each with one of the `slots`, until the gateway is stopped.
 pub(super) async fn accept(
     listener: TcpListener,
     front: Arc<Front>,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     mut stopped: watch::Receiver<bool>,
 ) {
     loop {
         let next = async {
             match listener.accept().await {
-                Ok((stream, _)) => Some(Ok((place(&places, &front).await?, stream))),
+                Ok((stream, _)) => Some(Ok((slot(&slots, &front).await?, stream))),
                 Err(error) => Some(Err(error)),
             }
         };
@@ -68,12 +68,12 @@ pub(super) async fn accept(
             Some(Ok((permit, stream))) => {
                 let open = front.metrics.connections("client");
                 open.inc();
-                let place = Arc::new(ConnectionSlot { open, _permit: permit });
-                hapax_host::task::spawn(serve(stream, Arc::clone(&front), place, stopped.clone()));
+                let slot = Arc::new(ConnectionSlot { open, _permit: permit });
+                hapax_host::task::spawn(serve(stream, Arc::clone(&front), slot, stopped.clone()));
             }
             Some(Err(error)) => {
                 tracing::warn!(%error, "a connection could not be accepted");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
             }
             None => return,
         }
@@ -81,15 +81,15 @@ pub(super) async fn accept(
 }
 
 /// A slot for a new connection; `None` once the gateway has gone.
-async fn place(places: &Arc<Semaphore>, front: &Front) -> Option<OwnedSemaphorePermit> {
-    if let Ok(place) = Arc::clone(places).try_acquire_owned() {
-        return Some(place);
+async fn slot(slots: &Arc<Semaphore>, front: &Front) -> Option<OwnedSemaphorePermit> {
+    if let Ok(slot) = Arc::clone(slots).try_acquire_owned() {
+        return Some(slot);
     }
     tracing::warn!("limits.connections is reached: closing the oldest connection for a new one");
     loop {
         front.crowded.notify_one();
-        if let Ok(place) = timeout(YIELD_WITHIN, Arc::clone(places).acquire_owned()).await {
-            return place.ok();
+        if let Ok(slot) = timeout(SLOT_YIELD_TIMEOUT, Arc::clone(slots).acquire_owned()).await {
+            return slot.ok();
         }
     }
 }
@@ -98,24 +98,24 @@ async fn place(places: &Arc<Semaphore>, front: &Front) -> Option<OwnedSemaphoreP
 async fn serve(
     stream: TcpStream,
     front: Arc<Front>,
-    place: Arc<ConnectionSlot>,
+    slot: Arc<ConnectionSlot>,
     mut stopped: watch::Receiver<bool>,
 ) {
     if let Err(error) = prepare(&stream) {
         tracing::debug!(%error, "a connection was gone before its first request");
         return;
     }
-    let (kept, begun) = (Arc::clone(&place), Arc::new(Notify::new()));
+    let (kept, begun) = (Arc::clone(&slot), Arc::new(Notify::new()));
     let crowded = Arc::clone(&front);
     let has_begun = Arc::clone(&begun);
     let service = service_fn(move |request| {
         has_begun.notify_one();
-        let (front, place) = (Arc::clone(&front), Arc::clone(&place));
-        async move { Ok::<_, Infallible>(front.answer(request, place).await) }
+        let (front, slot) = (Arc::clone(&front), Arc::clone(&slot));
+        async move { Ok::<_, Infallible>(front.answer(request, slot).await) }
     });
     let mut builder = Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(IDLE);
-    builder.max_header_size(HEAD_BYTES).max_buf_size(BUFFER_BYTES);
+    builder.timer(TokioTimer::new()).header_read_timeout(CLIENT_IDLE_TIMEOUT);
+    builder.max_header_size(HEAD_BYTES_MAX).max_buf_size(BUFFER_BYTES);
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     tokio::pin!(connection);
     let is_stopped = async { stopped.wait_for(|stopped| *stopped).await.is_ok() };
@@ -126,7 +126,7 @@ async fn serve(
         () = crowded.crowded.notified() => tokio::select! {
             ended = &mut connection => Some(ended),
             () = begun.notified() => None,
-            () = sleep(FIRST_WITHIN) => None,
+            () = sleep(FIRST_REQUEST_TIMEOUT) => None,
         },
     };
     if ended.is_none() {
@@ -143,7 +143,7 @@ async fn serve(
 fn prepare(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, IDLE)?;
-    sockopt::set_tcp_user_timeout(stream, STALLED_MS)?;
+    sockopt::set_tcp_keepidle(stream, CLIENT_IDLE_TIMEOUT)?;
+    sockopt::set_tcp_user_timeout(stream, STALLED_READ_TIMEOUT_MS)?;
     Ok(())
 }

@@ -41,17 +41,17 @@ pub fn place(sites: &[Site], shards: u32, replication: u8) -> Vec<Vec<usize>> {
 
     let ring = ring_of(&sorted);
     let share = (shards as usize * replication).div_ceil(sites.len());
-    let mut held = vec![0; sites.len()];
+    let mut load = vec![0; sites.len()];
     let mut table = Vec::with_capacity(shards as usize);
     for shard in 0..shards {
         let order = candidates(&ring, shard, sites.len());
-        let row = pick(&sorted, &order, replication, share, &held);
+        let row = pick(&sorted, &order, replication, share, &load);
         for &site in &row {
-            held[site] += 1;
+            load[site] += 1;
         }
         table.push(row);
     }
-    even_out(&mut table, &sorted, &mut held, share);
+    even_out(&mut table, &sorted, &mut load, share);
     balance_leaders(&mut table, sites.len());
     for row in &mut table {
         for site in row {
@@ -114,13 +114,13 @@ fn candidates(ring: &HashRing<Point>, shard: u32, sites: usize) -> Vec<usize> {
 }
 
 /// The first candidates below their share, in distinct zones as far as possible.
-fn pick(sites: &[&Site], order: &[usize], replication: usize, share: usize, held: &[usize]) -> Vec<usize> {
+fn pick(sites: &[&Site], order: &[usize], replication: usize, share: usize, load: &[usize]) -> Vec<usize> {
     let mut row: Vec<usize> = Vec::with_capacity(replication);
     // Losing two of three replicas with a zone is worse than an uneven load, so a new zone takes precedence over the
     // share.
     for (zone, room) in [(true, true), (true, false), (false, true), (false, false)] {
         for &site in order {
-            let fits = (!zone || is_zone_free(sites, &row, site)) && (!room || held[site] < share);
+            let fits = (!zone || is_zone_free(sites, &row, site)) && (!room || load[site] < share);
             if row.len() < replication && !row.contains(&site) && fits {
                 row.push(site);
             }
@@ -135,22 +135,22 @@ fn is_zone_free(sites: &[&Site], row: &[usize], site: usize) -> bool {
 
 /// For the last rows, all candidates may have been full: moves single replicas from nodes above their share to nodes
 /// below it, starting from the last row, as long as zones stay distinct.
-fn even_out(table: &mut [Vec<usize>], sites: &[&Site], held: &mut [usize], share: usize) {
+fn even_out(table: &mut [Vec<usize>], sites: &[&Site], load: &mut [usize], share: usize) {
     for over in 0..sites.len() {
         'rows: for row in table.iter_mut().rev() {
             let Some(at) = row.iter().position(|&site| site == over) else { continue };
-            if held[over] <= share {
+            if load[over] <= share {
                 break;
             }
             let others: Vec<usize> = row.iter().copied().filter(|&site| site != over).collect();
             let crowded = !is_zone_free(sites, &others, over);
-            let mut idle: Vec<usize> = (0..sites.len()).filter(|&site| held[site] < share).collect();
-            idle.sort_by_key(|&site| held[site]);
+            let mut idle: Vec<usize> = (0..sites.len()).filter(|&site| load[site] < share).collect();
+            idle.sort_by_key(|&site| load[site]);
             for site in idle {
                 if !row.contains(&site) && (crowded || is_zone_free(sites, &others, site)) {
                     row[at] = site;
-                    held[over] -= 1;
-                    held[site] += 1;
+                    load[over] -= 1;
+                    load[site] += 1;
                     continue 'rows;
                 }
             }

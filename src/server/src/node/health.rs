@@ -16,7 +16,7 @@ use parking_lot::RwLock;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 
-/// The phase of the node's life.
+/// The node's phase between start and stop.
 enum Phase {
     /// Not serving yet, with the current step.
     Starting(String),
@@ -72,7 +72,7 @@ impl NodeHealth {
     }
 
     /// Sets the state that the node shares with its peers.
-    pub(super) fn set_host(&self, peer_state: &Arc<PeerState>) {
+    pub(super) fn set_peer_state(&self, peer_state: &Arc<PeerState>) {
         self.peer_state.get_or_init(|| Arc::downgrade(peer_state));
     }
 
@@ -165,14 +165,15 @@ impl Health for NodeHealth {
         families.single(
             Kind::Gauge,
             "hapax_security_open",
-            "1 if security.open allows anyone who can reach a port to do everything",
+            "Is 1 if security.open allows anyone who can reach a port to do everything.",
             f64::from(u8::from(self.is_open)),
         );
         if let Some(security) = &self.security {
             security.levels(&mut families);
         }
         if let Some(audit) = self.audit.get() {
-            let help = "1 while the audit log cannot be written, and calls that must be audited are refused";
+            let help =
+                "Is 1 while the audit log cannot be written, and calls that must be audited are refused.";
             let has_failed = f64::from(u8::from(audit.has_failed()));
             families.single(Kind::Gauge, "hapax_audit_failed", help, has_failed);
         }

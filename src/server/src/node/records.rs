@@ -28,13 +28,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The number of consecutive openings that may end the process before a new store is tried.
-const UNFINISHED_MAX: u64 = 5;
+const UNFINISHED_OPENS_MAX: u64 = 5;
 /// The interval between requests to the other nodes.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const PEER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the log repeats what the node is waiting for.
-const LOG_EVERY: Duration = Duration::from_secs(60);
+const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// How often to check whether a store that was set aside has been replaced.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const SET_ASIDE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The open record store.
 pub(super) struct Opened {
@@ -52,34 +52,34 @@ pub(super) async fn open(
     node: NodeId,
     (health, security): (&NodeHealth, &Arc<Security>),
 ) -> anyhow::Result<Opened> {
-    let place = StoreLocation::of(config, world, log);
+    let location = StoreLocation::of(config, world, log);
     let (peers, is_only_copy) = others(config, world, node, security)?;
-    let mut was_damaged = place.ends_the_process()? && is_had_elsewhere(&peers, log).await;
+    let mut was_damaged = location.ends_the_process()? && is_had_elsewhere(&peers, log).await;
     if was_damaged {
-        place.set_aside("opening it repeatedly ended the process")?;
+        location.set_aside("opening it repeatedly ended the process")?;
     }
     let mut may_salvage = true;
     loop {
-        was_damaged |= blocking(|| place.take_out_unreadable(log, is_only_copy, health))?;
-        match blocking(|| place.open()) {
+        was_damaged |= blocking(|| location.take_out_unreadable(log, is_only_copy, health))?;
+        match blocking(|| location.open()) {
             Ok((store, writer)) => return Ok(Opened { store, writer, was_damaged }),
             // Only once: if that does not help, further attempts would not either.
-            Err(error) if error.is_damage() && may_salvage && blocking(|| place.salvage(log, &error))? => {
+            Err(error) if error.is_damage() && may_salvage && blocking(|| location.salvage(log, &error))? => {
                 may_salvage = false;
             }
             Err(error) if error.is_damage() => {
                 let wanted = RecordStore::purged_replicas(log);
                 if !wanted.is_empty() && is_only_copy {
-                    let dir = place.dir.display();
+                    let dir = location.dir.display();
                     bail!(
-                        "{error}. No other node has its data, so {dir} is left unchanged: see \"Damaged records\" in \
-                         docs/operating/deploy.md"
+                        "{error}. No other node has its data, so {dir} is left unchanged: see \
+                         docs/runbooks/damaged-records.md"
                     );
                 }
                 if !wanted.is_empty() {
-                    until_replaceable(&place, &peers, &wanted, &error, health).await;
+                    until_replaceable(&location, &peers, &wanted, &error, health).await;
                 }
-                place.set_aside(&error.to_string())?;
+                location.set_aside(&error.to_string())?;
                 was_damaged = true;
             }
             Err(error) => return Err(error).context("cannot open the record store"),
@@ -87,8 +87,8 @@ pub(super) async fn open(
     }
 }
 
-/// The nodes that may have the same records, and whether none of them has some: as the map says, since the cluster may have
-/// changed after it was founded.
+/// The nodes that may have the same records, and whether this node has the only copy of some. Both come from the map,
+/// because the cluster may have changed after it was founded.
 fn others(
     config: &Config,
     world: &World,
@@ -168,7 +168,7 @@ impl<'a> StoreLocation<'a> {
         {
             bail!(
                 "the records of shard {} are unreadable: {error}. No other node has them, so {} is left unchanged: see \
-                 \"Damaged records\" in docs/operating/deploy.md",
+                 docs/runbooks/damaged-records.md",
                 id.shard,
                 self.dir.display()
             );
@@ -196,7 +196,7 @@ impl<'a> StoreLocation<'a> {
     /// Whether opening the store has ended the process several times in a row.
     fn ends_the_process(&self) -> anyhow::Result<bool> {
         let openings = RecordStore::unfinished_openings(self.world.disk.as_ref(), &self.dir)?;
-        if openings >= UNFINISHED_MAX {
+        if openings >= UNFINISHED_OPENS_MAX {
             tracing::warn!(
                 openings,
                 "the process ended each time while it opened the record store: it may need more memory than is available"
@@ -204,7 +204,7 @@ impl<'a> StoreLocation<'a> {
         }
         // Only once: a store that is too large for this machine will be too large again.
         let is_first = !RecordStore::has_set_aside(self.world.disk.as_ref(), &self.dir, &self.config.kind)?;
-        Ok(openings >= UNFINISHED_MAX && is_first)
+        Ok(openings >= UNFINISHED_OPENS_MAX && is_first)
     }
 
     fn set_aside(&self, why: &str) -> anyhow::Result<()> {
@@ -226,23 +226,23 @@ async fn is_had_elsewhere(peers: &NodeConfig, log: &Log) -> bool {
 
 /// Returns once other nodes can supply everything that only the damaged store has.
 async fn until_replaceable(
-    place: &StoreLocation<'_>,
+    location: &StoreLocation<'_>,
     peers: &NodeConfig,
     wanted: &[(GroupId, LogPosition)],
     error: &StoreError,
     health: &NodeHealth,
 ) {
-    let dir = place.dir.display();
+    let dir = location.dir.display();
     let mut logged: Option<(String, Instant)> = None;
     while let Err(missing) = rebuild_sources::find(peers, wanted).await {
         let text =
             format!("{error}. {dir} is left unchanged until other nodes can supply its data; {missing}");
-        if logged.as_ref().is_none_or(|(last, at)| *last != text || at.elapsed() >= LOG_EVERY) {
+        if logged.as_ref().is_none_or(|(last, at)| *last != text || at.elapsed() >= WAIT_LOG_INTERVAL) {
             tracing::error!("{text}");
             logged = Some((text.clone(), Instant::now()));
         }
         health.starting(text);
-        sleep(ASK_EVERY).await;
+        sleep(PEER_POLL_INTERVAL).await;
     }
 }
 
@@ -268,6 +268,6 @@ pub(super) async fn remove_set_aside(store: RecordStore, log: Log) {
             }
             Err(error) => tracing::warn!(%error, "failed to remove the damaged record store"),
         }
-        sleep(LOOK_EVERY).await;
+        sleep(SET_ASIDE_CHECK_INTERVAL).await;
     }
 }

@@ -1,8 +1,8 @@
 //! Writes a data directory from a backup.
 //!
-//! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes last, and
-//! a node refuses a directory with replicas but no map: a part of a backup is never served. Each restore is a founding
-//! of its own, so that of several at most one goes on.
+//! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes
+//! last, and a node refuses a directory with replicas but no map: a part of a backup is never served. Each restore is a
+//! founding of its own, so that at most one of several restores continues to serve.
 
 use super::World;
 use super::health::NodeHealth;

@@ -3,7 +3,7 @@
 use super::front::Front;
 use super::health::NodeHealth;
 use super::layout::{first_layout, node_config};
-use super::storage::{CLOSE_WITHIN, Storage};
+use super::storage::{STORAGE_CLOSE_TIMEOUT, Storage};
 use super::{Ports, World};
 use crate::VERSION;
 use crate::audit::{Audit, Change};
@@ -35,7 +35,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// How long closing the client connections may take at the very end.
-const GOODBYE: Duration = Duration::from_secs(1);
+const CLIENT_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running node.
 pub struct Running {
@@ -152,7 +152,7 @@ impl Running {
         }
         let refusal = node.context().boot_records.refusal();
         node.shutdown().await;
-        tokio::join!(port.close(GOODBYE), api.close(GOODBYE));
+        tokio::join!(port.close(CLIENT_CLOSE_TIMEOUT), api.close(CLIENT_CLOSE_TIMEOUT));
         health.stopped();
         drop((node, port));
         if let Some(audit) = audit {
@@ -161,9 +161,11 @@ impl Running {
         for task in tasks {
             task.abort();
         }
-        match tokio::time::timeout(CLOSE_WITHIN, storage.close()).await {
+        match tokio::time::timeout(STORAGE_CLOSE_TIMEOUT, storage.close()).await {
             Ok(closed) => closed?,
-            Err(_) => bail!("the data directory could not be flushed within {} s", CLOSE_WITHIN.as_secs()),
+            Err(_) => {
+                bail!("the data directory could not be flushed within {} s", STORAGE_CLOSE_TIMEOUT.as_secs())
+            }
         }
         tracing::info!("stopped");
         refusal.map_or(Ok(()), |why| Err(anyhow::anyhow!("node.data_dir: {why}")))
@@ -206,7 +208,7 @@ fn serve_http(
 
 /// Forms or joins the cluster and starts the replicas; `None` if stopped before that.
 async fn join(
-    (config, told): (&Config, &NodeConfig),
+    (config, raft_config): (&Config, &NodeConfig),
     world: &World,
     listener: TcpListener,
     storage: &Storage,
@@ -216,13 +218,13 @@ async fn join(
 ) -> anyhow::Result<Option<Arc<Node>>> {
     let disk = world.disk.as_ref();
     // Must happen before anything is written to the log, and before a peer is accepted.
-    let recalled = formation::recall(told, disk, storage.dir.path(), &storage.log);
+    let recalled = formation::recall(raft_config, disk, storage.dir.path(), &storage.log);
     let recalled = recalled.context("node.data_dir")?;
-    let boot_records = BootRecords::open(told, &world.env, &storage.log).context("node.data_dir")?;
-    let acceptor = PeerAcceptor::start(listener, told, world.env.clone(), boot_records);
-    health.set_host(acceptor.peer_state());
+    let boot_records = BootRecords::open(raft_config, &world.env, &storage.log).context("node.data_dir")?;
+    let acceptor = PeerAcceptor::start(listener, raft_config, world.env.clone(), boot_records);
+    health.set_peer_state(acceptor.peer_state());
     let formed = tokio::select! {
-        formed = form(config, told, &acceptor, disk, storage, recalled, health) => formed.map(Some),
+        formed = form(config, raft_config, &acceptor, disk, storage, recalled, health) => formed.map(Some),
         () = stop.raised() => Ok(None),
     };
     let checked = formed.and_then(|map| {
@@ -240,19 +242,19 @@ async fn join(
         disk: Arc::clone(&world.disk),
         dir: storage.dir.path(),
     };
-    Ok(Some(Node::start(told.clone(), world.env.clone(), map, stored, acceptor, observer)?))
+    Ok(Some(Node::start(raft_config.clone(), world.env.clone(), map, stored, acceptor, observer)?))
 }
 
 async fn form(
     config: &Config,
-    told: &NodeConfig,
+    raft_config: &NodeConfig,
     acceptor: &PeerAcceptor,
     disk: &dyn Disk,
     storage: &Storage,
     recalled: Option<Map>,
     health: &NodeHealth,
 ) -> anyhow::Result<Map> {
-    let place = |nodes: &[(NodeId, String)]| first_layout(config, nodes);
+    let lay_out = |nodes: &[(NodeId, String)]| first_layout(config, nodes);
     let progress = |progress: Progress| {
         let text = progress.to_string();
         tracing::info!(text, "the node has no cluster yet");
@@ -261,9 +263,10 @@ async fn form(
     health.starting("connecting to the other nodes".to_owned());
     let dir = storage.dir.path();
     let formed =
-        formation::form(acceptor.peer_state(), told, disk, dir, recalled.clone(), &place, &progress).await?;
+        formation::form(acceptor.peer_state(), raft_config, disk, dir, recalled.clone(), &lay_out, &progress)
+            .await?;
     if let Some(before) = &recalled {
-        map_follow::create_logs(&storage.log, told.node, &formed, before);
+        map_follow::create_logs(&storage.log, raft_config.node, &formed, before);
     }
     Ok(formed)
 }
@@ -274,7 +277,7 @@ pub(super) fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
     if config.cluster.shards != shards {
         bail!("cluster.shards: the cluster was formed with {shards} shards");
     }
-    if config.cluster.protocol_version.is_some_and(|held| held < map.level) {
+    if config.cluster.protocol_version.is_some_and(|pinned| pinned < map.level) {
         bail!(
             "cluster.protocol_version: the cluster has moved on to version {}; remove this setting",
             map.level

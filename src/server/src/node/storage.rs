@@ -72,8 +72,8 @@ impl Storage {
 }
 
 /// How often, and at what interval, opening the log is retried before unreadable blocks count as damaged.
-const UNREADABLE_MAX: u32 = 5;
-const READ_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const LOG_OPEN_RETRIES_MAX: u32 = 5;
+const LOG_OPEN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Opens the log. Disk errors may be temporary, but damage takes replicas out of service permanently.
 pub(super) async fn open_log(config: &Config, world: &World) -> Result<(Log, LogWriter), LogError> {
@@ -82,14 +82,14 @@ pub(super) async fn open_log(config: &Config, world: &World) -> Result<(Log, Log
         let config = LogConfig { refuse_unreadable, ..log_config(config, world) };
         Log::open(Arc::clone(&world.disk), &dir, config)
     };
-    for _ in 0..UNREADABLE_MAX {
+    for _ in 0..LOG_OPEN_RETRIES_MAX {
         match open(true) {
             Err(error @ LogError::Unreadable { .. }) => {
                 tracing::warn!(%error, "retrying to open the log shortly")
             }
             opened => return opened,
         }
-        sleep(READ_AGAIN_AFTER).await;
+        sleep(LOG_OPEN_BACKOFF).await;
     }
     open(false)
 }
@@ -135,4 +135,4 @@ fn fresh_node_id(env: &Env) -> u64 {
 }
 
 /// How long a node may take to flush its data after everything else has ended.
-pub(super) const CLOSE_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const STORAGE_CLOSE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -361,7 +361,7 @@ async fn a_node_that_waits_for_others_says_so_and_can_be_stopped() {
     let http = ports.http.local_addr().unwrap();
     let stop = StopFlag::new();
     let starting = tokio::spawn(Running::start(config, World::real(), ports, stop.clone()));
-    let told = async {
+    let reported = async {
         loop {
             let answer = get(http, "/readyz").await;
             assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
@@ -371,7 +371,7 @@ async fn a_node_that_waits_for_others_says_so_and_can_be_stopped() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), told).await.expect("it tells whom it waits for");
+    tokio::time::timeout(Duration::from_secs(30), reported).await.expect("it tells whom it waits for");
     stop.raise();
     let ended = tokio::time::timeout(Duration::from_secs(30), starting).await.expect("it stops").unwrap();
     assert!(ended.unwrap().is_none());

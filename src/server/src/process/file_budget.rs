@@ -12,29 +12,29 @@ use hapax_store::records::RecordConfig;
 const NODE_FILES: usize = 1280;
 /// Of these, the ones for log segments, journals, merges, and connections that the node opens; or half of a lower reserve.
 const OTHER_FILES: usize = 380;
-/// fjall needs so many.
+/// The minimum number of open files that fjall needs.
 const ENGINE_FILES_MIN: usize = 10;
 /// The files reserved for a gateway itself, or half of a lower limit: its metrics port, and its connections to nodes.
 const GATEWAY_FILES: usize = 256;
 /// The maximum number of connections of the HTTP API.
-const API_CONNECTIONS: usize = 1024;
+const API_CONNECTIONS_MAX: usize = 1024;
 /// The handshakes of one port that have priority over further connections.
-const HANDSHAKES: usize = 256;
+const RESERVED_HANDSHAKES: usize = 256;
 /// The ports with handshakes of their own: for clients, the API and peers.
-const PORTS: usize = 3;
+const HANDSHAKE_PORTS: usize = 3;
 
 /// The limits of the ports that have no field in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sockets {
-    /// Sockets of the client port that are no connections yet.
+    /// The maximum number of sockets of the client port that have not completed their handshake.
     pub client_arrivals: usize,
-    /// The HTTP API.
+    /// The limits of the HTTP API's port.
     pub api: PortLimits,
 }
 
 impl Default for Sockets {
     fn default() -> Self {
-        Self { client_arrivals: ARRIVALS_MAX, api: PortLimits::of(API_CONNECTIONS) }
+        Self { client_arrivals: ARRIVALS_MAX, api: PortLimits::of(API_CONNECTIONS_MAX) }
     }
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Budget {
     pub(crate) peers: usize,
     /// Connections for metrics and health, with their handshakes.
     pub(crate) monitors: usize,
-    /// Sockets that are no connections yet, on each of the [`PORTS`].
+    /// Sockets that have not completed their handshake, on each of the [`HANDSHAKE_PORTS`].
     pub(crate) arrivals: usize,
 }
 
@@ -61,7 +61,7 @@ impl Budget {
         Self {
             engine: RecordConfig::default().engine.open_files,
             clients,
-            api: API_CONNECTIONS,
+            api: API_CONNECTIONS_MAX,
             peers: NodeLimits::default().peer_port.connections,
             monitors,
             arrivals: ARRIVALS_MAX,
@@ -70,7 +70,8 @@ impl Budget {
 
     /// A limit of open files under which no port has fewer connections.
     pub(crate) fn needed(self) -> usize {
-        let sockets = self.clients + self.api + self.peers + self.monitors + PORTS * HANDSHAKES;
+        let sockets =
+            self.clients + self.api + self.peers + self.monitors + HANDSHAKE_PORTS * RESERVED_HANDSHAKES;
         NODE_FILES + sockets.max(16 * self.monitors)
     }
 
@@ -79,12 +80,12 @@ impl Budget {
         let own = NODE_FILES.min(files / 2);
         let sockets = files - own;
         let (peers, monitors) = (self.peers.min(sockets / 8), self.monitors.min(sockets / 16));
-        let handshakes = HANDSHAKES.min(sockets / 16);
-        let left = sockets - peers - monitors - PORTS * handshakes;
+        let handshakes = RESERVED_HANDSHAKES.min(sockets / 16);
+        let left = sockets - peers - monitors - HANDSHAKE_PORTS * handshakes;
         // Each of the two gets half, and what the other does not need.
         let api = self.api.min(left - self.clients.min(left / 2));
         let clients = self.clients.min(left - api);
-        let arrivals = self.arrivals.min(handshakes + (left - api - clients) / PORTS);
+        let arrivals = self.arrivals.min(handshakes + (left - api - clients) / HANDSHAKE_PORTS);
         let engine = self.engine.min(own - OTHER_FILES.min(own / 2)).max(ENGINE_FILES_MIN);
         let [clients, api, peers, monitors, arrivals] =
             [clients, api, peers, monitors, arrivals].map(|count| count.max(1));
@@ -139,7 +140,8 @@ mod tests {
         for (clients, monitors) in [(1, 1), (100, 64), (10_000, 64), (1_000_000, 65_536)] {
             for files in (64..70_000).step_by(61).chain([1024, 1 << 20]) {
                 let it = Budget::wanted(clients, monitors).within(files);
-                let used = it.engine + it.clients + it.api + it.peers + it.monitors + PORTS * it.arrivals;
+                let used =
+                    it.engine + it.clients + it.api + it.peers + it.monitors + HANDSHAKE_PORTS * it.arrivals;
                 assert!(used + OTHER_FILES.min(files / 4) <= files, "{files}: {it:?}");
             }
         }

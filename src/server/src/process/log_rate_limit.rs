@@ -1,7 +1,7 @@
 //! Rate-limits log messages, so that one repeated message does not hide the others.
 //!
-//! Contract: each place in the code logs at most [`LINES`] lines per [`SPAN`]. Further lines are omitted and counted,
-//! and the next line of that place is preceded by the count.
+//! Contract: each log statement writes at most [`SITE_LINES_MAX`] lines per [`RATE_LIMIT_INTERVAL`]. Further lines are
+//! omitted and counted, and the next line of that statement is preceded by the count.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -12,19 +12,19 @@ use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::layer::{Context, Filter};
 
-/// The maximum number of lines from one place: as many as a stopping gateway may have keys to log.
-const LINES: u32 = 1000;
+/// The maximum number of lines from one log statement: as many as a stopping gateway may have keys to log.
+const SITE_LINES_MAX: u32 = 1000;
 /// The time span for that maximum.
-const SPAN: Duration = Duration::from_secs(10);
+const RATE_LIMIT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A filter that counts.
-pub(super) struct Sparing<F> {
-    places: Mutex<HashMap<Identifier, LogSite>>,
-    /// Called with the place whose lines were omitted, and their number.
-    tell: F,
+/// A filter that omits and counts the lines beyond the limit.
+pub(super) struct RateLimit<F> {
+    sites: Mutex<HashMap<Identifier, LogSite>>,
+    /// Called with the log statement whose lines were omitted, and their number.
+    report: F,
 }
 
-/// The lines logged by one place.
+/// The lines written by one log statement.
 #[derive(Debug)]
 struct LogSite {
     since: Instant,
@@ -39,22 +39,22 @@ impl LogSite {
     /// Whether another line may be logged, and how many were omitted before it.
     fn take(&mut self, now: Instant) -> (bool, u32) {
         let mut left_out = 0;
-        if now.saturating_duration_since(self.since) >= SPAN {
-            left_out = self.lines.saturating_sub(LINES);
+        if now.saturating_duration_since(self.since) >= RATE_LIMIT_INTERVAL {
+            left_out = self.lines.saturating_sub(SITE_LINES_MAX);
             *self = Self::new(now);
         }
         self.lines = self.lines.saturating_add(1);
-        (self.lines <= LINES, left_out)
+        (self.lines <= SITE_LINES_MAX, left_out)
     }
 }
 
-impl<F: Fn(&Metadata<'_>, u32)> Sparing<F> {
-    pub(super) fn new(tell: F) -> Self {
-        Self { places: Mutex::default(), tell }
+impl<F: Fn(&Metadata<'_>, u32)> RateLimit<F> {
+    pub(super) fn new(report: F) -> Self {
+        Self { sites: Mutex::default(), report }
     }
 }
 
-impl<S: Subscriber, F: Fn(&Metadata<'_>, u32) + 'static> Filter<S> for Sparing<F> {
+impl<S: Subscriber, F: Fn(&Metadata<'_>, u32) + 'static> Filter<S> for RateLimit<F> {
     fn enabled(&self, _: &Metadata<'_>, _: &Context<'_, S>) -> bool {
         true
     }
@@ -65,12 +65,12 @@ impl<S: Subscriber, F: Fn(&Metadata<'_>, u32) + 'static> Filter<S> for Sparing<F
 
     fn event_enabled(&self, event: &Event<'_>, _: &Context<'_, S>) -> bool {
         let (metadata, now) = (event.metadata(), Instant::now());
-        let mut places = self.places.lock();
+        let mut sites = self.sites.lock();
         let (is_taken, left_out) =
-            places.entry(metadata.callsite()).or_insert_with(|| LogSite::new(now)).take(now);
-        drop(places);
+            sites.entry(metadata.callsite()).or_insert_with(|| LogSite::new(now)).take(now);
+        drop(sites);
         if left_out > 0 {
-            (self.tell)(metadata, left_out);
+            (self.report)(metadata, left_out);
         }
         is_taken
     }
@@ -97,27 +97,27 @@ mod tests {
     #[test]
     fn one_place_hides_no_other() {
         let given = Given::default();
-        let filter = LevelFilter::INFO.and(Sparing::new(|_: &Metadata<'_>, _| {}));
+        let filter = LevelFilter::INFO.and(RateLimit::new(|_: &Metadata<'_>, _| {}));
         let subscriber = registry().with(given.clone().with_filter(filter));
         tracing::subscriber::with_default(subscriber, || {
-            for _ in 0..LINES + 7 {
+            for _ in 0..SITE_LINES_MAX + 7 {
                 tracing::warn!("the backend is away");
             }
             tracing::warn!("the disk is full");
             tracing::debug!("not asked for");
         });
         let lines = given.0.lock();
-        assert_eq!(lines.len(), LINES as usize + 1);
+        assert_eq!(lines.len(), SITE_LINES_MAX as usize + 1);
         assert_ne!(lines.first(), lines.last());
     }
 
     #[test]
     fn what_is_left_out_is_counted_with_the_next_line() {
         let begun = Instant::now();
-        let mut place = LogSite::new(begun);
-        assert!((0..LINES).all(|_| place.take(begun) == (true, 0)));
-        assert!((0..9).all(|_| place.take(begun + SPAN / 2) == (false, 0)));
-        assert_eq!(place.take(begun + SPAN), (true, 9));
-        assert_eq!(place.take(begun + 2 * SPAN), (true, 0));
+        let mut site = LogSite::new(begun);
+        assert!((0..SITE_LINES_MAX).all(|_| site.take(begun) == (true, 0)));
+        assert!((0..9).all(|_| site.take(begun + RATE_LIMIT_INTERVAL / 2) == (false, 0)));
+        assert_eq!(site.take(begun + RATE_LIMIT_INTERVAL), (true, 9));
+        assert_eq!(site.take(begun + 2 * RATE_LIMIT_INTERVAL), (true, 0));
     }
 }

@@ -1,10 +1,10 @@
 //! The process log: to stderr, for people or for machines.
 //!
-//! Contract: a slow or blocked reader of stderr never delays the node. Lines wait in a queue of [`QUEUED_LINES`]; when
-//! it is full, further lines are dropped and counted, and the count is logged when there is space again. Repeated
-//! messages do not hide others: see [`super::log_rate_limit`]. No line can control a terminal.
+//! Contract: a slow or blocked reader of stderr never delays the node. Lines wait in a queue of at most `QUEUED_LINES_MAX`;
+//! when it is full, further lines are dropped and counted, and the count is logged when there is space again. Repeated
+//! messages do not hide others: see the module `log_rate_limit`. No line can control a terminal.
 
-use super::log_rate_limit::Sparing;
+use super::log_rate_limit::RateLimit;
 use crate::config::{LogFormat, LogSection};
 use crate::text::printable;
 use anyhow::Context as _;
@@ -21,9 +21,9 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer as _, fmt, registry};
 
 /// The maximum number of queued lines.
-const QUEUED_LINES: usize = 4096;
+const QUEUED_LINES_MAX: usize = 4096;
 /// How long the process waits for the last lines when it exits.
-const FLUSH: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The modules of openraft that log an error when a request or a heartbeat meets a group that has stopped, as it does in
 /// every orderly stop and move. They return the error, too. A group that fails is logged elsewhere, with the cause.
@@ -58,8 +58,8 @@ pub(crate) fn start(section: &LogSection) -> anyhow::Result<Flush> {
         LogFormat::Human => fmt::layer().with_writer(writer).with_ansi(false).boxed(),
         LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(writer).boxed(),
     };
-    let spared = QUEUE.get().cloned();
-    let sparing = Sparing::new(move |metadata: &Metadata<'_>, lines| {
+    let report_queue = QUEUE.get().cloned();
+    let rate_limit = RateLimit::new(move |metadata: &Metadata<'_>, lines| {
         let text = format!("{lines} lines like the next one were omitted");
         let line = match format {
             LogFormat::Human => format!("{} {}: {text}\n", metadata.level(), metadata.target()),
@@ -69,10 +69,10 @@ pub(crate) fn start(section: &LogSection) -> anyhow::Result<Flush> {
             }
         };
         // The queue accepts every line, or counts it as dropped.
-        let _taken = spared.clone().map(|mut queue| queue.write_all(line.as_bytes()));
+        let _taken = report_queue.clone().map(|mut queue| queue.write_all(line.as_bytes()));
     });
     // An existing subscriber stays.
-    let _already = registry().with(layer.with_filter(targets.and(sparing))).try_init();
+    let _already = registry().with(layer.with_filter(targets.and(rate_limit))).try_init();
     for warning in section.warnings() {
         tracing::warn!("{warning}");
     }
@@ -90,10 +90,10 @@ fn targets(section: &LogSection) -> anyhow::Result<Targets> {
     Ok(targets.with_target("openraft", LevelFilter::ERROR).with_targets(quiet))
 }
 
-/// Waits until all logged lines are written, at most [`FLUSH`].
+/// Waits until all logged lines are written, at most [`FLUSH_TIMEOUT`].
 pub(super) fn flush() {
     if let Some(queue) = QUEUE.get() {
-        queue.drain(FLUSH);
+        queue.drain(FLUSH_TIMEOUT);
     }
 }
 
@@ -115,7 +115,7 @@ struct Counts {
 impl Queue {
     /// Starts the thread that writes to `sink`.
     fn start(sink: impl Write + Send + 'static) -> io::Result<Self> {
-        let (lines, queued) = sync_channel(QUEUED_LINES);
+        let (lines, queued) = sync_channel(QUEUED_LINES_MAX);
         let counts = Arc::new(Counts::default());
         let thread = std::thread::Builder::new().name("log-lines".to_owned());
         let counted = Arc::clone(&counts);
@@ -225,7 +225,7 @@ mod tests {
     fn a_sink_that_stands_still_holds_up_nobody_and_what_was_dropped_is_counted() {
         let gate = Gate::default();
         let mut queue = Queue::start(gate.clone()).expect("started");
-        let lines = QUEUED_LINES + 100;
+        let lines = QUEUED_LINES_MAX + 100;
         for n in 0..lines {
             queue.write_all(format!("line {n}\n").as_bytes()).expect("queued or dropped");
         }
@@ -241,7 +241,7 @@ mod tests {
             .lines()
             .filter_map(|line| line.split_once(" log lines were dropped")?.0.parse::<usize>().ok())
             .sum();
-        assert!(lost > 0 && written >= QUEUED_LINES);
+        assert!(lost > 0 && written >= QUEUED_LINES_MAX);
         assert_eq!(written + lost, lines + 1);
     }
 }

@@ -1,4 +1,4 @@
-//! What belongs to the whole process, be it a node or a gateway: its log, panics, signals and open files.
+//! The process of a node or a gateway: its log, panics, signals and open files.
 
 pub mod file_budget;
 mod log_rate_limit;

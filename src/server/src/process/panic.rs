@@ -4,7 +4,7 @@ use super::logging;
 use std::time::Duration;
 
 /// How long writing the last log lines may take: the reader of stderr may be blocked.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const FINAL_LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// From now on a panic is logged and then ends the process. A panic of a storage engine is caught where the engine is
 /// called, and treated as damage of that store.
@@ -37,7 +37,7 @@ fn abort_soon() {
     // If the thread cannot be started, try to write the lines anyway.
     let _none = watch.spawn(|| {
         let (_nobody_ends_it, end) = std::sync::mpsc::channel::<()>();
-        let _late = end.recv_timeout(LAST_WORDS);
+        let _late = end.recv_timeout(FINAL_LOG_TIMEOUT);
         std::process::abort();
     });
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often open connections are checked again even without changes: certificates also expire.
-const LOOK_AGAIN: Duration = Duration::from_secs(60);
+const CALLER_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The error for a client that exceeds its rate.
 pub(crate) const OVER_RATE: &str = "this client sends more calls a second than its rate in access.toml";
@@ -88,7 +88,7 @@ impl Identified {
         let (began, mut changes) = (security.access(), security.changes());
         loop {
             // Whichever happens first.
-            let _changed = tokio::time::timeout(LOOK_AGAIN, changes.changed()).await;
+            let _changed = tokio::time::timeout(CALLER_RECHECK_INTERVAL, changes.changed()).await;
             if let Err(why) = self.check(&security, &began) {
                 return Refusal::indefinite(ErrorCode::Unauthenticated, why);
             }

@@ -45,7 +45,7 @@ impl Contents {
     }
 }
 
-/// An error quotes the line at fault, and goes to the process log. A token that was pasted there must not.
+/// Hides tokens: an error quotes the invalid line and goes to the process log, where a pasted token must not appear.
 fn without_tokens(text: &str) -> String {
     let mut parts = text.split("hapax_");
     let first = parts.next().unwrap_or_default().to_owned();

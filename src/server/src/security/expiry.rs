@@ -1,24 +1,25 @@
 //! Reports of a node's own certificates that expire soon, or have expired.
 //!
-//! Contract: the first report comes 30 days before the end. It is repeated each day, and each hour from the last day on.
+//! Contract: the first report comes 30 days before the expiry. It is repeated each day, and each hour from the last day
+//! on.
 
 use crate::text::times::{span, utc};
 
 const HOUR_S: u64 = 3600;
 const DAY_S: u64 = 24 * HOUR_S;
 
-/// A certificate near or past its end.
+/// A certificate that expires soon, or has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Report {
     /// The text for the log.
     pub(super) text: String,
-    /// Whether the end has passed.
+    /// Whether it has expired.
     pub(super) is_expired: bool,
     /// Changes when the report is due again.
     pub(super) period: (u64, bool, u64),
 }
 
-/// The report for the certificate in `file`; `None` while its end is far.
+/// The report for the certificate in `file`; `None` until the first one is due.
 pub(super) fn report(file: &str, expires_s: u64, now_s: u64) -> Option<Report> {
     let (distance_s, is_expired, end) = (expires_s.abs_diff(now_s), now_s > expires_s, utc(expires_s * 1000));
     let text = match is_expired {

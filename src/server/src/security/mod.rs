@@ -2,7 +2,7 @@
 //!
 //! Contract: the directory is read every 5 s. If two consecutive readings are identical and valid, they replace the
 //! current state; otherwise the old state is kept, and a metric shows that. After a change, all open connections are
-//! checked again. The end of the certificates in use is logged ahead.
+//! checked again. The expiry of the certificates in use is logged in advance.
 
 mod callers;
 mod contents;
@@ -25,7 +25,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The reading interval.
-const EVERY: Duration = Duration::from_secs(5);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The security directory of a running node.
 pub(crate) struct SecurityDir {
@@ -106,7 +106,7 @@ impl SecurityDir {
     pub(crate) async fn watch(self: Arc<Self>, audit: Arc<Audit>) {
         let mut last = None;
         loop {
-            tokio::time::sleep(EVERY).await;
+            tokio::time::sleep(RELOAD_INTERVAL).await;
             self.log_expiry();
             let path = self.path.clone();
             let read = env::aside(move || Contents::read(&path)).await;
@@ -175,12 +175,12 @@ impl SecurityDir {
     /// Adds the metrics.
     pub(crate) fn levels(&self, families: &mut Families) {
         let has_failed = f64::from(u8::from(self.failure.lock().is_some()));
-        let help = "1 while the security directory is invalid and the previous state is in use";
+        let help = "Is 1 while the security directory is invalid and the previous state is in use.";
         families.single(MetricKind::Gauge, "hapax_security_reload_failed", help, has_failed);
         let (credentials, now_s) = (self.tls.credentials(), self.tls.now_s());
         let left = |end_s: u64| end_s.saturating_sub(now_s) as f64;
-        let help =
-            "Seconds until a certificate expires: this node's own, and the first of the trusted authorities";
+        let help = "Shows the seconds until a certificate expires: own is this node's, and ca the trusted \
+             authority that expires first.";
         let samples = [("own", credentials.expires_s), ("ca", credentials.ca_expires_s)];
         let samples =
             samples.into_iter().map(|(name, end_s)| (vec![("certificate", name.to_owned())], left(end_s)));
@@ -193,7 +193,7 @@ impl SecurityDir {
     }
 }
 
-/// Checks a client's security directory, and returns warnings about the end of its certificates.
+/// Checks a client's security directory, and returns warnings about the expiry of its certificates.
 ///
 /// # Errors
 /// Names the invalid file.

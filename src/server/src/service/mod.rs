@@ -32,20 +32,21 @@ pub trait Service: Send + Sync + 'static {
     fn table_changes(&self) -> watch::Receiver<u64>;
     /// The node's status.
     fn status(&self) -> NodeStatus;
-    /// Makes changes to the map of the cluster, if any, and returns it. The caller may do that.
+    /// Applies `changes` to the cluster's map, if there are any, and returns the map. The caller is already authorised.
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange;
     /// Which cluster the node serves.
     fn identity(&self) -> Identity {
         Identity { founding: Some(FoundingId::FIRST), unavailable: None }
     }
-    /// Carries out a request about the founding that the caller may make.
+    /// Carries out a request about the founding. The caller is already authorised.
     fn init(&self, _: InitRequest, _: &Caller) -> impl Future<Output = Result<InitReply, Refusal>> + Send
     where
         Self: Sized,
     {
         std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no founding")))
     }
-    /// Carries out a step of a backup or a recovery that the caller may ask for. `export` is that of its connection.
+    /// Carries out a step of a backup or a recovery. The caller is already authorised; `export` is that of its
+    /// connection.
     fn admin(
         &self,
         request: AdminRequest,

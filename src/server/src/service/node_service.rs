@@ -25,9 +25,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// How long a change of the map may take.
-const CHANGE: Duration = Duration::from_secs(8);
+const MAP_CHANGE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The most differences between policies that one line lists; the others follow in further lines.
-const DIFFERENCES: usize = 200;
+const LINE_DIFFERENCES_MAX: usize = 200;
 
 /// The node as seen by its ports.
 #[derive(Clone)]
@@ -153,7 +153,7 @@ impl Service for NodeService {
             let details = policy_details(&node, &changes).await;
             let line =
                 |changes, details: &[String]| Entry::changes(&principal, &origin, changes, details.to_vec());
-            let mut parts = details.chunks(DIFFERENCES);
+            let mut parts = details.chunks(LINE_DIFFERENCES_MAX);
             let entry = line(&changes, parts.next().unwrap_or_default());
             let lines = std::iter::once(entry.clone()).chain(parts.map(|part| line(&[], part))).collect();
             if let Some(audit) = &audit {
@@ -172,7 +172,7 @@ impl Service for NodeService {
 }
 
 async fn change_map(node: &Node, client: &Principal, changes: &[Change]) -> Result<Map, Refusal> {
-    let deadline = Instant::now() + CHANGE;
+    let deadline = Instant::now() + MAP_CHANGE_TIMEOUT;
     if !node.context().config.security.access().is_open() {
         check_at_leader(node.router(), client, deadline).await?;
     }

@@ -15,7 +15,7 @@ use hapax_core::{Reason, Token};
 
 /// The cluster's reply to the notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Told {
+enum Released {
     /// The key is in doubt.
     InDoubt,
     /// The token is fenced: the key was resolved or taken over meanwhile.
@@ -37,16 +37,16 @@ impl Run<'_> {
         if self.args.retry_on_failure || granted.token.is_none() {
             return self.say(what);
         }
-        let told = tokio::select! {
-            told = self.tell_unknown(what, granted.token) => told,
+        let released = tokio::select! {
+            released = self.release_unknown(what, granted.token) => released,
             // A second signal ends the wait.
-            signal = signals.end() => Told::Nothing(super::signals::name(signal.as_raw())),
+            signal = signals.end() => Released::Nothing(super::signals::name(signal.as_raw())),
         };
         let commands = self.to_resolve(granted.token);
-        self.say(&match told {
-            Told::InDoubt => format!("{what}; the key is in doubt until you decide:\n{commands}"),
-            Told::MovedOn => format!("{what}; the key has changed since:\n  {}", self.to_look()),
-            Told::Nothing(why) => format!(
+        self.say(&match released {
+            Released::InDoubt => format!("{what}; the key is in doubt until you decide:\n{commands}"),
+            Released::MovedOn => format!("{what}; the key has changed since:\n  {}", self.to_look()),
+            Released::Nothing(why) => format!(
                 "{what}; the cluster did not confirm it ({why}): the key is in doubt when its lease ends, at {}; then decide:\n\
                  {commands}",
                 utc(lease.deadline().0)
@@ -54,13 +54,13 @@ impl Run<'_> {
         });
     }
 
-    async fn tell_unknown(&self, why: &str, token: Token) -> Told {
+    async fn release_unknown(&self, why: &str, token: Token) -> Released {
         let address = self.args.target.address(self.globals);
         let release = ReleaseAsk { address, token, reason: Reason::new(why).ok() };
         match self.session.client().release_unknown(release).await.map(|replied| replied.reply) {
-            Ok(ReleaseReply::Released) => Told::InDoubt,
-            Ok(ReleaseReply::Fenced | ReleaseReply::Ignored) => Told::MovedOn,
-            Err(error) => Told::Nothing(error.text().to_owned()),
+            Ok(ReleaseReply::Released) => Released::InDoubt,
+            Ok(ReleaseReply::Fenced | ReleaseReply::Ignored) => Released::MovedOn,
+            Err(error) => Released::Nothing(error.text().to_owned()),
         }
     }
 

@@ -26,11 +26,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// How long the streams are read after the command has ended, if another process still holds them open.
-const LEFT_BEHIND: Duration = Duration::from_secs(1);
+const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a terminating group is polled.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause before a command that waits for an unavailable terminal is continued.
-const NO_TERMINAL: Duration = Duration::from_secs(1);
+const TERMINAL_BACKOFF: Duration = Duration::from_secs(1);
 
 /// A running command.
 pub(super) struct Job {
@@ -232,7 +232,7 @@ impl Group {
             pausing().await;
             terminal.stop();
             if wants_terminal {
-                sleep(NO_TERMINAL).await;
+                sleep(TERMINAL_BACKOFF).await;
             }
             self.signal(Signal::CONT);
         }
@@ -248,7 +248,7 @@ impl Group {
                 self.signal(Signal::KILL);
                 return;
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(EXIT_POLL_INTERVAL).await;
         }
     }
 
@@ -288,7 +288,7 @@ async fn at(moment: Option<Instant>) {
 /// later output is not part of the result.
 async fn after(over: watch::Receiver<bool>) {
     set(over).await;
-    sleep(LEFT_BEHIND).await;
+    sleep(OUTPUT_DRAIN_TIMEOUT).await;
 }
 
 async fn set(mut flag: watch::Receiver<bool>) {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 /// The time limit for extending the lease before this process is stopped.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of initial renewals that may return only after their lease has ended.
-const LATE_MAX: u32 = 3;
+const LATE_RENEWALS_MAX: u32 = 3;
 
 /// Why a claim is no longer held.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(super) struct Terms {
     /// Whether to set the no-return mark at the start, so that the command is not silently repeated.
     pub(super) marks: bool,
     /// Where the command runs, for the person who resolves the key.
-    pub(super) place: String,
+    pub(super) location: String,
 }
 
 /// The end of a lease that renewals no longer move.
@@ -73,14 +73,14 @@ impl Lease {
         let now = Instant::now();
         // A shadow grant holds nothing and is never lost.
         let is_shadow = terms.token.is_none();
-        let act_until = if is_shadow { now + super::FOR_EVER } else { now };
+        let act_until = if is_shadow { now + super::TOTAL_WAIT_MAX } else { now };
         let lease = Self {
             client: client.clone(),
             terms,
             seq: Cell::new(0),
             act_until: Cell::new(act_until),
             deadline: Cell::new(LogTime(0)),
-            step: Cell::new(super::FOR_EVER),
+            step: Cell::new(super::TOTAL_WAIT_MAX),
             left_ms: Cell::new(0),
             is_at_limit: Cell::new(false),
             limit: Cell::new(None),
@@ -93,9 +93,9 @@ impl Lease {
 
     /// Returns once the mark is stored and there is enough time left.
     async fn start(&self) -> Result<(), Lost> {
-        for _ in 0..LATE_MAX {
-            let place = Some(self.terms.place.clone());
-            self.renew(&self.client, self.terms.lease_ms, place, self.terms.marks).await?;
+        for _ in 0..LATE_RENEWALS_MAX {
+            let location = Some(self.terms.location.clone());
+            self.renew(&self.client, self.terms.lease_ms, location, self.terms.marks).await?;
             if Instant::now() < self.act_until.get() {
                 return Ok(());
             }
@@ -184,7 +184,7 @@ impl Lease {
     /// it is continued. Returns how long it may be stopped.
     pub(super) async fn outlast_a_stop(&self) -> Duration {
         if !self.terms.token.is_none() {
-            let longest_ms = u64::try_from(super::FOR_EVER.as_millis()).unwrap_or(u64::MAX);
+            let longest_ms = u64::try_from(super::TOTAL_WAIT_MAX.as_millis()).unwrap_or(u64::MAX);
             let client = self.client.within(PAUSE_TIMEOUT);
             if let Err(error) = self.renew(&client, longest_ms, None, false).await {
                 tracing::warn!(?error, "the lease could not be extended");

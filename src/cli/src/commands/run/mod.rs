@@ -46,14 +46,14 @@ use stdin::Input;
 use tokio::time::Instant;
 
 /// An unlimited wait, as long as a clock can represent.
-const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
+const TOTAL_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// How long to retry storing a result while the cluster is unavailable: a run may have taken hours.
-const RECORDED_WITHIN: Duration = Duration::from_secs(15 * 60);
+const STORE_RESULT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// The maximum wait of one call.
-const HELD: Duration = Duration::from_secs(60);
+const CALL_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long a wait is not reported.
-const NOTICE_AFTER: Duration = Duration::from_secs(10);
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(10);
 const OTHER_RUN: &str =
     "another run of this key is in progress; waiting for it to finish (--wait limits this)";
 const RECORD_NOTICE: &str = "the command has ended, but the cluster does not answer; retrying for up to 15 minutes to store the result. \
@@ -100,25 +100,25 @@ A command may exit with one of these itself; --json distinguishes them.")]
 pub(super) struct RunArgs {
     #[command(flatten)]
     target: Target,
-    /// How long the claim lasts after a crash of this run; it is renewed while the command runs. Default: from the
-    /// policy
+    /// Let the claim last this long after a crash of this run, such as 30s; it is renewed while the command runs;
+    /// default: from the policy
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     lease: Option<Duration>,
-    /// When this run was first tried, ms since 1970; if its record may have been forgotten or lost since, the command does
-    /// not run (exit status 18)
+    /// State when this run was first tried, in milliseconds since 1970; if its record may have been forgotten or lost
+    /// since, the command does not run (exit status 18)
     #[arg(long, value_name = "MS")]
     first_sent: Option<u64>,
-    /// How long to wait for another run to finish; default: no limit
+    /// Wait up to this long, such as 5m, for another run to finish; default: no limit
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     wait: Option<Duration>,
-    /// The value at stake, for the estimate of prevented losses: 12.34EUR
+    /// State the value at stake, such as 12.34EUR, for the estimate of prevented losses
     #[arg(long, value_name = "AMOUNT", value_parser = values::money)]
     value: Option<Money>,
-    /// Only a success is final: after a failure, interruption or crash, a later run tries again. For commands that are
-    /// safe to repeat
+    /// Treat only a success as final: after a failure, interruption or crash, a later run tries again. Use it for
+    /// commands that are safe to repeat
     #[arg(long)]
     retry_on_failure: bool,
-    /// The time between SIGTERM and SIGKILL if the lease is lost
+    /// Wait this long between SIGTERM and SIGKILL if the lease is lost
     #[arg(long, value_name = "SPAN", default_value = "10s", value_parser = values::duration)]
     kill_after: Duration,
     /// Pass standard input to the command; it is read completely before the key is claimed, and is part of the request
@@ -127,7 +127,7 @@ pub(super) struct RunArgs {
     /// Do not pass standard input to the command, and do not read it
     #[arg(long, conflicts_with = "stdin")]
     no_stdin: bool,
-    /// The command and its arguments
+    /// Run this command with these arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 }
@@ -151,18 +151,22 @@ struct Turn {
 
 impl Turn {
     fn new(wait: Option<Duration>) -> Self {
-        Self { ends: Instant::now() + wait.unwrap_or(FOR_EVER).min(FOR_EVER), wait: Duration::ZERO, calls: 0 }
+        Self {
+            ends: Instant::now() + wait.unwrap_or(TOTAL_WAIT_MAX).min(TOTAL_WAIT_MAX),
+            wait: Duration::ZERO,
+            calls: 0,
+        }
     }
 
     /// Whether to retry after another run was found; `say` is called once, if that run takes long.
-    fn goes_on(&mut self, say: impl FnOnce()) -> bool {
+    fn should_retry(&mut self, say: impl FnOnce()) -> bool {
         let left = self.ends.saturating_duration_since(Instant::now());
         self.calls += 1;
         if self.calls == 2 && !left.is_zero() {
             say();
         }
         // The first wait is short, so that the user gets a notice before the command seems to hang.
-        self.wait = left.min(if self.calls == 1 { NOTICE_AFTER } else { HELD });
+        self.wait = left.min(if self.calls == 1 { NOTICE_TIMEOUT } else { CALL_WAIT_MAX });
         !left.is_zero()
     }
 }
@@ -208,7 +212,7 @@ impl RunArgs {
                     }
                 }
                 ClaimReply::Replayed(replayed) => return run.replayed(&replayed),
-                ClaimReply::InFlight(_) if turn.goes_on(|| run.say(OTHER_RUN)) => {}
+                ClaimReply::InFlight(_) if turn.should_retry(|| run.say(OTHER_RUN)) => {}
                 reply => {
                     let answer = Answer { reply: reply.into(), witness: replied.witness };
                     screen.answer(&answer, run.next(&answer.reply).as_deref())?;
@@ -266,7 +270,7 @@ impl Run<'_> {
             token,
             lease_ms: granted.lease_ms,
             marks: !self.args.retry_on_failure,
-            place: place(),
+            location: location(),
         };
         let lease = match Lease::begin(self.session.client(), terms).await {
             Ok(lease) => lease,
@@ -414,7 +418,7 @@ impl Run<'_> {
 
     /// Sends the result; if it exceeds the policy's limit, only the exit status.
     async fn record(&self, granted: &Granted, ran: &Ran) -> Result<CompleteReply, hapax_client::Error> {
-        let client = self.session.client().within(RECORDED_WITHIN);
+        let client = self.session.client().within(STORE_RESULT_TIMEOUT);
         let complete = |outcome: Outcome| CompleteAsk {
             address: self.args.target.address(self.globals),
             token: granted.token,
@@ -499,7 +503,7 @@ impl Run<'_> {
     /// Waits for the cluster, and reports that if it takes long: a silent wait looks like a hang.
     async fn patiently<T>(&self, notice: &str, answer: impl Future<Output = T>) -> T {
         tokio::pin!(answer);
-        match tokio::time::timeout(NOTICE_AFTER, &mut answer).await {
+        match tokio::time::timeout(NOTICE_TIMEOUT, &mut answer).await {
             Ok(answer) => answer,
             Err(_) => {
                 self.say(notice);
@@ -515,7 +519,7 @@ impl Run<'_> {
 }
 
 /// Where this process runs, for the person who resolves the key.
-fn place() -> String {
+fn location() -> String {
     let machine = nix::unistd::gethostname().unwrap_or_default();
     format!("run on {} by process {}", machine.to_string_lossy(), std::process::id())
 }

@@ -37,7 +37,7 @@ impl Ran {
             (End::Signal(signal), _) => (128 + signal, Some(signal)),
             (End::Status(0), _) => (0, None),
             (End::Status(status), Some(asked)) => (status, Some(asked.as_raw())),
-            (End::Status(status), None) => (status, told_by_shell(status)),
+            (End::Status(status), None) => (status, signal_of_shell_status(status)),
         };
         let ran = Self {
             status: u8::try_from(status).unwrap_or(255),
@@ -130,6 +130,6 @@ pub(super) fn with_cut_output(exit: Exit) -> Exit {
 
 /// The signal that ended a shell's last command, from the shell's exit status. Lower statuses than that of SIGINT are
 /// also used by programs for their own errors.
-fn told_by_shell(status: i32) -> Option<i32> {
+fn signal_of_shell_status(status: i32) -> Option<i32> {
     (130..160).contains(&status).then_some(status - 128)
 }

@@ -19,11 +19,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 /// The maximum size of the input.
-const INPUT_BYTES: u64 = 1 << 30;
+const INPUT_BYTES_MAX: u64 = 1 << 30;
 /// How long a pipe without a writer may take to report its end.
-const END_MS: u16 = 1000;
+const PIPE_END_TIMEOUT_MS: u16 = 1000;
 /// When the user is notified that the end of the input is awaited.
-const SAID_AFTER: Duration = Duration::from_secs(3);
+const INPUT_NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Input for the command.
 pub(super) struct Input {
@@ -80,7 +80,7 @@ impl Input {
         let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
         let reading = tokio::task::spawn_blocking(move || Self::read(file));
         tokio::pin!(reading);
-        let read = match tokio::time::timeout(SAID_AFTER, &mut reading).await {
+        let read = match tokio::time::timeout(INPUT_NOTICE_TIMEOUT, &mut reading).await {
             Ok(read) => read,
             Err(_) => {
                 waiting();
@@ -116,7 +116,7 @@ fn is_at_end(mut file: &File) -> io::Result<bool> {
         return Ok(file.stream_position()? >= metadata.len());
     }
     let mut input = [PollFd::new(file.as_fd(), PollFlags::POLLIN)];
-    poll(&mut input, PollTimeout::from(END_MS))?;
+    poll(&mut input, PollTimeout::from(PIPE_END_TIMEOUT_MS))?;
     let found = input[0].revents().unwrap_or(PollFlags::empty());
     if found.contains(PollFlags::POLLIN) && metadata.file_type().is_socket() {
         // The end of a socket looks like data until it is read; if it is data, the caller is refused anyway.
@@ -139,8 +139,10 @@ fn digest(mut from: impl Read, mut to: impl io::Write) -> Result<Option<[u8; 32]
             Err(error) => return Err(error.into()),
         };
         bytes += read as u64;
-        if bytes > INPUT_BYTES {
-            bail!("more than {INPUT_BYTES} bytes; name a file in the command, and run it with --no-stdin");
+        if bytes > INPUT_BYTES_MAX {
+            bail!(
+                "more than {INPUT_BYTES_MAX} bytes; name a file in the command, and run it with --no-stdin"
+            );
         }
         sum.update(&buffer[..read]);
         to.write_all(&buffer[..read])?;

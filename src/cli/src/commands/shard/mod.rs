@@ -36,13 +36,13 @@ enum ShardCommand {
     List,
     /// Move a replica to another node
     Move {
-        /// The shard, or `meta`
+        /// Move a replica of this shard: a number, or `meta`
         #[arg(value_parser = shard)]
         shard: u32,
-        /// The node that gives its replica away
+        /// Take the replica from this node, by name or id
         #[arg(long)]
         from: String,
-        /// The node that gets it
+        /// Move the replica to this node, by name or id
         #[arg(long)]
         to: String,
         /// Return at once instead of when the replica has moved

@@ -22,11 +22,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// After this time a shard that is only between two leaders has one again, and a dead leader no longer counts.
-const ELECTION: Duration = Duration::from_secs(3);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often the nodes are asked whether a recovery is done.
-const POLL: Duration = Duration::from_millis(500);
+const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a long wait is reported.
-const REPORT: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 const DESTROY_FIRST: &str = "Destroy the lost nodes first: if they come back apart from the others, they grant the same keys again.\n";
 const CHANGED: &str = "the cluster has changed in the meantime: run the command again";
@@ -68,18 +68,18 @@ type Sources = BTreeMap<u32, Option<ReplicaId>>;
 
 /// Bring back shards that have lost the majority of their replicas for good
 ///
-/// Each one begins again from the surviving replica with the newest log, and grows as nodes are available. What only the lost
-/// nodes had is lost. Shows what is left and asks before it changes anything.
+/// Each shard restarts from the surviving replica with the newest log, and grows as nodes become available. Data that
+/// only the lost nodes had is lost. The command shows what is left, and asks before it changes anything.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
   hapax shard recover all --lost node-2,node-3
   hapax shard recover 7 --lost node-2,node-3 --empty      no replica of it is left")]
 pub(super) struct RecoverArgs {
-    /// The shard, `meta`, or `all` that have lost their majority
+    /// Recover this shard: a number, `meta`, or `all` for every shard that has lost its majority
     #[arg(value_parser = Shards::parse)]
     shard: Shards,
-    /// The nodes that will never come back with their data; all others must answer
+    /// Declare that these nodes will never come back with their data; all others must answer
     #[arg(long, value_name = "NODE,…", value_delimiter = ',')]
     lost: Vec<String>,
     /// Begin from this replica instead of the newest, by the id that the command shows
@@ -94,7 +94,7 @@ pub(super) struct RecoverArgs {
 }
 
 /// Shows a text to the operator.
-type Tell<'a> = &'a dyn Fn(&str) -> std::io::Result<()>;
+type Print<'a> = &'a dyn Fn(&str) -> std::io::Result<()>;
 
 /// Does what `hapax shard recover all --lost … --yes` does, through a given client; returns the recovered shards.
 ///
@@ -103,9 +103,9 @@ type Tell<'a> = &'a dyn Fn(&str) -> std::io::Result<()>;
 pub async fn recover_all(
     client: &Client,
     lost: Vec<String>,
-    tell: Tell<'_>,
+    print: Print<'_>,
 ) -> anyhow::Result<BTreeSet<u32>> {
-    RecoverArgs { shard: Shards::All, lost, from: None, empty: false, yes: true }.recover(client, tell).await
+    RecoverArgs { shard: Shards::All, lost, from: None, empty: false, yes: true }.recover(client, print).await
 }
 
 impl RecoverArgs {
@@ -118,15 +118,15 @@ impl RecoverArgs {
     }
 
     /// Recovers the shards, and waits until they serve.
-    async fn recover(&self, client: &Client, tell: Tell<'_>) -> anyhow::Result<BTreeSet<u32>> {
+    async fn recover(&self, client: &Client, print: Print<'_>) -> anyhow::Result<BTreeSet<u32>> {
         ensure!(self.from.is_none() || self.shard != Shards::All, "--from is for one shard");
-        tell(DESTROY_FIRST)?;
+        print(DESTROY_FIRST)?;
         Survey::take(client).await?.lost(&self.lost)?;
-        sleep(ELECTION).await;
+        sleep(ELECTION_TIMEOUT).await;
         let shown = Survey::take(client).await?.with_halts(client).await?;
-        let sources = self.choose(&shown, Some(tell))?;
-        tell(&assumptions(&shown)?)?;
-        self.confirm(tell)?;
+        let sources = self.choose(&shown, Some(print))?;
+        print(&assumptions(&shown)?)?;
+        self.confirm(print)?;
         // The operator may have taken hours.
         let mut survey = Survey::take(client).await?.with_halts(client).await?;
         let lost = survey.lost(&self.lost)?;
@@ -134,7 +134,7 @@ impl RecoverArgs {
         let (node, survivor) = survey.newest()?;
         if sources.contains_key(&META_SHARD) {
             client.admin(&survivor.client_addr, AdminRequest::RecoverMeta(survey.map.version)).await?;
-            survey = wait(client, tell, &BTreeSet::from([META_SHARD])).await?;
+            survey = wait(client, print, &BTreeSet::from([META_SHARD])).await?;
         }
         let mut changes: Vec<Change> = lost.into_iter().map(|id| Change::Lost { id }).collect();
         for row in survey.map.rows.iter().filter(|row| row.shard != META_SHARD) {
@@ -146,12 +146,12 @@ impl RecoverArgs {
         }
         order(client, &changes).await?;
         let recovered = sources.into_keys().collect();
-        wait(client, tell, &recovered).await?;
+        wait(client, print, &recovered).await?;
         Ok(recovered)
     }
 
-    /// The shards that need a recovery, and their sources; shows what is left of them through `tell`.
-    fn choose(&self, survey: &Survey, tell: Option<Tell<'_>>) -> anyhow::Result<Sources> {
+    /// The shards that need a recovery, and their sources; shows what is left of them through `print`.
+    fn choose(&self, survey: &Survey, print: Option<Print<'_>>) -> anyhow::Result<Sources> {
         let mut rows = self.shard.rows(&survey.map)?;
         rows.retain(|row| !survey.is_led(row) && (self.shard != Shards::All || !survey.has_quorum(row)));
         match self.shard {
@@ -167,8 +167,8 @@ impl RecoverArgs {
         let mut sources = Sources::new();
         for row in rows {
             let source = self.source(survey, row);
-            if let Some(tell) = tell {
-                tell(&describe(survey, row, source.as_ref().ok().copied().flatten()))?;
+            if let Some(print) = print {
+                print(&describe(survey, row, source.as_ref().ok().copied().flatten()))?;
             }
             sources.insert(row.shard, source?);
         }
@@ -206,12 +206,12 @@ impl RecoverArgs {
         }
     }
 
-    fn confirm(&self, tell: Tell<'_>) -> anyhow::Result<()> {
+    fn confirm(&self, print: Print<'_>) -> anyhow::Result<()> {
         if self.yes {
             return Ok(());
         }
         let (name, mut answer) = (self.shard.name(), String::new());
-        tell(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
+        print(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
         std::io::stdin().read_line(&mut answer)?;
         ensure!(answer.trim() == name, "not confirmed, so nothing was changed; scripts use --yes");
         Ok(())
@@ -260,19 +260,19 @@ fn describe(survey: &Survey, row: &Row, source: Option<ReplicaId>) -> String {
 }
 
 /// Waits until these shards have leaders.
-async fn wait(client: &Client, tell: Tell<'_>, shards: &BTreeSet<u32>) -> anyhow::Result<Survey> {
+async fn wait(client: &Client, print: Print<'_>, shards: &BTreeSet<u32>) -> anyhow::Result<Survey> {
     let mut reported = Instant::now();
     loop {
-        sleep(POLL).await;
+        sleep(RECOVERY_POLL_INTERVAL).await;
         let survey = Survey::take(client).await?;
         let left =
             survey.map.rows.iter().filter(|row| shards.contains(&row.shard) && !survey.is_led(row)).count();
         if left == 0 {
             return Ok(survey);
         }
-        if reported.elapsed() >= REPORT {
+        if reported.elapsed() >= PROGRESS_INTERVAL {
             reported = Instant::now();
-            tell(&format!(
+            print(&format!(
                 "{left} shards are still being copied; /readyz of their nodes reports any error\n"
             ))?;
         }
@@ -295,10 +295,10 @@ fn report(screen: Screen, done: &str, shards: impl Iterator<Item = u32>) -> std:
 /// Delete the replicas that a recovery has replaced
 #[derive(Args, Clone, Debug)]
 pub(super) struct DropOldArgs {
-    /// The shard, `meta` or `all`
+    /// Delete the old replicas of this shard: a number, `meta` or `all`
     #[arg(value_parser = Shards::parse)]
     shard: Shards,
-    /// Also while a shard has fewer replicas than it should
+    /// Delete them even while a shard has fewer replicas than it should
     #[arg(long)]
     force: bool,
 }

@@ -31,7 +31,7 @@ Examples:
   hapax status --watch
   hapax status --json | jq '.shards[] | select(.leader == null)'")]
 pub(super) struct StatusArgs {
-    /// Refresh every second
+    /// Refresh the status every second
     #[arg(long)]
     watch: bool,
 }

@@ -20,20 +20,20 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 /// The maximum size of a request body, bytes.
-const BODY_BYTES: usize = 1 << 20;
+const BODY_BYTES_MAX: usize = 1 << 20;
 /// The time limit for a body to arrive.
-const WITHIN: Duration = Duration::from_secs(30);
+const BODY_READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// The memory limit for all bodies together, bytes.
-const ROOM_BYTES: usize = 256 << 20;
+const TOTAL_BYTES_MAX: usize = 256 << 20;
 /// Smaller answers are not counted: a holder must receive its grant, whatever else uses the memory. The number of
 /// connections limits them.
 const SMALL_BYTES: usize = 4 << 10;
 /// The accounting unit, bytes.
 const UNIT_BYTES: usize = 1024;
 /// The maximum amount of a refused body that is read and discarded, bytes.
-const SKIPPED_BYTES: usize = 16 << 20;
-/// The time limit for that.
-const SKIPPED_WITHIN: Duration = Duration::from_secs(2);
+const SKIPPED_BYTES_MAX: usize = 16 << 20;
+/// The time limit for discarding a refused body.
+const BODY_SKIP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The memory for the bodies of all requests and answers.
 #[derive(Clone)]
@@ -57,12 +57,12 @@ impl Text {
 }
 
 /// An answer being sent, and its memory reservation.
-struct Held {
+struct Reserved {
     text: Vec<u8>,
     _share: Option<OwnedSemaphorePermit>,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for Reserved {
     fn as_ref(&self) -> &[u8] {
         &self.text
     }
@@ -71,7 +71,7 @@ impl AsRef<[u8]> for Held {
 impl Room {
     /// An empty pool.
     pub(super) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(ROOM_BYTES / UNIT_BYTES)))
+        Self(Arc::new(Semaphore::new(TOTAL_BYTES_MAX / UNIT_BYTES)))
     }
 
     fn take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
@@ -97,8 +97,8 @@ impl Room {
         if !content_type.is_some_and(is_json) {
             return Err(invalid("content-type", "is not application/json"));
         }
-        let too_large = || Refusal::too_large("the body", BODY_BYTES as u64);
-        if request.body().size_hint().lower() > BODY_BYTES as u64 {
+        let too_large = || Refusal::too_large("the body", BODY_BYTES_MAX as u64);
+        if request.body().size_hint().lower() > BODY_BYTES_MAX as u64 {
             return Err(too_large());
         }
         let body = request.body_mut();
@@ -108,7 +108,7 @@ impl Room {
             while let Some(frame) = body.frame().await {
                 let frame = frame.map_err(|_| invalid("the body", "did not arrive"))?;
                 let Ok(data) = frame.into_data() else { continue };
-                if bytes.len() + data.len() > BODY_BYTES {
+                if bytes.len() + data.len() > BODY_BYTES_MAX {
                     return Err(too_large());
                 }
                 self.grow(&mut share, bytes.len() + data.len())?;
@@ -117,19 +117,19 @@ impl Room {
             Ok(Text { bytes: bytes.freeze(), _share: share })
         };
         let late = |_| Err(Refusal::definite(ErrorCode::Deadline, "the body did not arrive in time"));
-        timeout(WITHIN, read).await.unwrap_or_else(late)
+        timeout(BODY_READ_TIMEOUT, read).await.unwrap_or_else(late)
     }
 
     /// Extends the reservation to `bytes` in total.
     fn grow(&self, share: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> Result<(), Refusal> {
-        let held = share.as_ref().map_or(0, OwnedSemaphorePermit::num_permits) * UNIT_BYTES;
-        if bytes <= held {
+        let reserved = share.as_ref().map_or(0, OwnedSemaphorePermit::num_permits) * UNIT_BYTES;
+        if bytes <= reserved {
             return Ok(());
         }
         let full = || {
             Refusal::definite(ErrorCode::Overloaded, "the node has reached its limit of concurrent requests")
         };
-        let more = self.take(bytes - held).ok_or_else(full)?;
+        let more = self.take(bytes - reserved).ok_or_else(full)?;
         match share {
             Some(share) => share.merge(more),
             None => *share = Some(more),
@@ -161,16 +161,16 @@ pub(super) async fn skip(request: Request) {
     if request.headers().contains_key(header::EXPECT) {
         return;
     }
-    let mut body = Limited::new(request.into_body(), SKIPPED_BYTES);
+    let mut body = Limited::new(request.into_body(), SKIPPED_BYTES_MAX);
     let rest = async { while let Some(Ok(_)) = body.frame().await {} };
-    let _cut_off = timeout(SKIPPED_WITHIN, rest).await;
+    let _cut_off = timeout(BODY_SKIP_TIMEOUT, rest).await;
 }
 
 fn respond(rendered: Rendered, share: Option<OwnedSemaphorePermit>) -> Response {
     let Rendered { status, retry_after_s, text } = rendered;
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let content_type = if status.as_u16() < 400 { "application/json" } else { "application/problem+json" };
-    let mut response = Response::new(Body::from(Bytes::from_owner(Held { text, _share: share })));
+    let mut response = Response::new(Body::from(Bytes::from_owner(Reserved { text, _share: share })));
     *response.status_mut() = status;
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     if let Some(seconds) = retry_after_s {

@@ -17,9 +17,9 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 /// The time limit for a call, in addition to its own wait.
-const WITHIN_MS: u32 = 10_000;
+const CALL_TIMEOUT_MS: u32 = 10_000;
 /// The node answers at the deadline; this is how much longer the API waits for it.
-const MARGIN: Duration = Duration::from_secs(2);
+const LATE_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum size of all answers to one request, before they are converted to JSON, bytes.
 pub(super) const ANSWER_BYTES: usize = 8 << 20;
 
@@ -36,13 +36,13 @@ struct Gathered {
 
 impl Gathered {
     fn add(&mut self, id: u64, mut answer: Answer) {
-        let Some(place) = usize::try_from(id).ok().and_then(|at| self.answers.get_mut(at)) else { return };
+        let Some(slot) = usize::try_from(id).ok().and_then(|at| self.answers.get_mut(at)) else { return };
         let bytes = payload_bytes(&answer);
         if self.bytes > 0 && self.bytes + bytes > ANSWER_BYTES {
             leave_out(&mut answer);
         }
         self.bytes += bytes;
-        if place.replace(answer).is_none() {
+        if slot.replace(answer).is_none() {
             self.left -= 1;
         }
     }
@@ -137,8 +137,8 @@ async fn all(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answe
     let gathered = Arc::new(Mutex::new(gathered));
     let caller = line.caller(Sink(Arc::clone(&gathered)));
     let waiting = UntilHungUp { caller, gathered };
-    let deadline_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).saturating_add(WITHIN_MS);
-    let end = Duration::from_millis(deadline_ms.into()) + MARGIN;
+    let deadline_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).saturating_add(CALL_TIMEOUT_MS);
+    let end = Duration::from_millis(deadline_ms.into()) + LATE_ANSWER_TIMEOUT;
     let marks: Vec<bool> = requests.iter().map(|it| matches!(&it.ask, Ask::Renew(ask) if ask.mark)).collect();
     let call = |(id, request)| Call { id, deadline_ms, frame: 0, request };
     line.service.submit((0..).zip(requests).map(call).collect(), &waiting.caller);

@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
 /// The time limit for closing a connection to free its slot.
-const ENDS_WITHIN: Duration = Duration::from_secs(1);
+const EVICTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An open connection.
 #[derive(Default)]
@@ -28,14 +28,14 @@ pub(super) struct Connection {
     /// The certificate that the peer has presented.
     pub(super) peer: Option<Arc<Peer>>,
     /// The total number of slots.
-    places: usize,
+    slots: usize,
     is_known: AtomicBool,
     used: Mutex<Option<Used>>,
 }
 
 impl Connection {
-    pub(super) fn new(from: SocketAddr, peer: Option<Peer>, places: usize) -> Arc<Self> {
-        Arc::new(Self { from: Some(from), peer: peer.map(Arc::new), places, ..Self::default() })
+    pub(super) fn new(from: SocketAddr, peer: Option<Peer>, slots: usize) -> Arc<Self> {
+        Arc::new(Self { from: Some(from), peer: peer.map(Arc::new), slots, ..Self::default() })
     }
 
     /// Records the client of the connection. Behind a proxy, every request may be from a different client; the first
@@ -48,7 +48,7 @@ impl Connection {
             return Ok(());
         }
         if let Some(usage) = security.usage(principal) {
-            let used = usage.connect_http(self.places).ok_or_else(|| {
+            let used = usage.connect_http(self.slots).ok_or_else(|| {
                 let text = "this client has half of the connections of the node's HTTP API";
                 Refusal::definite(ErrorCode::Overloaded, text)
             })?;
@@ -96,8 +96,8 @@ impl ConnectionSlots {
         &self,
         connection: &Arc<Connection>,
     ) -> Option<(OwnedSemaphorePermit, oneshot::Receiver<()>)> {
-        let place = match self.try_take() {
-            Some(place) => place,
+        let slot = match self.try_take() {
+            Some(slot) => slot,
             None => {
                 let oldest = {
                     let mut strangers = self.strangers.lock();
@@ -105,7 +105,7 @@ impl ConnectionSlots {
                     strangers.pop_front()
                 };
                 let _ended_by_itself = oldest?.end.send(());
-                timeout(ENDS_WITHIN, Arc::clone(&self.free).acquire_owned()).await.ok()?.ok()?
+                timeout(EVICTION_TIMEOUT, Arc::clone(&self.free).acquire_owned()).await.ok()?.ok()?
             }
         };
         let (end, needed) = oneshot::channel();
@@ -114,7 +114,7 @@ impl ConnectionSlots {
             strangers.retain(Stranger::is_one);
         }
         strangers.push_back(Stranger { connection: Arc::downgrade(connection), end });
-        Some((place, needed))
+        Some((slot, needed))
     }
 }
 
@@ -124,22 +124,22 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_oldest_stranger_gives_way_and_who_is_known_stays() {
-        let (places, security) = (ConnectionSlots::new(2), Security::open());
+        let (slots, security) = (ConnectionSlots::new(2), Security::open());
         let open = || Connection::new(([127, 0, 0, 1], 1).into(), None, 2);
         let know = |it: &Connection, name: &str| it.belongs_to(&Principal::new(name).unwrap(), &security);
         let [known, stranger, third] = [open(), open(), open()];
-        let (_place, mut is_needed) = places.take(&known).await.unwrap();
+        let (_slot, mut is_needed) = slots.take(&known).await.unwrap();
         know(&known, "ann").unwrap();
-        assert!(know(&third, "ann").is_err(), "half of the places are one");
-        let (place, needed) = places.take(&stranger).await.unwrap();
+        assert!(know(&third, "ann").is_err(), "half of the slots are one");
+        let (slot, needed) = slots.take(&stranger).await.unwrap();
         let gone = tokio::spawn(async move {
             needed.await.unwrap();
-            drop(place);
+            drop(slot);
         });
-        let _third = places.take(&third).await.unwrap();
+        let _third = slots.take(&third).await.unwrap();
         gone.await.unwrap();
         know(&third, "bob").unwrap();
-        assert!(places.take(&open()).await.is_none(), "all are known");
+        assert!(slots.take(&open()).await.is_none(), "all are known");
         assert!(is_needed.try_recv().is_err());
     }
 }

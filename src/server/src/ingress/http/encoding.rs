@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 
 /// Results nested deeper than this are returned as text: JSON parsers have a depth limit, and could not parse the
 /// answer at all.
-const DEPTH: usize = 100;
+const JSON_DEPTH_MAX: usize = 100;
 
 /// The representation of a byte string in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -84,7 +84,7 @@ pub(crate) fn typed(bytes: &[u8], content_type: Option<&str>) -> (Shown, Encodin
         && let Ok(value) = serde_json::from_str::<&RawValue>(text)
         // Accept only a value without surrounding whitespace, because every byte must be preserved.
         && value.get().len() == text.len()
-        && depth(text) <= DEPTH
+        && depth(text) <= JSON_DEPTH_MAX
     {
         return (Shown::Json(value.to_owned()), Encoding::Json);
     }

@@ -1,7 +1,7 @@
 //! Reshapes the schemas of answers for generators of clients.
 //!
 //! Contract: every answer is one named object that lists all its members. Generated decoders refuse members that they do
-//! not know, and tell the variants of `Reply` apart by trying each; so each variant has `witness`, and a `reply` of a
+//! not know, and distinguish the variants of `Reply` by trying each; so each variant has `witness`, and a `reply` of a
 //! type of its own with one value.
 
 use serde_json::{Map, Value, json};

@@ -10,9 +10,9 @@ use std::borrow::Cow;
 use std::fmt;
 
 /// The maximum number of members in an object; no valid body has as many.
-const MEMBERS: usize = 64;
+const MEMBERS_MAX: usize = 64;
 /// The maximum length of an unknown member name repeated in a refusal, bytes.
-const NAME_BYTES: usize = 64;
+const NAME_BYTES_MAX: usize = 64;
 
 /// The members of an object that have not been read yet.
 pub(super) struct Members<'a> {
@@ -74,7 +74,7 @@ pub(super) fn invalid(field: &str, why: &str) -> Refusal {
 /// Sanitises a name chosen by the caller for use in a refusal.
 pub(super) fn shown(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.');
-    let is_name = (1..=NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain);
+    let is_name = (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_plain);
     if is_name { name.to_owned() } else { "a member with an unusual name".to_owned() }
 }
 
@@ -188,7 +188,7 @@ impl<'de> Deserialize<'de> for Object<'de> {
                 while let Some((Name(name), value)) = map.next_entry::<Name<'de>, &RawValue>()? {
                     if members.iter().any(|(known, _)| *known == name) {
                         broken = Some(Broken::Repeated(name.into_owned()));
-                    } else if members.len() == MEMBERS {
+                    } else if members.len() == MEMBERS_MAX {
                         broken = Some(Broken::TooMany);
                     } else {
                         members.push((name, value));

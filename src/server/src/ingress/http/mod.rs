@@ -54,7 +54,7 @@ use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// The node behind the API.
+/// The node that the API serves.
 pub trait Backend: Health {
     /// The service that processes calls; `None` while the node is not serving.
     fn service(&self) -> Option<Arc<dyn Service>>;
@@ -67,7 +67,7 @@ struct Api {
     env: Env,
     room: Room,
     security: Arc<Security>,
-    greetings: Arc<HandshakeLimit>,
+    handshake_limit: Arc<HandshakeLimit>,
     /// Whether only this machine can reach the port.
     is_local: bool,
 }
@@ -221,8 +221,8 @@ async fn show_openapi() -> Response {
 /// Shows whether the node is ready; the reasons are shown only to clients with the monitor role.
 async fn show_ready(State(api): State<Arc<Api>>, caller: Option<Extension<Identified>>) -> Response {
     let access = api.security.access();
-    let tells_why = caller.is_some_and(|caller| access.check_monitor(&caller.principal).is_ok());
-    monitor::ready(&*api.backend, tells_why)
+    let shows_reasons = caller.is_some_and(|caller| access.check_monitor(&caller.principal).is_ok());
+    monitor::ready(&*api.backend, shows_reasons)
 }
 
 /// Explains a problem to people.

@@ -18,9 +18,9 @@ use hapax_core::{Address, Answer, Operation, Refusal, Reply, StateKind, Tenant, 
 use std::sync::Arc;
 
 /// The default number of records in a page.
-const ROWS: u32 = 100;
+const DEFAULT_PAGE_ROWS: u32 = 100;
 /// The maximum number of reads for one page, so that a listing with few matches still answers in time.
-const READS: usize = 64;
+const PAGE_READS_MAX: usize = 64;
 
 /// The position from which a listing continues.
 struct ListCursor {
@@ -34,7 +34,7 @@ struct Query {
     operation: Option<Operation>,
     state: Option<StateKind>,
     limit: u32,
-    place: ListCursor,
+    cursor: ListCursor,
 }
 
 /// Serves `GET /v1/records`.
@@ -57,30 +57,30 @@ pub(super) async fn serve(
 /// Reads the shards one after another; the error is the answer of an unreadable one.
 async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
     let shards = u32::try_from(line.service.table().shards.len()).unwrap_or(u32::MAX);
-    let Query { tenant, operation, state, limit, mut place } = query;
+    let Query { tenant, operation, state, limit, mut cursor } = query;
     let mut rows: Vec<Row> = Vec::new();
     let left = |rows: &[Row]| limit.saturating_sub(u32::try_from(rows.len()).unwrap_or(u32::MAX));
-    for _ in 0..READS {
-        if place.shard >= shards || left(&rows) == 0 {
+    for _ in 0..PAGE_READS_MAX {
+        if cursor.shard >= shards || left(&rows) == 0 {
             break;
         }
         let ask = Ask::List(ListAsk {
-            shard: place.shard,
+            shard: cursor.shard,
             tenant: tenant.clone(),
             operation: operation.clone(),
             state,
-            after: place.after.clone(),
+            after: cursor.after.clone(),
             limit: left(&rows),
         });
         let answer = calls::answer(line, hapax_core::Request { not_after: None, ask }, 0).await;
         let Reply::Page(page) = &answer.reply else { return Err(answer) };
         rows.extend(page.rows.iter().map(Row::from));
-        place = match &page.next {
-            Some(next) => ListCursor { shard: place.shard, after: Some(next.clone()) },
-            None => ListCursor { shard: place.shard + 1, after: None },
+        cursor = match &page.next {
+            Some(next) => ListCursor { shard: cursor.shard, after: Some(next.clone()) },
+            None => ListCursor { shard: cursor.shard + 1, after: None },
         };
     }
-    let next_page = (place.shard < shards).then(|| place.show());
+    let next_page = (cursor.shard < shards).then(|| cursor.show());
     Ok(Page { rows, more: next_page.is_some(), failed_shards: None, next_page })
 }
 
@@ -102,7 +102,7 @@ impl Query {
     fn read(query: &str) -> Result<Self, Refusal> {
         let (mut tenant, mut operation, mut state, mut limit, mut page) = (None, None, None, None, None);
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
-            let place = match &*name {
+            let slot = match &*name {
                 "tenant" => &mut tenant,
                 "operation" => &mut operation,
                 "state" => &mut state,
@@ -110,7 +110,7 @@ impl Query {
                 "page" => &mut page,
                 _ => return Err(invalid(&shown(&name), "is not a parameter of this path")),
             };
-            if place.replace(value.into_owned()).is_some() {
+            if slot.replace(value.into_owned()).is_some() {
                 return Err(invalid(&shown(&name), "is given twice"));
             }
         }
@@ -118,7 +118,7 @@ impl Query {
         let limit = limit.map(|text| rows(text).ok_or_else(|| invalid("limit", "is not between 1 and 1000")));
         // The first page of a client that always sends the parameter.
         let page = page.filter(|text| !text.is_empty());
-        let place =
+        let cursor =
             page.map(|text| ListCursor::read(&text).ok_or_else(|| invalid("page", "is not a next_page")));
         Ok(Self {
             tenant: Tenant::new(tenant.as_deref().unwrap_or(TENANT))?,
@@ -127,8 +127,8 @@ impl Query {
                 .map(|text| values::state(&text))
                 .transpose()
                 .map_err(|_| invalid("state", "is not claimed, open, in_doubt, completed or spent"))?,
-            limit: limit.transpose()?.unwrap_or(ROWS),
-            place: place.transpose()?.unwrap_or(ListCursor { shard: 0, after: None }),
+            limit: limit.transpose()?.unwrap_or(DEFAULT_PAGE_ROWS),
+            cursor: cursor.transpose()?.unwrap_or(ListCursor { shard: 0, after: None }),
         })
     }
 }

@@ -6,7 +6,7 @@
 
 use super::body::Room;
 use super::connection_slots::{Connection, ConnectionSlots};
-use super::timeouts::{Paced, Requests};
+use super::timeouts::{Requests, TimedStream};
 use super::{Api, Backend, answer, problems, router};
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
@@ -34,17 +34,17 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
-const STREAMS: u32 = 128;
+const STREAMS_MAX: u32 = 128;
 /// The maximum size of a request's head, bytes.
-const HEAD_BYTES: u32 = 16 << 10;
+const HEAD_BYTES_MAX: u32 = 16 << 10;
 /// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The maximum number of excess connections that are being refused with an answer; further ones are closed without one.
-const REFUSED: usize = 64;
+const REFUSING_CONNECTIONS_MAX: usize = 64;
 /// The time limit for a TLS handshake.
-const HANDSHAKE: Duration = Duration::from_millis(limits::HANDSHAKE_MS);
+const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(limits::HANDSHAKE_MS);
 /// The time limit for writing the refusal of a connection.
-const REFUSE_WITHIN: Duration = Duration::from_secs(1);
+const REFUSAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The port of a node's HTTP API.
 pub struct Port {
@@ -63,8 +63,8 @@ impl Port {
         security: Arc<Security>,
     ) -> Self {
         let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let (room, greetings) = (Room::new(), HandshakeLimit::new());
-        let api = Arc::new(Api { backend, metrics, env, room, security, greetings, is_local });
+        let (room, handshake_limit) = (Room::new(), HandshakeLimit::new());
+        let api = Arc::new(Api { backend, metrics, env, room, security, handshake_limit, is_local });
         Self::serving(listener, api, limits)
     }
 
@@ -105,10 +105,10 @@ async fn accept(
     limits: PortLimits,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let places = Arc::new(ConnectionSlots::new(limits.connections));
+    let slots = Arc::new(ConnectionSlots::new(limits.connections));
     // The sockets without a connection slot are handshakes with TLS, and refusals without it.
     let mut arrivals = Arrivals::new(limits.arrivals);
-    let refused = Arc::new(Semaphore::new(REFUSED.min(limits.arrivals)));
+    let refused = Arc::new(Semaphore::new(REFUSING_CONNECTIONS_MAX.min(limits.arrivals)));
     let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
     let mut open = JoinSet::new();
     loop {
@@ -121,62 +121,62 @@ async fn accept(
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection of the HTTP API");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
         // Answers must be sent without delay; if this fails, so will the next read.
         let _broken = stream.set_nodelay(true);
         let (api, router) = (Arc::clone(&api), router.clone());
-        let (stopped, gauge, places) = (stopped.clone(), gauge.clone(), Arc::clone(&places));
+        let (stopped, gauge, slots) = (stopped.clone(), gauge.clone(), Arc::clone(&slots));
         if api.security.tls().is_some() {
             let arrival = arrivals.take().await;
             open.spawn(async move {
                 gauge.inc();
-                secure((stream, from, arrival), api, router, &places, stopped).await;
+                secure((stream, from, arrival), api, router, &slots, stopped).await;
                 gauge.dec();
             });
             continue;
         }
-        let Some(place) = places.try_take() else {
-            if let Ok(place) = Arc::clone(&refused).try_acquire_owned() {
+        let Some(slot) = slots.try_take() else {
+            if let Ok(slot) = Arc::clone(&refused).try_acquire_owned() {
                 open.spawn(async move {
                     refuse(stream).await;
-                    drop(place);
+                    drop(slot);
                 });
             }
             continue;
         };
         open.spawn(async move {
             gauge.inc();
-            let connection = Connection::new(from, None, places.count);
+            let connection = Connection::new(from, None, slots.count);
             serve(stream.into(), connection, api, router, stopped).await;
             gauge.dec();
-            drop(place);
+            drop(slot);
         });
     }
     drop(listener);
     while open.join_next().await.is_some() {}
 }
 
-/// Serves one TLS connection: its handshake needs a greeting slot, and then the connection needs a slot here.
+/// Serves one TLS connection: it needs a handshake slot first, and then a connection slot.
 async fn secure(
     (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
     api: Arc<Api>,
     router: Router,
-    places: &ConnectionSlots,
+    slots: &ConnectionSlots,
     stopped: watch::Receiver<bool>,
 ) {
-    let greeting = async {
+    let handshake = async {
         let tls = api.security.tls()?;
-        timeout(HANDSHAKE, tls.accept(Secured::Api, stream)).await.ok()?.ok()
+        timeout(TLS_HANDSHAKE_TIMEOUT, tls.accept(Secured::Api, stream)).await.ok()?.ok()
     };
     let admission = async {
-        let stream = api.greetings.greet(from.ip(), greeting).await?;
-        let connection = Connection::new(from, stream.peer(), places.count);
-        Some((places.take(&connection).await?, stream, connection))
+        let stream = api.handshake_limit.greet(from.ip(), handshake).await?;
+        let connection = Connection::new(from, stream.peer(), slots.count);
+        Some((slots.take(&connection).await?, stream, connection))
     };
-    let Some(((_place, needed), stream, connection)) = arrival.admit(Box::pin(admission)).await else {
+    let Some(((_slot, needed), stream, connection)) = arrival.admit(Box::pin(admission)).await else {
         return;
     };
     tokio::select! {
@@ -194,7 +194,7 @@ async fn serve(
     mut stopped: watch::Receiver<bool>,
 ) {
     let requests = Arc::new(Requests::default());
-    let io = TokioIo::new(Paced::new(stream, Arc::clone(&requests)));
+    let io = TokioIo::new(TimedStream::new(stream, Arc::clone(&requests)));
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<Incoming>| {
         let in_flight = requests.begin();
@@ -207,10 +207,14 @@ async fn serve(
         }
     });
     let mut builder = Builder::new(TokioExecutor::new());
-    let head_bytes = usize::try_from(HEAD_BYTES).unwrap_or(usize::MAX);
+    let head_bytes = usize::try_from(HEAD_BYTES_MAX).unwrap_or(usize::MAX);
     // hyper's own timeout for heads would include the time between two requests.
     builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(head_bytes);
-    builder.http2().timer(TokioTimer::new()).max_concurrent_streams(STREAMS).max_header_list_size(HEAD_BYTES);
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_header_list_size(HEAD_BYTES_MAX);
     let connection = builder.serve_connection(io, service);
     tokio::pin!(connection);
     let is_stopped = async { stopped.wait_for(|stopped| *stopped).await.is_ok() };
@@ -239,7 +243,7 @@ async fn refuse(mut stream: TcpStream) {
          Connection: close\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
-    let told = async {
+    let sending = async {
         stream.write_all(head.as_bytes()).await?;
         stream.write_all(&body).await?;
         stream.shutdown().await?;
@@ -247,5 +251,5 @@ async fn refuse(mut stream: TcpStream) {
         tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
     };
     // A client that does not read cannot be notified.
-    let _gone = timeout(REFUSE_WITHIN, told).await;
+    let _gone = timeout(REFUSAL_WRITE_TIMEOUT, sending).await;
 }

@@ -13,9 +13,9 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
-const IDLE: Duration = Duration::from_secs(75);
-const HEAD: Duration = Duration::from_secs(10);
-const WRITE: Duration = Duration::from_secs(30);
+const CONNECTION_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+const REQUEST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum size of what HTTP/2 writes to a peer without requests.
 const ACKNOWLEDGEMENT_BYTES: usize = 32;
@@ -61,7 +61,7 @@ enum Phase {
 }
 
 /// A stream with these time limits.
-pub(super) struct Paced<S> {
+pub(super) struct TimedStream<S> {
     stream: S,
     requests: Arc<Requests>,
     /// The number of requests started when the phase was last checked.
@@ -76,16 +76,17 @@ pub(super) struct Paced<S> {
     writing: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Paced<S> {
+impl<S> TimedStream<S> {
     pub(super) fn new(stream: S, requests: Arc<Requests>) -> Self {
-        let reading = Box::pin(sleep(IDLE));
+        let reading = Box::pin(sleep(CONNECTION_IDLE_TIMEOUT));
         let until = reading.deadline();
         Self { stream, requests, seen: 0, phase: Phase::Idle, is_http_2: None, until, reading, writing: None }
     }
 
     fn enter(&mut self, phase: Phase) {
         self.phase = phase;
-        self.until = Instant::now() + if phase == Phase::Head { HEAD } else { IDLE };
+        self.until = Instant::now()
+            + if phase == Phase::Head { REQUEST_HEAD_TIMEOUT } else { CONNECTION_IDLE_TIMEOUT };
     }
 
     /// Updates the phase after a read: `arrived` is empty if nothing has arrived.
@@ -113,12 +114,12 @@ impl<S> Paced<S> {
             self.writing = None;
             return written;
         }
-        let end = self.writing.get_or_insert_with(|| Box::pin(sleep(WRITE)));
+        let end = self.writing.get_or_insert_with(|| Box::pin(sleep(WRITE_TIMEOUT)));
         end.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Paced<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -138,7 +139,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Paced<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Paced<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -181,10 +182,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn idle_and_slow_callers_are_let_go() {
         let (mut other, stream) = duplex(64);
-        let mut stream = Paced::new(stream, Arc::default());
+        let mut stream = TimedStream::new(stream, Arc::default());
         assert_eq!(waits(&mut stream).await, 75);
         let (mut slow, stream) = duplex(64);
-        let mut stream = Paced::new(stream, Arc::default());
+        let mut stream = TimedStream::new(stream, Arc::default());
         slow.write_all(b"G").await.unwrap();
         assert_eq!(stream.read_u8().await.unwrap(), b'G');
         assert_eq!(waits(&mut stream).await, 10);
@@ -195,7 +196,7 @@ mod tests {
     async fn a_caller_that_waits_is_not_idle() {
         let (mut other, stream) = duplex(64);
         let requests = Arc::new(Requests::default());
-        let mut stream = Paced::new(stream, Arc::clone(&requests));
+        let mut stream = TimedStream::new(stream, Arc::clone(&requests));
         other.write_all(b"G").await.unwrap();
         assert_eq!(stream.read_u8().await.unwrap(), b'G');
         let in_flight = requests.begin();

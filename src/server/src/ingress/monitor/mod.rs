@@ -126,10 +126,10 @@ fn refuse(refusal: &Refusal) -> Response {
     (status, format!("{}\n", refusal.text)).into_response()
 }
 
-/// Whether the node is ready: 200 or 503, with details if `tells_why`.
-pub(crate) fn ready<H: Health + ?Sized>(health: &H, tells_why: bool) -> Response {
+/// Whether the node is ready: 200 or 503, with details if `shows_reasons`.
+pub(crate) fn ready<H: Health + ?Sized>(health: &H, shows_reasons: bool) -> Response {
     let reasons = health.not_ready();
-    if !tells_why {
+    if !shows_reasons {
         let is_ready = reasons.is_empty();
         let status = if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
         return (status, if is_ready { "ready\n" } else { "not ready\n" }).into_response();

@@ -27,7 +27,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 
 /// The pause after an accept that failed.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The sender of a request; on a node without security the name is empty.
 #[derive(Clone)]
@@ -48,7 +48,7 @@ pub(super) async fn serve(
     (router, open): (Router, IntGauge),
     stop: impl Future<Output = ()> + Send,
 ) {
-    let mut places = MonitorSlots::new(limits.connections);
+    let mut slots = MonitorSlots::new(limits.connections);
     tokio::pin!(stop);
     loop {
         let accepted = tokio::select! {
@@ -59,11 +59,11 @@ pub(super) async fn serve(
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "an HTTP connection could not be accepted");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
-        let (place, needed) = places.take().await;
+        let (slot, needed) = slots.take().await;
         let (security, router, open) = (Arc::clone(&security), router.clone(), open.clone());
         hapax_host::task::spawn(async move {
             open.inc();
@@ -72,7 +72,7 @@ pub(super) async fn serve(
                 Ok(()) = needed => {}
             }
             open.dec();
-            drop(place);
+            drop(slot);
         });
     }
 }
@@ -137,8 +137,8 @@ impl MonitorSlots {
     /// A slot, and a notification when it is needed for another connection.
     async fn take(&mut self) -> (Option<OwnedSemaphorePermit>, oneshot::Receiver<()>) {
         self.ends.retain(|end| !end.is_closed());
-        let place = match Arc::clone(&self.free).try_acquire_owned() {
-            Ok(place) => Some(place),
+        let slot = match Arc::clone(&self.free).try_acquire_owned() {
+            Ok(slot) => Some(slot),
             Err(_) => {
                 if let Some(oldest) = self.ends.pop_front() {
                     let _ended_by_itself = oldest.send(());
@@ -149,6 +149,6 @@ impl MonitorSlots {
         };
         let (end, needed) = oneshot::channel();
         self.ends.push_back(end);
-        (place, needed)
+        (slot, needed)
     }
 }

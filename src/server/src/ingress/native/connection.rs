@@ -1,6 +1,6 @@
 //! One client connection: its reader, its start and its end.
 
-use super::handshake::{self, Greeted, NoHandshake};
+use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
 use crate::security::{Identified, OVER_RATE};
@@ -28,12 +28,12 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
 /// The idle timeout: a connection without a frame and without a call in flight for this long is closed.
-const IDLE: Duration = Duration::from_secs(900);
+const CONNECTION_IDLE_TIMEOUT: Duration = Duration::from_secs(900);
 /// Requests for the map that one connection may have in flight.
-const MAP_ASKS: usize = 16;
-/// How long the next part of an export may wait for its client's rate, and the pause between two looks.
-const PART_TIMEOUT: Duration = Duration::from_secs(5);
-const PART_BACKOFF: Duration = Duration::from_millis(20);
+const MAP_REQUESTS_MAX: usize = 16;
+/// How long the next part of an export may wait for its client's rate limit, and the pause between two checks.
+const EXPORT_PART_TIMEOUT: Duration = Duration::from_secs(5);
+const EXPORT_PART_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The slots of a connection, held until it ends.
 struct ConnectionPermits {
@@ -45,7 +45,7 @@ struct ConnectionPermits {
 struct Opened {
     stream: Stream,
     origin: Origin,
-    greeted: Greeted<ConnectionPermits>,
+    accepted: Accepted<ConnectionPermits>,
 }
 
 /// Serves the connection until it ends.
@@ -55,8 +55,8 @@ pub(super) async fn run<S: Service>(
     phases: watch::Receiver<Phase>,
 ) {
     let opened = arrival.admit(Box::pin(open(stream, from, shared))).await;
-    let Some(Opened { stream, origin, greeted }) = opened else { return };
-    let Greeted { decoder, name, version, caller, place: _place } = greeted;
+    let Some(Opened { stream, origin, accepted }) = opened else { return };
+    let Accepted { decoder, name, version, caller, slot: _slot } = accepted;
     tracing::debug!(client = name.escape_debug().to_string(), "a client connected");
     let security = &shared.settings.security;
     let usage = security.usage(&caller.principal);
@@ -74,7 +74,7 @@ pub(super) async fn run<S: Service>(
         outbox: Arc::clone(&outbox),
         half_sent,
         export: Arc::default(),
-        map_asks: Arc::new(Semaphore::new(MAP_ASKS)),
+        map_asks: Arc::new(Semaphore::new(MAP_REQUESTS_MAX)),
     };
     let write = writer::run(writing, &outbox, shared.service.as_ref(), version);
     tokio::pin!(write);
@@ -104,7 +104,7 @@ pub(super) async fn run<S: Service>(
 
 /// Does the handshake; `None` if the client disconnects, or was refused.
 async fn open<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<S>) -> Option<Opened> {
-    shared.greetings.greet(from.ip(), greet(stream, from, shared)).await
+    shared.handshake_limit.greet(from.ip(), greet(stream, from, shared)).await
 }
 
 async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<S>) -> Option<Opened> {
@@ -119,11 +119,11 @@ async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<
         _ => Ok(shared.service.table().version),
     };
     let enter = |caller: &Identified| enter(shared, caller);
-    let greeted =
+    let accepted =
         handshake::greet(&mut stream, (Some(from), peer.as_ref()), &shared.settings, table_version, enter)
             .await;
-    match greeted {
-        Ok(greeted) => Some(Opened { stream, origin, greeted }),
+    match accepted {
+        Ok(accepted) => Some(Opened { stream, origin, accepted }),
         Err(NoHandshake::Gone) => None,
         Err(NoHandshake::Refused(refusal)) => {
             tracing::debug!(code = refusal.code.name(), "a client's handshake was refused");
@@ -151,8 +151,8 @@ fn enter<S>(shared: &Shared<S>, caller: &Identified) -> Result<ConnectionPermits
         ),
         None => None,
     };
-    match Arc::clone(&shared.places).try_acquire_owned() {
-        Ok(place) => Ok(ConnectionPermits { _of_the_node: place, _of_the_client: own }),
+    match Arc::clone(&shared.slots).try_acquire_owned() {
+        Ok(slot) => Ok(ConnectionPermits { _of_the_node: slot, _of_the_client: own }),
         Err(_) => Err(full("the node has reached its connection limit")),
     }
 }
@@ -225,13 +225,13 @@ impl<S: Service> Reader<'_, S> {
             if let Err(refusal) = self.take_frames() {
                 return End::Refused(refusal);
             }
-            let held = self.decoder.buffer().len();
-            if self.half_sent.as_mut().is_some_and(|half_sent| !half_sent.set(held)) {
+            let buffered = self.decoder.buffer().len();
+            if self.half_sent.as_mut().is_some_and(|half_sent| !half_sent.set(buffered)) {
                 let text = "this client has 256 MiB of partly sent frames and unread replies";
                 return End::Refused(Refusal::indefinite(ErrorCode::Overloaded, text));
             }
             let read = tokio::select! {
-                read = tokio::time::timeout(IDLE, from.read_buf(self.decoder.buffer())) => read,
+                read = tokio::time::timeout(CONNECTION_IDLE_TIMEOUT, from.read_buf(self.decoder.buffer())) => read,
                 _ = phases.wait_for(|phase| *phase == Phase::Closing) => {
                     return End::Refused(Refusal::indefinite(ErrorCode::Unavailable, "the node is stopping"));
                 }
@@ -370,14 +370,14 @@ impl<S: Service> Reader<'_, S> {
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
         hapax_host::task::spawn(async move {
-            let deadline = Instant::now() + PART_TIMEOUT;
+            let deadline = Instant::now() + EXPORT_PART_TIMEOUT;
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
                 if Instant::now() >= deadline {
                     drop(export);
                     let refusal = Refusal::definite(ErrorCode::Overloaded, OVER_RATE);
                     return outbox.put(Item::Answer(id, Answer::refused(refusal)));
                 }
-                tokio::time::sleep(PART_BACKOFF).await;
+                tokio::time::sleep(EXPORT_PART_BACKOFF).await;
             }
             let reply = service.admin(request, &mut export, &caller).await;
             // Before the reply, which the next request follows at once.
@@ -422,7 +422,7 @@ impl<S: Service> Reader<'_, S> {
     }
 
     fn change_map(&self, ask: MapAsk, is_admin: bool) {
-        let Ok(place) = Arc::clone(&self.map_asks).try_acquire_owned() else {
+        let Ok(slot) = Arc::clone(&self.map_asks).try_acquire_owned() else {
             return self
                 .refuse(ask.id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
         };
@@ -434,7 +434,7 @@ impl<S: Service> Reader<'_, S> {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),
             });
-            drop(place);
+            drop(slot);
             outbox.put(match changed {
                 Ok(map) => Item::Map(ask.id, map),
                 Err(refusal) => Item::Answer(ask.id, Answer::refused(refusal)),

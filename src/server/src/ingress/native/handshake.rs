@@ -1,4 +1,4 @@
-//! How a connection starts and ends.
+//! The handshake that starts a connection, and the error frame that ends one.
 
 use super::Settings;
 use crate::security::{Identified, identify};
@@ -15,10 +15,10 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// How long the reason for closing a connection may take to be sent.
-const FAREWELL: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How much is still read from such a connection and discarded: closing with unread data would reset it, and the peer
 /// might never receive the reason.
-const DISCARDED_BYTES: u64 = 4 << 20;
+const DISCARDED_BYTES_MAX: u64 = 4 << 20;
 
 /// The reason why a handshake failed.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(super) enum NoHandshake {
 }
 
 /// The result of a handshake.
-pub(super) struct Greeted<P> {
+pub(super) struct Accepted<P> {
     /// Contains any data that followed the hello.
     pub(super) decoder: Decoder,
     /// The client's name for itself.
@@ -40,7 +40,7 @@ pub(super) struct Greeted<P> {
     /// The client's identity, if authentication is on.
     pub(super) caller: Identified,
     /// The slots reserved for it.
-    pub(super) place: P,
+    pub(super) slot: P,
 }
 
 /// Reads the hello and replies. `enter` reserves a slot for the client, or refuses it; `table_version` may refuse
@@ -51,14 +51,14 @@ pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
     settings: &Settings,
     table_version: impl FnOnce(u16) -> Result<u64, Refusal>,
     enter: impl FnOnce(&Identified) -> Result<P, Refusal>,
-) -> Result<Greeted<P>, NoHandshake> {
+) -> Result<Accepted<P>, NoHandshake> {
     let mut decoder = Decoder::new(limits::HANDSHAKE_BYTES);
-    let greeted = async {
+    let accepted = async {
         let hello = hello(stream, &mut decoder).await?;
         let version = check(&hello, settings).map_err(NoHandshake::Refused)?;
         let token = hello.credentials.as_ref().map(Blob::as_slice);
         let caller = identify(&settings.security, (from, peer), token).map_err(NoHandshake::Refused)?;
-        let place = enter(&caller).map_err(NoHandshake::Refused)?;
+        let slot = enter(&caller).map_err(NoHandshake::Refused)?;
         let welcome = Welcome {
             version,
             cluster: settings.cluster,
@@ -73,16 +73,16 @@ pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
         let mut out = BytesMut::new();
         welcome.put(&mut out).map_err(|fault| NoHandshake::Refused(fault.refusal()))?;
         write_out(stream, &out).await.map_err(|_| NoHandshake::Gone)?;
-        Ok((hello.name, version, caller, place))
+        Ok((hello.name, version, caller, slot))
     };
     let within = Duration::from_millis(limits::HANDSHAKE_MS);
-    let (name, version, caller, place) =
-        tokio::time::timeout(within, greeted).await.unwrap_or_else(|_| {
+    let (name, version, caller, slot) =
+        tokio::time::timeout(within, accepted).await.unwrap_or_else(|_| {
             let text = "the handshake was not completed within 2 s";
             Err(NoHandshake::Refused(Refusal::definite(ErrorCode::Deadline, text)))
         })?;
     decoder.set_limit(limits::CLIENT_FRAME_BYTES);
-    Ok(Greeted { decoder, name, version, caller, place })
+    Ok(Accepted { decoder, name, version, caller, slot })
 }
 
 async fn hello<T: AsyncRead + Unpin>(stream: &mut T, decoder: &mut Decoder) -> Result<Hello, NoHandshake> {
@@ -112,13 +112,13 @@ fn check(hello: &Hello, settings: &Settings) -> Result<u16, Refusal> {
 
 /// Sends the reason, and closes.
 pub(super) async fn close_with_error<T: AsyncRead + AsyncWrite + Unpin>(mut stream: T, refusal: &Refusal) {
-    let told = async {
+    let sending = async {
         write_out(&mut stream, &error_frame(refusal)).await?;
         stream.shutdown().await?;
         discard(&mut stream).await
     };
     // A peer that does not read is disconnected.
-    let _gone = tokio::time::timeout(FAREWELL, told).await;
+    let _gone = tokio::time::timeout(CLOSE_TIMEOUT, sending).await;
 }
 
 /// The last frame of a connection.
@@ -134,11 +134,11 @@ pub(super) fn error_frame(refusal: &Refusal) -> BytesMut {
 
 /// Reads and discards remaining data, up to a limit, until the peer closes.
 pub(super) async fn discard<T: AsyncRead + Unpin>(stream: &mut T) -> std::io::Result<()> {
-    tokio::io::copy(&mut stream.take(DISCARDED_BYTES), &mut tokio::io::sink()).await?;
+    tokio::io::copy(&mut stream.take(DISCARDED_BYTES_MAX), &mut tokio::io::sink()).await?;
     Ok(())
 }
 
 /// Like [`discard`], for at most as long as [`close_with_error`] takes.
 pub(super) async fn discard_for_a_while<T: AsyncRead + Unpin>(stream: &mut T) {
-    let _gone = tokio::time::timeout(FAREWELL, discard(stream)).await;
+    let _gone = tokio::time::timeout(CLOSE_TIMEOUT, discard(stream)).await;
 }

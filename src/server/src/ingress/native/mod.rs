@@ -42,7 +42,7 @@ pub struct Settings {
     pub node_name: String,
     /// The maximum number of connections.
     pub connections: usize,
-    /// The maximum number of sockets that are no connections yet.
+    /// The maximum number of sockets that have not completed their handshake.
     pub arrivals: usize,
     /// The maximum number of calls in flight on one connection.
     pub calls_per_connection: usize,
@@ -77,15 +77,15 @@ struct Shared<S> {
     in_flight: AtomicUsize,
     open: AtomicUsize,
     waiting: Arc<Waiting>,
-    greetings: Arc<HandshakeLimit>,
+    handshake_limit: Arc<HandshakeLimit>,
     /// The slots for identified connections.
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
 }
 
 /// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The polling interval for calls in flight.
-const DRAIN_STEP: Duration = Duration::from_millis(5);
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl<S: Service> Port<S> {
     /// Starts to serve `listener` on the current runtime.
@@ -93,7 +93,7 @@ impl<S: Service> Port<S> {
     pub fn start(listener: TcpListener, settings: Settings, service: Arc<S>, metrics: Arc<Metrics>) -> Self {
         let (phase, phases) = watch::channel(Phase::Serving);
         let waiting = Waiting::new(settings.reply_bytes);
-        let places = Arc::new(Semaphore::new(settings.connections));
+        let slots = Arc::new(Semaphore::new(settings.connections));
         let shared = Arc::new(Shared {
             settings,
             service,
@@ -101,8 +101,8 @@ impl<S: Service> Port<S> {
             in_flight: AtomicUsize::new(0),
             open: AtomicUsize::new(0),
             waiting,
-            greetings: HandshakeLimit::new(),
-            places,
+            handshake_limit: HandshakeLimit::new(),
+            slots,
         });
         hapax_host::task::spawn(accept(listener, Arc::clone(&shared), phases));
         Self { shared, phase }
@@ -118,7 +118,7 @@ impl<S: Service> Port<S> {
         let in_flight = || self.shared.in_flight.load(Ordering::Acquire);
         let none = async {
             while in_flight() > 0 {
-                tokio::time::sleep(DRAIN_STEP).await;
+                tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
             }
         };
         // The returned count shows what is still in flight.
@@ -131,7 +131,7 @@ impl<S: Service> Port<S> {
         self.phase.send_replace(Phase::Closing);
         let closed = async {
             while self.shared.open.load(Ordering::Acquire) > 0 {
-                tokio::time::sleep(DRAIN_STEP).await;
+                tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
             }
         };
         if tokio::time::timeout(within, closed).await.is_err() {
@@ -155,7 +155,7 @@ async fn accept<S: Service>(
             Ok((stream, from)) => (stream, from),
             Err(error) => {
                 tracing::warn!(%error, "a client could not be accepted");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };

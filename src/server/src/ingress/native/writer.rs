@@ -14,9 +14,9 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 /// The approximate amount encoded before a write, bytes.
 const WRITE_BYTES: usize = 256 * 1024;
 /// The time limit for one write: a client that reads nothing for this long is considered gone.
-const WRITE_WITHIN: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time limit for sending the reason for closing.
-const END_WITHIN: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Writes until the connection ends, in the negotiated protocol version.
 pub(super) async fn run<S: Service>(
@@ -53,20 +53,20 @@ async fn write(out: &mut (impl AsyncWrite + Unpin), buffer: &mut BytesMut) -> bo
     if buffer.is_empty() {
         return true;
     }
-    let written = tokio::time::timeout(WRITE_WITHIN, write_out(out, buffer)).await;
+    let written = tokio::time::timeout(WRITE_TIMEOUT, write_out(out, buffer)).await;
     buffer.clear();
     matches!(written, Ok(Ok(())))
 }
 
 async fn finish(out: &mut (impl AsyncWrite + Unpin), end: End) {
-    let told = async {
+    let sending = async {
         if let End::Refused(refusal) = &end {
             write_out(out, &error_frame(refusal)).await?;
         }
         out.shutdown().await
     };
     // A peer that does not read cannot be notified.
-    let _gone = tokio::time::timeout(END_WITHIN, told).await;
+    let _gone = tokio::time::timeout(CLOSE_TIMEOUT, sending).await;
 }
 
 /// Appends one frame. A reply that fits into no frame is replaced by an error.

@@ -27,7 +27,7 @@ const EVENTS: [&str; 15] = [
 ];
 
 /// The maximum number of currencies with their own counter.
-const CURRENCIES: usize = 32;
+const CURRENCIES_MAX: usize = 32;
 /// The label of all other currencies.
 const OTHER: &str = "other";
 
@@ -44,17 +44,18 @@ impl Events {
         let events = counter_vec(
             registry,
             "hapax_events_total",
-            "Protocol events, counted by the shard's leader",
+            "Counts protocol events, such as takeovers, replays and mismatches, on the shard's leader.",
             &["event"],
         )?;
         let prevented_runs = IntCounter::new(
             "hapax_prevented_runs_total",
-            "Calls that were prevented from running an operation again, each counted once (estimate)",
+            "Estimates the calls that were prevented from running an operation again; each is counted once.",
         )?;
         let prevented_value = counter_vec(
             registry,
             "hapax_prevented_value_minor_units_total",
-            "Value at stake in prevented runs, in minor units of the currency (estimate)",
+            "Estimates the value at stake in prevented runs, in minor units of the currency, such as \
+             cents. Currencies beyond the first 32 count as other.",
             &["currency"],
         )?;
         prevented_value.with_label_values(&[OTHER]);
@@ -68,7 +69,7 @@ impl Events {
 
     /// Counts an event; `first` shows whether the run that it prevented is counted for the first time.
     pub fn happened(&self, event: &Event, first: bool) {
-        let (at, prevented) = place(event);
+        let (at, prevented) = classify(event);
         self.events[at].inc();
         if let Some(prevented) = prevented.filter(|_| first) {
             self.prevented(prevented);
@@ -90,7 +91,7 @@ impl Events {
         let code = value.currency().to_owned();
         if !currencies.iter().any(|known| known.as_slice() == code.as_bytes()) {
             match <[u8; 3]>::try_from(code.as_bytes()) {
-                Ok(bytes) if currencies.len() < CURRENCIES => currencies.push(bytes),
+                Ok(bytes) if currencies.len() < CURRENCIES_MAX => currencies.push(bytes),
                 _ => return OTHER.to_owned(),
             }
         }
@@ -117,7 +118,7 @@ impl Events {
 }
 
 /// The index of an event's counter, and the run that it prevented.
-fn place(event: &Event) -> (usize, Option<&Prevented>) {
+fn classify(event: &Event) -> (usize, Option<&Prevented>) {
     match event {
         Event::Takeover { prior_mark: false } => (0, None),
         Event::Takeover { prior_mark: true } => (1, None),

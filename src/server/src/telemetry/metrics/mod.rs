@@ -70,18 +70,30 @@ impl Metrics {
         let gauge_vec = |name: &str, help: &str, labels: &[&str]| {
             register(&registry, GaugeVec::new(Opts::new(name, help), labels)?)
         };
-        gauge_vec("hapax_build_info", "1, with the version", &["version"])?
-            .with_label_values(&[version])
-            .set(1.0);
-        register(&registry, Gauge::new("hapax_up", "1 while the process runs")?)?.set(1.0);
-        let connections = Opts::new("hapax_connections", "Open connections by kind of peer");
+        gauge_vec(
+            "hapax_build_info",
+            "Is always 1; the label has the version of the program.",
+            &["version"],
+        )?
+        .with_label_values(&[version])
+        .set(1.0);
+        register(&registry, Gauge::new("hapax_up", "Is 1 while the process runs.")?)?.set(1.0);
+        let connections = Opts::new(
+            "hapax_connections",
+            "Shows the open connections by kind: client (the client port), api (the HTTP API) or http \
+             (metrics and health).",
+        );
         let connections = register(&registry, IntGaugeVec::new(connections, &["kind"])?)?;
-        let anomalies =
-            counter_vec(&registry, "hapax_node_anomalies_total", "Things that should not happen", &["what"])?;
+        let anomalies = counter_vec(
+            &registry,
+            "hapax_node_anomalies_total",
+            "Counts events on this node that should not happen, such as damaged records, by kind.",
+            &["what"],
+        )?;
         let closed = counter_vec(
             &registry,
             "hapax_connections_closed_total",
-            "Client connections that the node closed, by error code",
+            "Counts the client connections that the node closed, by error code.",
             &["code"],
         )?;
         // Create all series at zero: an alert would miss an increase from a missing series.
@@ -93,11 +105,15 @@ impl Metrics {
         }
         let score = gauge_vec(
             "hapax_anomaly_score",
-            "The last bucket's share, in standard deviations above its moving average",
+            "Shows how far the share of a signal (mismatch, takeover or fenced) in the last bucket is \
+             above its moving average, in standard deviations.",
             &["signal"],
         )?;
-        let unusual =
-            gauge_vec("hapax_anomaly_active", "1 while the score is above the threshold", &["signal"])?;
+        let unusual = gauge_vec(
+            "hapax_anomaly_active",
+            "Is 1 while the score of a signal is above anomaly.threshold.",
+            &["signal"],
+        )?;
         for signal in Signal::ALL {
             score.with_label_values(&[signal.name()]);
             unusual.with_label_values(&[signal.name()]);
@@ -106,8 +122,14 @@ impl Metrics {
             operations: Operations::new(&registry)?,
             events: Events::new(&registry)?,
             anomalies,
-            proposed_entries: counter("hapax_proposed_entries_total", "Log entries proposed")?,
-            proposed_commands: counter("hapax_proposed_commands_total", "Commands proposed in log entries")?,
+            proposed_entries: counter(
+                "hapax_proposed_entries_total",
+                "Counts the log entries that this node proposed as a leader.",
+            )?,
+            proposed_commands: counter(
+                "hapax_proposed_commands_total",
+                "Counts the commands in the log entries that this node proposed.",
+            )?,
             connections,
             closed,
             score,

@@ -29,38 +29,46 @@ pub fn of_node(node: &Node) -> Families {
     families.single(
         Kind::Gauge,
         "hapax_shards_stopped",
-        "Replicas of this node that are not running",
+        "Shows how many replicas of this node are not running.",
         troubles,
     );
     let waiters = float(node::waiters(node) as u64);
-    families.single(Kind::Gauge, "hapax_waiters", "Callers waiting for another caller's run to end", waiters);
+    families.single(
+        Kind::Gauge,
+        "hapax_waiters",
+        "Shows how many callers on this node are waiting for another caller's run to end.",
+        waiters,
+    );
     let format = float(node.context().links.format().into());
-    let help = "The newest command format that all nodes are known to support; see docs/operating/deploy.md on upgrades";
+    let help = "Shows the newest command format that all nodes are known to support; see \
+             docs/operating/upgrade.md.";
     families.single(Kind::Gauge, "hapax_command_format", help, format);
     let changes = float(*node.table_changes().borrow());
-    let help = "Leader changes seen by this node's replicas";
+    let help = "Counts the leader changes that this node's replicas have seen.";
     families.single(Kind::Counter, "hapax_leader_changes_total", help, changes);
     let bytes = float(node.context().records.size_bytes());
     let engine = vec![("engine", node.context().engine.to_owned())];
-    let help = "Bytes of the record store's engine on disk";
+    let help = "Shows the size of the record store on disk, in bytes.";
     families.labelled(Kind::Gauge, "hapax_engine_size_bytes", help, std::iter::once((engine, bytes)));
     families
 }
 
 /// The free space of the data directory's file system, and the reserved parts.
 pub fn of_disk(families: &mut Families, free_bytes: u64, reserve_bytes: u64, merge_bytes: u64) {
-    let help = "Free bytes on the file system of the data directory";
+    let help = "Shows the free space on the file system of the data directory, in bytes.";
     families.single(Kind::Gauge, "hapax_disk_free_bytes", help, float(free_bytes));
-    let help = "storage.reserve_bytes: new claims are refused while less than this plus hapax_disk_merge_bytes is free";
+    let help = "Shows storage.reserve_bytes. New claims are refused while less than this plus \
+             hapax_disk_merge_bytes is free.";
     families.single(Kind::Gauge, "hapax_disk_reserve_bytes", help, float(reserve_bytes));
-    let help = "Bytes that the record store is about to write: its pending changes, and its next merge";
+    let help = "Shows what the record store is about to write, in bytes: its pending changes and its next \
+             merge.";
     families.single(Kind::Gauge, "hapax_disk_merge_bytes", help, float(merge_bytes));
 }
 
 fn of_founding(families: &mut Families, founding: &Keeper) {
-    let help = "1 if this node belongs to a second cluster with its cluster.id, which has stopped";
+    let help = "Is 1 if this node's cluster has stopped because another cluster has the same cluster.id.";
     families.single(Kind::Gauge, "hapax_founding_stopped", help, f64::from(u8::from(founding.is_stopped())));
-    let help = "Nodes that were recently found serving another cluster with this cluster.id";
+    let help = "Shows how many nodes were recently found serving another cluster with this cluster.id.";
     families.single(Kind::Gauge, "hapax_founding_rivals", help, float(founding.rivals().len() as u64));
 }
 
@@ -70,10 +78,10 @@ type Figure = (&'static str, &'static str, fn(&GroupStats) -> f64);
 const LEADER_FIGURES: [Figure; 2] = [
     (
         "hapax_shard_leader",
-        "1 if this node's replica is the leader, as recently confirmed by a quorum",
+        "Is 1 if this node's replica is the leader, as recently confirmed by a quorum.",
         |it| bool_of(it.status.role == ShardRole::Leader),
     ),
-    ("hapax_shard_has_leader", "1 if this node's replica has recently heard from a leader", |it| {
+    ("hapax_shard_has_leader", "Is 1 if this node's replica has recently heard from a leader.", |it| {
         bool_of(it.status.leader.is_some())
     }),
 ];
@@ -90,11 +98,11 @@ fn of_leaders(families: &mut Families, groups: &[GroupStats], stopped: &[u32]) {
 
 fn of_map(families: &mut Families, node: &Node) {
     let map = node.map();
-    let help = "The version of the cluster's map on this node";
+    let help = "Shows the version of the cluster's map on this node.";
     families.single(Kind::Gauge, "hapax_map_version", help, float(map.version));
-    let help = "The version of the policies on this node; 0 while those of its configuration apply";
+    let help = "Shows the version of the policies on this node; 0 while those of its configuration apply.";
     families.single(Kind::Gauge, "hapax_policies_version", help, float(map.policies_version()));
-    let help = "1 while the cluster starts no moves or repairs by itself";
+    let help = "Is 1 while the cluster is paused, and starts no moves or repairs by itself.";
     families.single(Kind::Gauge, "hapax_planner_paused", help, bool_of(map.settings.paused));
     let label = |shard| vec![("shard", shard_name(shard))];
     let own = map.rows.iter().filter(|row| row.members_on(node.context().config.node) > 0);
@@ -102,44 +110,78 @@ fn of_map(families: &mut Families, node: &Node) {
     families.labelled(
         Kind::Gauge,
         "hapax_shard_moving",
-        "1 while a replica joins or leaves the shard",
+        "Is 1 while a replica joins or leaves the shard's group.",
         moving,
     );
     let missing = node.replicas().running().into_iter().filter_map(|replica| {
         Some((label(replica.placement().shard), float(missing_replicas(&map, &replica)? as u64)))
     });
-    let help = "On the leader: voters that the shard should have, less those that answer and have caught up";
+    let help = "Shows, on the leader, how many voters the shard should have beyond those that answer and \
+             have caught up.";
     families.labelled(Kind::Gauge, "hapax_shard_replicas_missing", help, missing);
 }
 
 fn of_health(families: &mut Families, health: &Health) {
-    let help = "1 while this node's disk can accept new claims; otherwise its leadership is transferred to other nodes";
+    let help = "Is 1 while this node's disk can accept new claims; otherwise the node transfers leadership \
+             to other nodes.";
     families.single(Kind::Gauge, "hapax_can_lead", help, bool_of(health.can_lead()));
     let differing = health.differing().into_iter();
     let differing = differing.map(|(name, peers)| (vec![("setting", name)], float(peers.len() as u64)));
-    let help = "Other nodes whose configuration differs in settings that must be the same on all nodes";
+    let help = "Shows how many other nodes differ from this one in a setting that must be the same on all \
+             nodes.";
     families.labelled(Kind::Gauge, "hapax_settings_differ", help, differing);
 }
 
 const SHARD_FIGURES: [Figure; 12] = [
-    ("hapax_shard_term", "The replica's current term", |it| float(it.status.term)),
-    ("hapax_shard_last_index", "The replica's last log index", |it| float(it.status.last_index)),
-    ("hapax_shard_committed_index", "The last index known to be committed", |it| {
-        float(it.status.committed_index)
+    ("hapax_shard_term", "Shows the replica's current Raft term.", |it| float(it.status.term)),
+    ("hapax_shard_last_index", "Shows the index of the last entry in the replica's log.", |it| {
+        float(it.status.last_index)
     }),
-    ("hapax_shard_applied_index", "The last applied index", |it| float(it.status.applied_index)),
-    ("hapax_shard_purged_index", "The last purged index", |it| float(it.status.purged_index)),
-    ("hapax_shard_replication_lag_entries", "On the leader: entries missing on its slowest replica", lag),
-    ("hapax_shard_time_behind_seconds", "The lag of the applied log time behind the stamping clock", |it| {
-        seconds(it.behind_ms.unwrap_or_default())
+    (
+        "hapax_shard_committed_index",
+        "Shows the index of the last entry that the replica knows to be committed.",
+        |it| float(it.status.committed_index),
+    ),
+    ("hapax_shard_applied_index", "Shows the index of the last entry that the replica has applied.", |it| {
+        float(it.status.applied_index)
     }),
-    ("hapax_shard_queue_calls", "Calls queued to be read or proposed", |it| float(it.queued as u64)),
-    ("hapax_shard_waiters", "Callers waiting in the shard", |it| float(it.waiters as u64)),
-    ("hapax_records_pending_bytes", "Bytes of changes not yet written to the engine", |it| {
-        float(it.records.pending_bytes as u64)
+    (
+        "hapax_shard_purged_index",
+        "Shows the index of the last entry that was purged from the replica's log.",
+        |it| float(it.status.purged_index),
+    ),
+    (
+        "hapax_shard_replication_lag_entries",
+        "Shows, on the leader, how many log entries the slowest replica lacks.",
+        lag,
+    ),
+    (
+        "hapax_shard_time_behind_seconds",
+        "Shows how far the shard's applied log time trails the clock that stamps new entries, in \
+             seconds.",
+        |it| seconds(it.behind_ms.unwrap_or_default()),
+    ),
+    (
+        "hapax_shard_queue_calls",
+        "Shows how many calls are queued in the shard to be read or proposed.",
+        |it| float(it.queued as u64),
+    ),
+    (
+        "hapax_shard_waiters",
+        "Shows how many callers are waiting in the shard for another caller's run to end.",
+        |it| float(it.waiters as u64),
+    ),
+    (
+        "hapax_records_pending_bytes",
+        "Shows the size of the replica's changes that are not yet written to the engine, in bytes.",
+        |it| float(it.records.pending_bytes as u64),
+    ),
+    ("hapax_records_cache_bytes", "Shows the size of the replica's record cache, in bytes.", |it| {
+        float(it.records.cache_bytes as u64)
     }),
-    ("hapax_records_cache_bytes", "Bytes of the record cache", |it| float(it.records.cache_bytes as u64)),
-    ("hapax_records_filter_bytes", "Bytes of the Bloom filter", |it| float(it.records.filter_bytes as u64)),
+    ("hapax_records_filter_bytes", "Shows the size of the replica's Bloom filter, in bytes.", |it| {
+        float(it.records.filter_bytes as u64)
+    }),
 ];
 
 fn of_shards(families: &mut Families, groups: &[GroupStats]) {
@@ -147,7 +189,7 @@ fn of_shards(families: &mut Families, groups: &[GroupStats]) {
         families.labelled(Kind::Gauge, name, help, groups.iter().map(|group| (shard(group), figure(group))));
     }
     let batches = groups.iter().map(|group| (shard(group), float(group.records.batches)));
-    let help = "Batches written by the record store";
+    let help = "Counts the batches that the record store has written for the replica.";
     families.labelled(Kind::Counter, "hapax_records_batches_total", help, batches);
 }
 
@@ -155,10 +197,11 @@ fn of_shards(families: &mut Families, groups: &[GroupStats]) {
 fn of_protocol(families: &mut Families, groups: &[GroupStats]) {
     let led: Vec<&GroupStats> = groups.iter().filter(|it| it.status.role == ShardRole::Leader).collect();
     let in_doubt = led.iter().map(|it| (shard(it), float(it.status.in_doubt)));
-    let help = "Claims in doubt, on the shard's leader";
+    let help = "Shows, on the leader, how many claims of the shard are in doubt.";
     families.labelled(Kind::Gauge, "hapax_claims_in_doubt", help, in_doubt);
     let oldest = led.iter().map(|it| (shard(it), seconds(it.oldest_doubt_ms)));
-    let help = "The age of the oldest claim in doubt, on the shard's leader; 0 without one";
+    let help = "Shows, on the leader, the age of the shard's oldest claim in doubt, in seconds; 0 if there \
+             is none.";
     families.labelled(Kind::Gauge, "hapax_claims_in_doubt_oldest_age_seconds", help, oldest);
     let records = led.iter().flat_map(|it| {
         let counts = it.records.counts;
@@ -175,39 +218,62 @@ fn of_protocol(families: &mut Families, groups: &[GroupStats]) {
             (labels, float(count))
         })
     });
-    let help = "Records by stored state, on the shard's leader; approximate";
+    let help = "Shows, on the leader, the approximate number of the shard's records by stored state: \
+             claimed, open, in_doubt, completed or spent.";
     families.labelled(Kind::Gauge, "hapax_records", help, records);
 }
 
 fn of_log(families: &mut Families, stats: &LogStats) {
     let counters = [
-        ("hapax_log_writes_total", "Log writes: the batches of group commit", stats.writes),
-        ("hapax_log_syncs_total", "Log syncs", stats.syncs),
-        ("hapax_log_marks_total", "Syncs without a record, made when the log is idle", stats.empty_writes),
+        (
+            "hapax_log_writes_total",
+            "Counts the writes to the log; each is one batch of group commit.",
+            stats.writes,
+        ),
+        ("hapax_log_syncs_total", "Counts the syncs of the log.", stats.syncs),
+        (
+            "hapax_log_marks_total",
+            "Counts the syncs without a record, which the log makes when it is idle. They are unrelated \
+             to the no-return mark.",
+            stats.empty_writes,
+        ),
         (
             "hapax_log_entries_total",
-            "Entries written; divided by the syncs with records, this is the average batch size",
+            "Counts the entries written to the log. Divided by the syncs with records, this is the \
+             average batch size.",
             stats.entries,
         ),
-        ("hapax_log_bytes_total", "Bytes written", stats.bytes),
-        ("hapax_log_rewritten_bytes_total", "Bytes rewritten to free old segments", stats.rewritten_bytes),
-        ("hapax_log_damages_total", "Damaged places found in the log", stats.damages),
+        ("hapax_log_bytes_total", "Counts the bytes written to the log.", stats.bytes),
+        (
+            "hapax_log_rewritten_bytes_total",
+            "Counts the bytes that the log rewrote to free old segments.",
+            stats.rewritten_bytes,
+        ),
+        (
+            "hapax_log_damages_total",
+            "Counts the damaged parts found in the log, at startup and since.",
+            stats.damages,
+        ),
     ];
     for (name, help, value) in counters {
         families.single(Kind::Counter, name, help, float(value));
     }
     let gauges = [
-        ("hapax_log_segments_live", "Segments in use", stats.segments_live),
-        ("hapax_log_segments_free", "Free segments", stats.segments_free),
+        ("hapax_log_segments_live", "Shows how many segments of the log are in use.", stats.segments_live),
+        ("hapax_log_segments_free", "Shows how many segments of the log are free.", stats.segments_free),
         (
             "hapax_log_waits_for_room",
-            "1 while all writes wait, because the disk has no room for another segment",
+            "Is 1 while all writes wait, because the disk has no room for another segment.",
             u64::from(stats.waits_for_room),
         ),
-        ("hapax_log_live_bytes", "Bytes still needed for recovery", stats.live_bytes),
+        (
+            "hapax_log_live_bytes",
+            "Shows how much of the log is still needed after a restart, in bytes.",
+            stats.live_bytes,
+        ),
         (
             "hapax_log_quarantined_groups",
-            "Quarantined replicas, whose log is damaged",
+            "Shows how many replicas of this node are quarantined because their log is damaged.",
             stats.quarantined_groups,
         ),
     ];
@@ -218,7 +284,7 @@ fn of_log(families: &mut Families, stats: &LogStats) {
     let bound = |at: usize| Duration::from_micros(1 << at).as_secs_f64();
     let buckets: Vec<(f64, u64)> = (0..bounded).map(|at| (bound(at), stats.sync_buckets[at])).collect();
     let sum = Duration::from_nanos(stats.sync_total_ns).as_secs_f64();
-    let help = "The duration of log syncs";
+    let help = "Measures the duration of the log's syncs, in seconds.";
     families.histogram("hapax_log_sync_duration_seconds", help, &buckets, stats.sync_buckets[bounded], sum);
 }
 

@@ -46,19 +46,21 @@ impl Operations {
         let operations = counter_vec(
             registry,
             "hapax_operations_total",
-            "Operations answered to clients, by verb and reply",
+            "Counts the calls that this node answered, by verb and reply.",
             &["verb", "reply"],
         )?;
         let latency = HistogramOpts::new(
             "hapax_operation_duration_seconds",
-            "The time from an operation's arrival at this node to its answer, including waits",
+            "Measures the time from a call's arrival at this node to its answer, including waits, in \
+             seconds.",
         );
         let latency = latency.buckets(LATENCY_BUCKETS.to_vec());
         let latency = register(registry, HistogramVec::new(latency, &["verb"])?)?;
         let errors = counter_vec(
             registry,
             "hapax_errors_total",
-            "Operations answered with an error, by code",
+            "Counts the calls that were answered with an error, by code; definite is true if the call \
+             certainly had no effect.",
             &["code", "definite"],
         )?;
         let verbs = VERBS.iter().zip(REPLIES).map(|(verb, replies)| Verb {

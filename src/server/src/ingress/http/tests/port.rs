@@ -18,7 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-const WITHIN: Duration = Duration::from_secs(10);
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CLAIM: &str = r#"{"operation":"payments.charge","key":"order-991","request":1,"wait_ms":60000}"#;
 
 /// A node that releases at once, and holds every other call.
@@ -103,7 +103,7 @@ async fn start(fake: Option<Arc<Fake>>) -> (Port, SocketAddr) {
 }
 
 /// With room for so many connections.
-async fn start_with(fake: Option<Arc<Fake>>, places: usize) -> (Port, SocketAddr) {
+async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let metrics = Arc::new(Metrics::new("test").unwrap());
@@ -113,10 +113,10 @@ async fn start_with(fake: Option<Arc<Fake>>, places: usize) -> (Port, SocketAddr
         env: Env::real(),
         room: Room::new(),
         security: Security::open(),
-        greetings: HandshakeLimit::new(),
+        handshake_limit: HandshakeLimit::new(),
         is_local: true,
     };
-    (Port::serving(listener, Arc::new(api), hapax_host::arrivals::PortLimits::of(places)), address)
+    (Port::serving(listener, Arc::new(api), hapax_host::arrivals::PortLimits::of(slots)), address)
 }
 
 /// Sends bytes and reads until the other side closes.
@@ -124,7 +124,7 @@ async fn exchange(address: SocketAddr, bytes: &[u8]) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let _closed_early = stream.write_all(bytes).await;
     let mut answer = Vec::new();
-    let _reset = timeout(WITHIN, stream.read_to_end(&mut answer)).await.expect("it closes in time");
+    let _reset = timeout(TEST_TIMEOUT, stream.read_to_end(&mut answer)).await.expect("it closes in time");
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -210,7 +210,7 @@ async fn given_up(fake: &Fake) {
     let (id, caller) = fake.held.lock().pop().expect("a call is held");
     let mut changes = caller.changes();
     while caller.wants(id) {
-        timeout(WITHIN, changes.changed()).await.expect("the caller is known to be gone").unwrap();
+        timeout(TEST_TIMEOUT, changes.changed()).await.expect("the caller is known to be gone").unwrap();
     }
 }
 
@@ -222,7 +222,7 @@ async fn a_caller_that_hangs_up_has_given_up() {
     for closes_both_sides in [true, false] {
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(&request("POST /v1/claim", JSON, CLAIM)).await.unwrap();
-        timeout(WITHIN, fake.holds.notified()).await.unwrap();
+        timeout(TEST_TIMEOUT, fake.holds.notified()).await.unwrap();
         let (id, caller) = fake.held.lock()[0].clone();
         assert!(caller.wants(id));
         if closes_both_sides {
@@ -249,7 +249,7 @@ async fn a_connection_without_a_place_is_refused() {
     );
     drop(idle);
     let served = async { while !exchange(address, &health).await.starts_with("HTTP/1.1 200 ") {} };
-    timeout(WITHIN, served).await.expect("the place is free again");
+    timeout(TEST_TIMEOUT, served).await.expect("the slot is free again");
 }
 
 /// A frame of HTTP/2.
@@ -277,10 +277,13 @@ async fn http_2_with_prior_knowledge() {
         frame(0, 1, 3, CLAIM.as_bytes()),
     ];
     stream.write_all(&sent.concat()).await.unwrap();
-    timeout(WITHIN, fake.holds.notified()).await.unwrap();
+    timeout(TEST_TIMEOUT, fake.holds.notified()).await.unwrap();
     let mut answer = Vec::new();
     while !answer.ends_with(b"ok\n") {
-        assert!(timeout(WITHIN, stream.read_buf(&mut answer)).await.unwrap().unwrap() > 0, "{answer:?}");
+        assert!(
+            timeout(TEST_TIMEOUT, stream.read_buf(&mut answer)).await.unwrap().unwrap() > 0,
+            "{answer:?}"
+        );
     }
     // Reset, with the code for "cancelled".
     stream.write_all(&frame(3, 0, 3, &[0, 0, 0, 8])).await.unwrap();
@@ -292,11 +295,11 @@ async fn a_stop_answers_what_runs_and_takes_no_more() {
     let fake = Arc::new(Fake::default());
     let (port, address) = start(Some(Arc::clone(&fake))).await;
     let asked = tokio::spawn(async move { exchange(address, &request("POST /v1/claim", JSON, CLAIM)).await });
-    timeout(WITHIN, fake.holds.notified()).await.unwrap();
+    timeout(TEST_TIMEOUT, fake.holds.notified()).await.unwrap();
     port.drain();
     let (id, caller) = fake.held.lock().pop().unwrap();
     caller.deliver(vec![(id, Answer { reply: Reply::Fenced, witness: None })]);
     assert!(asked.await.unwrap().starts_with("HTTP/1.1 409 "));
-    timeout(WITHIN, port.close(WITHIN)).await.expect("it ends");
+    timeout(TEST_TIMEOUT, port.close(TEST_TIMEOUT)).await.expect("it ends");
     assert!(TcpStream::connect(address).await.is_err());
 }

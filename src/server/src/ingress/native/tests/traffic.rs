@@ -74,10 +74,10 @@ async fn a_new_table_is_told_unasked() {
     peer.send(Ping { nonce: 1 }).await;
     assert!(matches!(peer.receive().await, Some(ToClient::Pong(_))));
     rig.fake.tables.send_replace(2);
-    let told = peer.receive().await;
+    let received = peer.receive().await;
     assert!(
-        matches!(&told, Some(ToClient::Table(table)) if table.id == 0 && table.table.version == 2),
-        "{told:?}"
+        matches!(&received, Some(ToClient::Table(table)) if table.id == 0 && table.table.version == 2),
+        "{received:?}"
     );
 }
 
