@@ -10,7 +10,7 @@ pub const TOLERANCE_PERCENT: u64 = 5;
 
 const HEADING: &str = "\
 # Instructions and allocations of one run of each case of the micro benchmarks: see benches/src/counts.
-# Written by `target/checks/instruction-counts --write`; docs/operating/performance.md tells when.
+# Written by `target/checks/instruction-counts --write`; docs/internals/contributing.md says when.
 ";
 
 /// Each case and what it takes.

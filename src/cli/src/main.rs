@@ -3,7 +3,7 @@
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
-/// Faster than the system allocator; measurements are in docs/internals/decisions/0008-fast-path.md.
+/// Faster than the system allocator for the many small buffers of a node.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use worker::{die, run_worker, worker_job};
 
-const LEASE: Duration = Duration::from_secs(1);
+const LEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The service's answer to its caller.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ async fn pay(
         })
     };
     let value = Money::new(amount, *b"EUR")?;
-    Ok(client.execute(payment(order)?, print).lease(LEASE).value(value).run(work).await?)
+    Ok(client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).value(value).run(work).await?)
 }
 
 /// A worker that claims the payment and dies, before or after its mark.
@@ -94,7 +94,7 @@ async fn doomed_worker(job: &str) -> Result<()> {
         #[expect(unreachable_code, reason = "tells the compiler what the work would have given")]
         Ok::<Ending<Receipt>, HoldError>(Ending::TryAgain(String::new()))
     };
-    client.execute(payment(order)?, print).lease(LEASE).run(work).await?;
+    client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).run(work).await?;
     bail!("the worker was to die")
 }
 

@@ -109,9 +109,9 @@ pub const HEALTH_ASK: u8 = 96;
 /// Peers: the node's health.
 pub const HEALTH: u8 = 97;
 /// Peers: the boot records known to the node, and a request for those known to the peer.
-pub const LIVES_ASK: u8 = 98;
+pub const BOOT_REPORT_ASK: u8 = 98;
 /// Peers: the boot records known to the peer.
-pub const LIVES_REPLY: u8 = 99;
+pub const BOOT_REPORT_REPLY: u8 = 99;
 /// Peers: asks a node of a cluster being formed which nodes it has met.
 pub const MEET_ASK: u8 = 100;
 /// Peers: the nodes that it has met, or the roster that was agreed on.

@@ -34,7 +34,7 @@ pub const SOFTWARE_BYTES: usize = 64;
 /// Nodes of a cluster.
 pub const NODES: usize = 256;
 /// The number of its own boot records that a node reports.
-pub const LIVES: usize = 32;
+pub const BOOT_RECORDS: usize = 32;
 /// Replicas of one shard, learners included.
 pub const REPLICAS: usize = 16;
 /// Raft groups: every data shard and the meta group.

@@ -34,7 +34,7 @@ impl Told {
     /// The newest life of another node that it has heard of.
     #[must_use]
     pub fn of(&self, node: u64) -> Option<BootRecord> {
-        self.boot_records.known.iter().find(|known| known.node == node).map(|known| known.life)
+        self.boot_records.known.iter().find(|known| known.node == node).map(|known| known.boot_record)
     }
 }
 

@@ -63,7 +63,7 @@ struct Turn {
 
 /// A replica from when it ran to when it did not any more, if that came.
 #[derive(Clone, Copy, Debug)]
-struct Life {
+struct ReplicaRun {
     node: usize,
     shard: u32,
     from_us: i64,
@@ -91,10 +91,10 @@ pub fn jumps(fleet: &Fleet, said: &[Operation], began: SystemTime) -> Result<(Ve
     }
     // One by nothing is none, and a shard that never had an entry begins anywhere.
     jumps.retain(|(_, jump)| (1..=LONGEST_MS).contains(&jump.by_ms));
-    let (boot_records, applied) = (boot_records(turns), said.iter().filter_map(applied).collect::<Vec<_>>());
+    let (replica_runs, applied) = (replica_runs(turns), said.iter().filter_map(applied).collect::<Vec<_>>());
     let (mut windows, mut wrong) = (Vec::new(), Vec::new());
     for (node, jump) in jumps {
-        let ran_on = ran_on(&jump, &applied, &boot_records);
+        let ran_on = ran_on(&jump, &applied, &replica_runs);
         if ran_on.len() > fleet.len() / 2 {
             let who: Vec<String> = ran_on.into_iter().map(name).collect();
             wrong.push(format!("{}: {jump:?} although {} had run on", name(node), who.join(", ")));
@@ -110,34 +110,34 @@ pub fn jumps(fleet: &Fleet, said: &[Operation], began: SystemTime) -> Result<(Ve
 }
 
 /// The nodes whose replica has certainly run since the last entry before a jump.
-fn ran_on(jump: &Jump, applied: &[Applied], boot_records: &[Life]) -> BTreeSet<usize> {
+fn ran_on(jump: &Jump, applied: &[Applied], replica_runs: &[ReplicaRun]) -> BTreeSet<usize> {
     let before = |call: &&Applied| call.shard == jump.shard && call.index <= jump.index;
     let Some(not_earlier) = applied.iter().filter(before).map(|call| call.sent_us).max() else {
         return BTreeSet::new();
     };
-    let has_run = |life: &&Life| {
-        life.shard == jump.shard
-            && life.from_us < not_earlier - SLACK_US
-            && life.to_us.is_none_or(|to_us| to_us > jump.at_us + SLACK_US)
+    let has_run = |replica_run: &&ReplicaRun| {
+        replica_run.shard == jump.shard
+            && replica_run.from_us < not_earlier - SLACK_US
+            && replica_run.to_us.is_none_or(|to_us| to_us > jump.at_us + SLACK_US)
     };
-    boot_records.iter().filter(has_run).map(|life| life.node).collect()
+    replica_runs.iter().filter(has_run).map(|replica_run| replica_run.node).collect()
 }
 
-fn boot_records(mut turns: Vec<Turn>) -> Vec<Life> {
+fn replica_runs(mut turns: Vec<Turn>) -> Vec<ReplicaRun> {
     turns.sort_by_key(|turn| turn.at_us);
-    let mut boot_records: Vec<Life> = Vec::new();
+    let mut replica_runs: Vec<ReplicaRun> = Vec::new();
     for turn in turns {
-        let ends = |life: &&mut Life| {
-            life.to_us.is_none()
-                && life.node == turn.node
-                && turn.shard.is_none_or(|shard| shard == life.shard)
+        let ends = |replica_run: &&mut ReplicaRun| {
+            replica_run.to_us.is_none()
+                && replica_run.node == turn.node
+                && turn.shard.is_none_or(|shard| shard == replica_run.shard)
         };
-        boot_records.iter_mut().filter(ends).for_each(|life| life.to_us = Some(turn.at_us));
+        replica_runs.iter_mut().filter(ends).for_each(|replica_run| replica_run.to_us = Some(turn.at_us));
         if let (Some(shard), true) = (turn.shard, turn.runs) {
-            boot_records.push(Life { node: turn.node, shard, from_us: turn.at_us, to_us: None });
+            replica_runs.push(ReplicaRun { node: turn.node, shard, from_us: turn.at_us, to_us: None });
         }
     }
-    boot_records
+    replica_runs
 }
 
 fn applied(operation: &Operation) -> Option<Applied> {
@@ -208,21 +208,21 @@ mod tests {
     const JUMP: Jump = Jump { at_us: 100 * SECOND, shard: 3, by_ms: 4507, index: 50 };
 
     /// Three replicas, each of which runs since then.
-    fn since_then(from: [i64; 3]) -> Vec<Life> {
+    fn since_then(from: [i64; 3]) -> Vec<ReplicaRun> {
         let started = |(node, from): (usize, i64)| {
             let begins = Turn { at_us: from * SECOND - 1, node, shard: None, runs: false };
             [begins, Turn { at_us: from * SECOND, node, shard: Some(3), runs: true }]
         };
         let first = (0..3).map(|node| Turn { at_us: 0, node, shard: Some(3), runs: true });
-        boot_records(first.chain(from.into_iter().enumerate().flat_map(started)).collect())
+        replica_runs(first.chain(from.into_iter().enumerate().flat_map(started)).collect())
     }
 
     fn sent(at: i64, index: u64) -> Applied {
         Applied { shard: 3, index, sent_us: at * SECOND }
     }
 
-    fn who(applied: &[Applied], boot_records: &[Life]) -> Vec<usize> {
-        ran_on(&JUMP, applied, boot_records).into_iter().collect()
+    fn who(applied: &[Applied], replica_runs: &[ReplicaRun]) -> Vec<usize> {
+        ran_on(&JUMP, applied, replica_runs).into_iter().collect()
     }
 
     #[test]
@@ -252,7 +252,7 @@ mod tests {
         turns.push(Turn { at_us: 96 * SECOND, node: 1, shard: None, runs: false });
         // Of another shard.
         turns.push(Turn { at_us: 97 * SECOND, node: 2, shard: Some(1), runs: false });
-        assert_eq!(who(&[sent(90, 50)], &boot_records(turns)), [2]);
+        assert_eq!(who(&[sent(90, 50)], &replica_runs(turns)), [2]);
     }
 
     #[test]

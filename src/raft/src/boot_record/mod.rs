@@ -219,7 +219,7 @@ impl BootRecords {
                 return Standing::Taken;
             }
             let me = (self.me.as_u64(), now.now().id);
-            *is_witnessed |= report.known.iter().any(|known| (known.node, known.life.id) == me);
+            *is_witnessed |= report.known.iter().any(|known| (known.node, known.boot_record.id) == me);
             now.merge(self.me, from, report, nodes)
         };
         if own_lacks.is_some() {

@@ -12,7 +12,7 @@
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::{Decode, Encode};
-use hapax_wire::limits::{LIVES, NODES};
+use hapax_wire::limits::{BOOT_RECORDS, NODES};
 use hapax_wire::peer::{BootRecord, BootReport, KnownBootRecord};
 use std::collections::BTreeMap;
 
@@ -88,7 +88,7 @@ impl Record {
         self.is_lost = is_lost || (self.is_lost && self.peers.is_empty());
         let start = if self.is_lost { 0 } else { last.start + 1 };
         self.own.insert(0, BootRecord { start, id, written: last.written });
-        self.own.truncate(LIVES);
+        self.own.truncate(BOOT_RECORDS);
     }
 
     /// The current boot record.
@@ -136,7 +136,8 @@ impl Record {
     #[must_use]
     pub fn report(&self, durable: &Self, addresses: &Addresses) -> BootReport {
         let known = self.peers.iter();
-        let known = known.filter_map(|(node, peer)| Some(KnownBootRecord { node: *node, life: peer.boot? }));
+        let known =
+            known.filter_map(|(node, peer)| Some(KnownBootRecord { node: *node, boot_record: peer.boot? }));
         BootReport {
             own: durable.own.clone(),
             known: known.collect(),
@@ -147,13 +148,14 @@ impl Record {
 
     /// Merges a peer's report. Nothing is kept about nodes that are not among `nodes`.
     pub fn merge(&mut self, me: NodeId, from: NodeId, report: &BootReport, nodes: &[NodeId]) -> Findings {
-        let of_me = report.known.iter().find(|known| known.node == me.as_u64()).map(|known| known.life);
+        let of_me =
+            report.known.iter().find(|known| known.node == me.as_u64()).map(|known| known.boot_record);
         let own_lacks = of_me.filter(|seen| !self.finds_itself(seen));
         // What has refused this node counts until the others agree on something else.
         if let Some(seen) = of_me.filter(|_| own_lacks.is_some() || self.boot_record_of(me).is_some()) {
             self.note(me, seen);
         }
-        let known = report.known.iter().map(|known| (NodeId::from_u64(known.node), known.life));
+        let known = report.known.iter().map(|known| (NodeId::from_u64(known.node), known.boot_record));
         // These may include what was reported to the peer itself and its directory lacks.
         for (node, boot) in known.filter(|(node, _)| *node != me && nodes.contains(node)) {
             self.note(node, boot);

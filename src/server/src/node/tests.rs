@@ -255,8 +255,8 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
         if is_first {
             // A peer reports a later start of this node.
             let context = running.node().context();
-            let life = BootRecord { start: 9, ..BootRecord::default() };
-            let known = vec![KnownBootRecord { node: context.config.node.as_u64(), life }];
+            let boot_record = BootRecord { start: 9, ..BootRecord::default() };
+            let known = vec![KnownBootRecord { node: context.config.node.as_u64(), boot_record }];
             context
                 .boot_records
                 .receive(NodeId::from_u64(7 << 20), &BootReport { known, ..BootReport::default() })

@@ -498,7 +498,7 @@ fn what_waits_for_the_engine_is_bounded_over_all_shards() {
     let shard = |shard| store.shard(GroupId { shard, replica: 1 }).expect("opens");
     let (busy, idle) = ((0..8).map(shard).collect::<Vec<_>>(), shard(8));
     let mut rounds = 0;
-    while !busy.iter().any(|shard| shard.is_glutted()) {
+    while !busy.iter().any(|shard| shard.is_backlogged()) {
         busy.iter().for_each(|shard| shard.apply([(address(rounds), to(None))], AppliedMeta::default()));
         rounds += 1;
         assert!(rounds < 10_000, "it is never noticed");

@@ -6,7 +6,7 @@
 
 use super::body::body;
 use crate::codec::fields;
-use crate::limits::{ADDR_BYTES, LIVES, NODES};
+use crate::limits::{ADDR_BYTES, BOOT_RECORDS, NODES};
 
 /// The record of one start of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -26,9 +26,9 @@ pub struct KnownBootRecord {
     /// The node.
     pub node: u64,
     /// Its boot record.
-    pub life: BootRecord,
+    pub boot_record: BootRecord,
 }
-fields!(KnownBootRecord { node, life });
+fields!(KnownBootRecord { node, boot_record });
 
 /// The boot records that a node knows of, and its current addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct BootReport {
     /// Its address for clients, from its own configuration.
     pub client_addr: String,
 }
-fields!(BootReport { own: LIVES, known: NODES, peer_addr: ADDR_BYTES, client_addr: ADDR_BYTES });
+fields!(BootReport { own: BOOT_RECORDS, known: NODES, peer_addr: ADDR_BYTES, client_addr: ADDR_BYTES });
 
 /// Reports the boot records known to the requesting node, and requests those known to the peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub struct BootReportAsk {
     pub boot_records: BootReport,
 }
 fields!(BootReportAsk { boot_records });
-body!(BootReportAsk, LIVES_ASK);
+body!(BootReportAsk, BOOT_REPORT_ASK);
 
 /// The reply to a [`BootReportAsk`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,4 +60,4 @@ pub struct BootReportReply {
     pub boot_records: BootReport,
 }
 fields!(BootReportReply { boot_records });
-body!(BootReportReply, LIVES_REPLY);
+body!(BootReportReply, BOOT_REPORT_REPLY);

@@ -226,7 +226,10 @@ fn boot_records() -> BootReport {
             BootRecord { start: 4, id: 0x1122_3344_5566_7788, written: 900 },
             BootRecord { start: 3, id: 7, written: 80 },
         ],
-        known: vec![KnownBootRecord { node: 2 << 16, life: BootRecord { start: 1, id: 9, written: 70 } }],
+        known: vec![KnownBootRecord {
+            node: 2 << 16,
+            boot_record: BootRecord { start: 1, id: 9, written: 70 },
+        }],
         peer_addr: "10.0.0.1:7411".into(),
         client_addr: "10.0.0.1:7401".into(),
     }

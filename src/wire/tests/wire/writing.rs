@@ -6,8 +6,8 @@ use bytes::BytesMut;
 use hapax_core::{Ask, Blob, LogTime, Outcome, OutcomeClass, Request, request::CompleteAsk};
 use hapax_wire::client::{Call, Calls, CallsFrame, Push, ReplicaRef, ShardEntry, ShardTable, Table};
 use hapax_wire::limits::{
-    APPEND_BYTES, CALL_HEAD_BYTES, CALLS, CHUNK_BYTES, CLIENT_FRAME_BYTES, ENTRIES, GROUPS, HEADER_BYTES,
-    LIVES, NODES, PEER_FRAME_BYTES, REPLICAS,
+    APPEND_BYTES, BOOT_RECORDS, CALL_HEAD_BYTES, CALLS, CHUNK_BYTES, CLIENT_FRAME_BYTES, ENTRIES, GROUPS,
+    HEADER_BYTES, NODES, PEER_FRAME_BYTES, REPLICAS,
 };
 use hapax_wire::peer::{
     self, Append, AppendOutcome, Ballot, Beat, BeatReplies, BeatReply, Beats, BootRecord, BootReport,
@@ -277,10 +277,10 @@ fn the_widest_bodies_of_all_groups_fit_a_peer_frame() {
     };
     let asked = FollowsOf { shard: u32::MAX, to: u64::MAX, term: u64::MAX, leader: u64::MAX };
     let follower = Follower { shard: u32::MAX, to: u64::MAX, follows: true };
-    let life = BootRecord { start: u64::MAX, id: u64::MAX, written: u64::MAX };
+    let boot_record = BootRecord { start: u64::MAX, id: u64::MAX, written: u64::MAX };
     let boot_records = BootReport {
-        own: vec![life; LIVES],
-        known: vec![KnownBootRecord { node: u64::MAX, life }; NODES],
+        own: vec![boot_record; BOOT_RECORDS],
+        known: vec![KnownBootRecord { node: u64::MAX, boot_record }; NODES],
         peer_addr: "h".repeat(260),
         client_addr: "h".repeat(260),
     };

@@ -53,7 +53,7 @@ impl StateMachine {
 
     /// Delays apply while the changes that the engine has not written yet take too much memory.
     async fn wait_for_engine(&self) -> io::Result<()> {
-        while self.shard.records.is_glutted() {
+        while self.shard.records.is_backlogged() {
             if self.shard.applied.lock().is_retired {
                 return Err(io::Error::other("the replica has stopped"));
             }

@@ -282,7 +282,7 @@ impl ShardRecords {
     /// Whether the engine lags so far behind that apply should wait for it, because memory would run out: on a
     /// follower, whose leader does not know its disk, or while a long log is replayed.
     #[must_use]
-    pub fn is_glutted(&self) -> bool {
+    pub fn is_backlogged(&self) -> bool {
         self.lags_by_halves(4)
     }
 
