@@ -1,6 +1,6 @@
-//! Docs say what is there: links lead somewhere, named tests exist, decisions are numbered.
+//! Docs say what is there: links lead somewhere; named paths, tests, messages and metrics exist; decisions are numbered.
 
-use crate::source::{files, rust};
+use crate::source::{Source, files, rust};
 use crate::{all_keep, root};
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,25 +10,144 @@ fn quoted(text: &str) -> impl Iterator<Item = &str> {
     text.split('`').skip(1).step_by(2)
 }
 
+/// The manual, and the pages outside of it.
+fn pages() -> Vec<Source> {
+    let mut pages = files(&["docs", "deploy", "tests", "src"], ".md");
+    pages.retain(|page| !page.path.contains("/node_modules/"));
+    for name in ["README.md", "CHANGELOG.md", "SECURITY.md"] {
+        pages.push(Source { path: name.to_owned(), text: read(name) });
+    }
+    pages
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// A page without its blocks of code.
+fn prose(text: &str) -> String {
+    text.split("```").step_by(2).collect()
+}
+
+/// The anchors that the headings of a page get.
+fn anchors(text: &str) -> Vec<String> {
+    let anchor = |heading: &str| {
+        let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        words.chars().filter(|c| c.is_alphanumeric() || ['-', '_'].contains(c)).collect()
+    };
+    prose(text).lines().filter(|line| line.starts_with('#')).map(anchor).collect()
+}
+
 #[test]
 fn links_lead_somewhere() {
     let mut breaches = Vec::new();
-    let mut pages = files(&["docs", "deploy", "tests"], ".md");
-    for name in ["README.md", "CHANGELOG.md"] {
-        let text = fs::read_to_string(root().join(name)).unwrap();
-        pages.push(crate::source::Source { path: name.to_owned(), text });
-    }
-    for page in &pages {
-        for link in page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let file = link.split('#').next().unwrap_or_default();
-            let is_foreign = file.is_empty() || file.contains("://") || file.contains(' ');
-            let path = root().join(&page.path).parent().unwrap().join(file);
-            if !is_foreign && !path.exists() {
+    for page in pages() {
+        for link in prose(&page.text).split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let own = root().join(&page.path);
+            let path = if file.is_empty() { own } else { own.with_file_name(file) };
+            let has_anchor =
+                || fs::read_to_string(&path).is_ok_and(|text| anchors(&text).iter().any(|it| it == anchor));
+            if !(file.contains("://") || path.exists() && (anchor.is_empty() || has_anchor())) {
                 breaches.push(format!("{}: {link}", page.path));
             }
         }
     }
-    all_keep("links in the docs lead somewhere", &breaches);
+    all_keep("links in the docs lead to a page and a heading", &breaches);
+}
+
+#[test]
+fn every_page_is_in_the_index() {
+    let is_listed = |page: &Source| {
+        let lists = |(index, _): (usize, &str)| {
+            let (folder, name) = page.path.split_at(index + 1);
+            let text = fs::read_to_string(root().join(folder).join("README.md")).unwrap_or_default();
+            text.contains(&format!("]({name})"))
+        };
+        page.path == "docs/README.md" || page.path.match_indices('/').any(lists)
+    };
+    let unlisted = files(&["docs"], ".md").into_iter().filter(|page| !is_listed(page)).map(|page| page.path);
+    all_keep("docs/README.md lists every page, or the index of its folder", &unlisted.collect::<Vec<_>>());
+}
+
+#[test]
+fn paths_that_the_docs_name_exist() {
+    let is_path = |word: &&str| {
+        ["src/", "tests/", "benches/", "deploy/", "docs/", ".ci/"].iter().any(|top| word.starts_with(top))
+            && word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c))
+    };
+    let mut breaches = Vec::new();
+    for page in pages() {
+        let text = prose(&page.text);
+        let missing = quoted(&text).filter(is_path).filter(|path| !root().join(path).exists());
+        breaches.extend(missing.map(|path| format!("{}: {path}", page.path)));
+    }
+    all_keep("every path that a page names exists", &breaches);
+}
+
+#[test]
+fn pages_that_errors_help_and_alerts_name_exist() {
+    let endings = [".rs", ".yml", ".toml", ".txt", ".service", ".py"];
+    let mut sources: Vec<Source> =
+        endings.iter().flat_map(|it| files(&["src", "tests", "benches", "deploy"], it)).collect();
+    // The files of earlier releases stay as they were.
+    sources.retain(|source| {
+        !source.path.starts_with("tests/compat/") && !source.path.contains("/node_modules/")
+    });
+    sources.push(Source { path: ".ci/run".to_owned(), text: read(".ci/run") });
+    let mut breaches = Vec::new();
+    for source in &sources {
+        for rest in source.text.split("docs/").skip(1) {
+            let page =
+                rest.split(|c: char| !c.is_ascii_alphanumeric() && !"/._-".contains(c)).next().unwrap();
+            let page = page.trim_end_matches('.');
+            if page.ends_with(".md") && !root().join("docs").join(page).exists() {
+                breaches.push(format!("{}: docs/{page}", source.path));
+            }
+        }
+    }
+    all_keep("every page that the code and the alerts name exists", &breaches);
+}
+
+#[test]
+fn every_alert_has_a_runbook_that_names_it() {
+    let alerts = read("deploy/prometheus/alerts.yml");
+    let mut breaches = Vec::new();
+    for rule in alerts.split("- alert: ").skip(1) {
+        let name = rule.lines().next().unwrap();
+        let page = rule.lines().find_map(|line| line.trim().strip_prefix("runbook: ")).unwrap_or_default();
+        let text = fs::read_to_string(root().join(page.trim_matches('"'))).unwrap_or_default();
+        if !text.contains(&format!("`{name}`")) {
+            breaches.push(format!("{name}: {page}"));
+        }
+    }
+    assert!(alerts.matches("- alert: ").count() > 20);
+    all_keep("every alert links to a runbook, which names it", &breaches);
+}
+
+#[test]
+fn messages_that_operators_look_for_are_those_of_the_product() {
+    let one_line = |text: &str| text.replace("\\\n", "").split_whitespace().collect::<Vec<_>>().join(" ");
+    let product: String = rust().iter().filter(|it| it.is_product()).map(|it| one_line(&it.text)).collect();
+    let (mut breaches, mut checked) = (Vec::new(), 0);
+    for page in files(&["docs/runbooks", "docs/operating"], ".md") {
+        let text = one_line(&prose(&page.text));
+        // Quotation marks within code are those of a value.
+        let text: String = text
+            .split('`')
+            .enumerate()
+            .map(|(n, it)| if n % 2 == 1 { format!("`{}`", it.replace('"', "")) } else { it.to_owned() })
+            .collect();
+        for part in text.split('"').skip(1).step_by(2).flat_map(|message| message.split('…')).map(str::trim)
+        {
+            checked += 1;
+            if !product.contains(part) {
+                breaches.push(format!("{}: {part}", page.path));
+            }
+        }
+    }
+    assert!(checked > 30, "only {checked} messages were found");
+    all_keep("a message in double quotes is in the product", &breaches);
 }
 
 #[test]
@@ -113,67 +232,33 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
     assert!(text.lines().any(|line| line.starts_with("cargo run --profile quick -- dev")));
 }
 
+/// The names of metrics in a text.
+fn metrics(text: &str) -> BTreeSet<&str> {
+    let crates = ["core", "wire", "tls", "store", "host", "raft", "server", "cli", "client"];
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let is_name = |rest: &str| !rest.is_empty() && !rest.ends_with('_') && !crates.contains(&rest);
+    words.filter(|word| word.strip_prefix("hapax_").is_some_and(is_name)).collect()
+}
+
 #[test]
-fn operations_names_every_metric_that_there_is_and_no_other() {
-    const FOLDERS: [&str; 3] = ["src/server/src/telemetry", "src/server/src/security", "src/server/src/node"];
-    let text = fs::read_to_string(root().join("docs/operating/deploy.md")).unwrap();
-    let mut made = BTreeSet::new();
-    for source in files(&FOLDERS, ".rs").iter().filter(|source| source.is_product()) {
-        made.extend(
-            source.text.split('"').skip(1).step_by(2).filter(|word| is_metric(word)).map(str::to_owned),
-        );
+fn the_reference_has_every_metric_of_the_source_and_of_the_manual() {
+    let reference = read("docs/reference/metrics.md");
+    let known = metrics(&reference);
+    assert!(known.len() > 50, "the metrics were not found: {known:?}");
+    let mut sources = files(&["src/server/src"], ".rs");
+    sources.retain(Source::is_product);
+    for source in &mut sources {
+        source.text = source.code().into_iter().map(|(_, line)| line).collect::<Vec<_>>().join("\n");
     }
-    assert!(made.len() > 30, "the metrics were not found: {made:?}");
-    let mut named = BTreeSet::new();
-    for word in text.split(|c: char| !c.is_ascii_lowercase() && !c.is_ascii_digit() && c != '_') {
-        if is_metric(word) {
-            named.insert(word.to_owned());
-        }
+    let mut breaches = Vec::new();
+    for source in sources.into_iter().chain(files(&["docs"], ".md")) {
+        let is_known = |name: &&str| {
+            ["", "_bucket", "_sum", "_count"]
+                .iter()
+                .any(|end| name.strip_suffix(end).is_some_and(|it| known.contains(it)))
+        };
+        let unknown = metrics(&source.text).into_iter().filter(|name| !is_known(name));
+        breaches.extend(unknown.map(|name| format!("{}: {name}", source.path)));
     }
-    let mut breaches: Vec<String> = made.difference(&named).map(|name| format!("not told: {name}")).collect();
-    breaches.extend(named.difference(&made).map(|name| format!("not made: {name}")));
-    all_keep("operations.md names every metric, and no other", &breaches);
-}
-
-fn is_metric(word: &str) -> bool {
-    word.strip_prefix("hapax_").is_some_and(|rest| rest.contains('_') || rest == "up" || rest == "records")
-}
-
-#[test]
-fn operations_names_every_field_of_the_configuration() {
-    let text = fs::read_to_string(root().join("docs/operating/deploy.md")).unwrap();
-    let schema = fs::read_to_string(root().join("src/server/src/config/schema.rs")).unwrap();
-    let fields = schema.lines().filter_map(|line| line.strip_prefix("    pub ")?.split(':').next());
-    let fields: Vec<&str> = fields.filter(|field| !field.contains(' ')).collect();
-    assert!(fields.len() > 30, "the fields were not found: {fields:?}");
-    let unsaid = fields.into_iter().filter(|field| !text.contains(field)).map(str::to_owned);
-    all_keep("operations.md names every field of the configuration", &unsaid.collect::<Vec<_>>());
-}
-
-#[test]
-fn gateway_names_its_fields_and_metrics() {
-    let text = fs::read_to_string(root().join("docs/guides/gateway.md")).unwrap();
-    let read = |file: &str| fs::read_to_string(root().join("src/server/src/gateway").join(file)).unwrap();
-    let (schema, metrics) = (read("config.rs"), read("metrics.rs"));
-    // `match` is a keyword, and `routes` is written `[[route]]`.
-    let fields = schema.lines().filter_map(|line| line.strip_prefix("    pub ")?.split(':').next());
-    let fields = fields.filter(|field| !field.contains(['(', ' ']) && !["target", "routes"].contains(field));
-    let metrics = metrics.split('"').filter(|word| word.starts_with("hapax_"));
-    let said: Vec<&str> = fields.chain(metrics).collect();
-    assert!(said.len() > 20, "they were not found: {said:?}");
-    let unsaid = said.into_iter().filter(|word| !text.contains(word)).map(str::to_owned);
-    all_keep("gateway.md names every field and metric of the gateway", &unsaid.collect::<Vec<_>>());
-}
-
-#[test]
-fn policies_names_every_field_of_a_policy() {
-    let text = fs::read_to_string(root().join("docs/guides/policies.md")).unwrap();
-    let source = fs::read_to_string(root().join("src/core/src/policy.rs")).unwrap();
-    let policy =
-        source.split("pub struct Policy {").nth(1).and_then(|rest| rest.split("\n}").next()).unwrap();
-    let fields = policy.lines().filter_map(|line| line.strip_prefix("    pub ")?.split(':').next());
-    let fields: Vec<&str> = fields.collect();
-    assert!(fields.len() > 15, "the fields were not found: {fields:?}");
-    let unsaid = fields.into_iter().filter(|field| !text.contains(&format!("`{field}`"))).map(str::to_owned);
-    all_keep("policies.md names every field of a policy", &unsaid.collect::<Vec<_>>());
+    all_keep("reference/metrics.md has every metric that the server or a page names", &breaches);
 }

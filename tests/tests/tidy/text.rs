@@ -88,3 +88,18 @@ fn every_module_begins_with_its_contract() {
     let breaches: Vec<String> = sources.iter().filter(unsaid).map(|source| source.path.clone()).collect();
     all_keep("every module of the product begins with its contract", &breaches);
 }
+
+#[test]
+fn a_duration_says_what_it_bounds() {
+    let endings = ["_TIMEOUT", "_INTERVAL", "_BACKOFF", "_MAX", "_MIN"];
+    let mut breaches = Vec::new();
+    for source in rust().iter().filter(|source| source.is_product()) {
+        for (number, line) in source.code() {
+            let name = line.split_once("const ").and_then(|(_, rest)| rest.split_once(": Duration ="));
+            if let Some((name, _)) = name.filter(|(name, _)| !endings.iter().any(|end| name.ends_with(end))) {
+                breaches.push(format!("{}:{number}: {name}", source.path));
+            }
+        }
+    }
+    all_keep("a duration's name ends in _TIMEOUT, _INTERVAL, _BACKOFF, _MAX or _MIN", &breaches);
+}
