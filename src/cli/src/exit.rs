@@ -10,37 +10,37 @@ use std::process::ExitCode;
 /// The result of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Granted, or done.
+    /// The claim is granted, or the command did what it was asked to.
     Ok,
-    /// It failed, or the reply is none of those below.
+    /// An error, or a reply that has no status of its own (`not_in_doubt`, `changed`).
     Error,
-    /// The command line is invalid.
+    /// The command line or the configuration is invalid.
     Usage,
-    /// It ran before; this is its result.
+    /// `replayed`: the operation ran before, and this is its result.
     Replayed,
-    /// Another caller is running it.
+    /// `in_flight`: another caller is running the operation.
     InFlight,
-    /// It may have happened.
+    /// `in_doubt`: the operation may have had its effect, and does not run again until the claim is resolved.
     InDoubt,
-    /// The key was used for a different request.
+    /// `mismatch`: the key was used for a different request.
     Mismatch,
-    /// It ran before; its result has expired.
+    /// `spent`: the operation ran before, and its result has expired.
     Spent,
-    /// The token is fenced.
+    /// `fenced`: the token no longer holds the key.
     Fenced,
-    /// A different outcome is stored.
+    /// `conflict`: a different outcome is stored.
     Conflict,
-    /// This call's own claim has ended.
+    /// `ended`: the claim that this nonce was granted has ended.
     Ended,
-    /// First sent longer ago than keys are remembered.
+    /// `too_old`: the request was first sent longer ago than keys are remembered; it may or may not have run.
     TooOld,
     /// `hapax run` lost its lease, and stopped the command.
     LeaseLost,
     /// `hapax run` itself failed, and the key is not in doubt.
     RunFailed,
-    /// The command was found, but could not be started.
+    /// `hapax run` found the command, but could not start it.
     NotExecutable,
-    /// The command was not found.
+    /// `hapax run` did not find the command.
     NotFound,
     /// The exit status of a command that was run or replayed.
     Command(u8),

@@ -23,4 +23,4 @@ mod render;
 mod session;
 mod survey;
 
-pub use commands::{recover_all, run, run_in};
+pub use commands::{definition, recover_all, run, run_in};

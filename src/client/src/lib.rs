@@ -131,3 +131,14 @@ pub fn omitted(result: &[u8]) -> Payload {
 pub fn address(tenant: &str, operation: &str, key: impl Into<Vec<u8>>) -> Result<Address, Invalid> {
     Ok(Address::new(&Tenant::new(tenant)?, &Operation::new(operation)?, &Key::new(key)?))
 }
+
+/// The examples of the guides are compiled, and run if they need no cluster.
+#[cfg(all(doctest, feature = "testing", feature = "tower"))]
+mod guides {
+    #[doc = include_str!("../../../docs/guides/rust.md")]
+    struct Rust;
+    #[doc = include_str!("../../../docs/guides/layer.md")]
+    struct Layer;
+    #[doc = include_str!("../../../docs/guides/testing.md")]
+    struct Testing;
+}

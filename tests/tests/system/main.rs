@@ -29,6 +29,7 @@ mod old_directory;
 mod one_node_killed;
 mod operating;
 mod power_cut;
+mod reference;
 mod restarting;
 mod running;
 mod scripted_node;

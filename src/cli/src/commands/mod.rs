@@ -101,6 +101,12 @@ enum Command {
     Audit(audit::AuditArgs),
 }
 
+/// The commands and their arguments, from which the reference page is made.
+#[must_use]
+pub fn definition() -> clap::Command {
+    <Cli as clap::CommandFactory>::command()
+}
+
 /// Parses the command line, runs the command, and returns its exit status.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     run_in(arguments, World::real)

@@ -1,0 +1,154 @@
+//! `config.md`: keys and meanings from the schemas, defaults from what the product makes of the shortest valid file.
+
+use super::declarations::{Member, members};
+use super::{assert_page, read, table};
+use hapax_server::config::{Config, Layers, load_text};
+use hapax_server::gateway;
+use toml::Value;
+
+const SCHEMAS: [&str; 3] =
+    ["src/server/src/config/schema.rs", "src/server/src/gateway/config.rs", "src/core/src/policy.rs"];
+
+const SHORTEST_NODE: &str = r#"
+[node]
+name = "a"
+data_dir = "data"
+[cluster]
+id = "0123456789abcdef0123456789abcdef"
+nodes = [{ name = "a", peer = "127.0.0.1:7411", client = "127.0.0.1:7401" }]
+"#;
+
+const SHORTEST_GATEWAY: &str = r#"
+backend = "http://127.0.0.1:3000"
+caller = "one"
+route = [{ match = "POST /charges" }]
+"#;
+
+/// Keys whose default depends on other keys or on the command line; their meaning says how.
+const DERIVED: [&str; 3] = ["cluster.shards", "cluster", "tenant"];
+
+const INTRODUCTION: &str = "# Configuration
+
+Every key of a [node](#node), of the [policies](#policies) and of a [gateway](#gateway). An unknown key is an error. A key that ends
+in `_ms` also takes a duration such as `\"30s\"`, and a size in bytes also takes one such as `\"1GiB\"`.
+
+`hapax server --dump-config` prints the values in effect. [Deploying](../operating/deploy.md) explains how the file, the environment and
+flags combine.
+";
+
+/// A table of a file: the values that the shortest file gives, and those that the product makes of it.
+#[derive(Clone, Copy)]
+struct Values<'a> {
+    given: Option<&'a Value>,
+    effective: Option<&'a Value>,
+}
+
+impl<'a> Values<'a> {
+    /// Those of a key; of a list of tables, those of the first.
+    fn at(self, key: &str) -> Self {
+        let at =
+            |table: Option<&'a Value>| table.map(|it| it.get(0).unwrap_or(it)).and_then(|it| it.get(key));
+        Self { given: at(self.given), effective: at(self.effective) }
+    }
+}
+
+struct Schema {
+    source: String,
+    variables: Vec<String>,
+}
+
+impl Schema {
+    /// The keys of a struct under a heading, and then its tables under headings of their own.
+    fn section(&self, name: &str, path: &str, values: Values<'_>) -> String {
+        let (mut rows, mut tables) = (Vec::new(), String::new());
+        for field in members(&self.source, "struct", name).unwrap() {
+            let key = format!("{path}{}", field.name);
+            let is_list = field.of_type.starts_with("Vec<");
+            let inner =
+                field.of_type.trim_start_matches("Option<").trim_start_matches("Vec<").trim_end_matches('>');
+            if key == "policies" || field.attributes.contains("flatten") {
+                continue;
+            } else if members(&self.source, "struct", inner).is_some() {
+                let heading = if is_list { format!("[[{key}]]") } else { format!("[{key}]") };
+                let keys = self.section(inner, &format!("{key}."), values.at(&field.name));
+                tables += &format!("\n### `{heading}`\n{}\n{keys}", field.doc);
+            } else {
+                let default = default(&key, &field, values.at(&field.name));
+                rows.push([format!("`{}`", field.name), default, self.meaning(&field, inner)]);
+                let variable = format!("HAPAX_{}", key.replace('.', "_").to_uppercase());
+                assert!(
+                    self.variables.is_empty() || key.contains("nodes.") || self.variables.contains(&variable),
+                    "{key}"
+                );
+            }
+        }
+        let keys = if rows.is_empty() {
+            String::new()
+        } else {
+            format!("\n{}", table(["key", "default", "meaning"], rows))
+        };
+        keys + &tables
+    }
+
+    /// The doc comment, and those of the values that an enum allows.
+    fn meaning(&self, field: &Member, of_type: &str) -> String {
+        let variants = members(&self.source, "enum", of_type).unwrap_or_default();
+        let values = variants.iter().map(|it| format!("<br>`\"{}\"`: {}", snake_case(&it.name), it.doc));
+        field.doc.clone() + &values.collect::<String>()
+    }
+}
+
+fn default(key: &str, field: &Member, values: Values<'_>) -> String {
+    let is_required = field.of_type == "String" && values.effective.is_none();
+    match values.effective {
+        _ if values.given.is_some() || is_required => "required".to_owned(),
+        _ if DERIVED.contains(&key) => "not set".to_owned(),
+        Some(value) => format!("`{value}`"),
+        // The product does not print these defaults.
+        None if field.of_type == "bool" => "`false`".to_owned(),
+        None if field.of_type.starts_with("Vec<") => "`[]`".to_owned(),
+        None => "not set".to_owned(),
+    }
+}
+
+fn snake_case(name: &str) -> String {
+    let words =
+        name.chars().map(|c| if c.is_uppercase() { format!("_{}", c.to_lowercase()) } else { c.into() });
+    words.collect::<String>().trim_start_matches('_').to_owned()
+}
+
+fn value(text: &str) -> Value {
+    Value::Table(text.parse().unwrap())
+}
+
+#[test]
+fn the_page_has_every_key_with_its_real_default() {
+    let source = SCHEMAS.map(read).concat();
+    let with_variables = Schema { source: source.clone(), variables: Config::variables() };
+    let schema = Schema { source, variables: Vec::new() };
+
+    let node = value(&load_text(SHORTEST_NODE, &Layers::default()).unwrap().to_toml());
+    let given = value(SHORTEST_NODE);
+    let node = Values { given: Some(&given), effective: Some(&node) };
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, SHORTEST_GATEWAY).unwrap();
+    let gateway = value(&gateway::load(file.path(), ("127.0.0.1:7401", None), "default").unwrap().to_toml());
+    let given = value(SHORTEST_GATEWAY);
+    let gateway = Values { given: Some(&given), effective: Some(&gateway) };
+
+    let page = [
+        INTRODUCTION,
+        "\n## Node\nEach key outside `[[cluster.nodes]]` has an environment variable: `HAPAX_NODE_DATA_DIR` sets `data_dir` in `[node]`.\n",
+        &with_variables.section("Config", "", node),
+        "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. The [guide](../guides/policies.md) \
+         explains how to choose them,\nand how to change them in a running cluster.\n",
+        "\n### `[policies.default]`\nThe policy that applies if no rule matches. Durations are in ms.\n",
+        &schema.section("Policy", "", node.at("policies").at("default")),
+        "\n### `[[policies.rules]]`\nA rule has these keys, and any key of the default policy. It inherits those that it omits.\n",
+        &schema.section("PolicyRule", "rules.", Values { given: None, effective: None }),
+        "\n## Gateway\nThe file of `hapax gateway --config`. The [guide](../guides/gateway.md) has examples.\n",
+        &schema.section("GatewayConfig", "", gateway),
+    ];
+    assert_page("config.md", &page.concat());
+}

@@ -1,0 +1,114 @@
+//! `metrics.md`, from what a running node and gateway serve. The tidy tests compare it with the names in the source.
+
+use super::{assert_page, codes, table};
+use crate::gateway_backends::exchange;
+use anyhow::{Result, ensure};
+use axum::Router;
+use hapax_tests::ports::Ports;
+use hapax_tests::{Gateway, Spec, TestCluster, program, until};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::net::TcpListener;
+
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Labels whose values depend on the cluster, the build or the traffic.
+const OPEN_LABELS: [&str; 5] = ["shard", "version", "currency", "engine", "kind"];
+
+const INTRODUCTION: &str = "# Metrics
+
+What a [node](#node) and a [gateway](#gateway) serve under `/metrics`. [Monitoring](../operating/monitoring.md) says which to watch, and
+the [runbooks](../runbooks/README.md) what to do about an alert. No label holds a tenant, an operation or a key.
+";
+
+#[derive(Default)]
+struct Family {
+    kind: String,
+    help: String,
+    labels: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// A table of the families in Prometheus's text format.
+fn families(scraped: &str) -> String {
+    let (mut families, mut current) = (BTreeMap::<&str, Family>::new(), "");
+    for line in scraped.lines() {
+        if let Some((name, help)) = line.strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) {
+            current = name;
+            help.clone_into(&mut families.entry(name).or_default().help);
+        } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '))
+        {
+            kind.clone_into(&mut families.entry(name).or_default().kind);
+        } else if let Some(labels) = line.split(['{', '}']).nth(1) {
+            for (label, value) in
+                labels.split(',').filter_map(|it| it.split_once('=')).filter(|it| it.0 != "le")
+            {
+                let values = families.entry(current).or_default().labels.entry(label.to_owned()).or_default();
+                values.insert(value.trim_matches('"').to_owned());
+            }
+        }
+    }
+    let rows = families.into_iter().map(|(name, family)| {
+        // These series appear with their first increase.
+        let is_partial = name == "hapax_gateway_would_refuse_total";
+        let labels = family.labels.iter().map(|(label, values)| {
+            match is_partial || OPEN_LABELS.contains(&label.as_str()) {
+                true => format!("`{label}`"),
+                false => format!("`{label}`: {}", codes(values)),
+            }
+        });
+        [format!("`{name}`"), family.kind, family.help, labels.collect::<Vec<_>>().join("<br>")]
+    });
+    table(["metric", "type", "meaning", "labels"], rows)
+}
+
+/// The metrics of a gateway that has let a retry through in observe mode.
+async fn of_gateway() -> Result<String> {
+    let cluster =
+        TestCluster::start(program!(), Spec::nodes(1).extra("[policies.default]\nmode = \"observe\"\n"))
+            .await?;
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let config = format!(
+        "backend = \"http://{}\"\ncluster = \"{}\"\ncaller = \"one\"\n",
+        listener.local_addr()?,
+        cluster.seeds()
+    );
+    let backend =
+        tokio::spawn(async move { axum::serve(listener, Router::new().fallback(async || "receipt")).await });
+    let ports = Ports::take()?;
+    let [listen, metrics] = [0, 1].map(|n| format!("127.0.0.1:{}", ports.base() + n));
+    let gateway =
+        Gateway::start(cluster.program(), &cluster.path("gateway"), listen, metrics, &config).await?;
+    let request = "POST / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\nidempotency-key: k\r\ncontent-length: 0\r\n\r\n";
+    for _ in 0..2 {
+        let answer = exchange(gateway.at(), request).await?;
+        ensure!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    }
+    let scraped = scrape("hapax_gateway_would_refuse_total{", async || gateway.metrics().await).await?;
+    backend.abort();
+    drop(gateway);
+    cluster.finish()?;
+    Ok(scraped)
+}
+
+/// The first scrape that has this text.
+async fn scrape(text: &str, metrics: impl AsyncFn() -> Result<String>) -> Result<String> {
+    until(text, SCRAPE_TIMEOUT, async || {
+        let scraped = metrics().await.map_err(|error| error.to_string())?;
+        if scraped.contains(text) { Ok(scraped) } else { Err("it is missing".to_owned()) }
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_has_what_a_node_and_a_gateway_serve() -> Result<()> {
+    // With certificates and as a leader, a node has every metric.
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).secure()).await?;
+    let node = scrape("hapax_shard_replicas_missing{", async || cluster.metrics(0).await).await?;
+    cluster.finish()?;
+    let gateway = of_gateway().await?;
+    assert_page(
+        "metrics.md",
+        &format!("{INTRODUCTION}\n## Node\n\n{}\n## Gateway\n\n{}", families(&node), families(&gateway)),
+    );
+    Ok(())
+}
