@@ -21,7 +21,7 @@ fn pages() -> Vec<Source> {
 }
 
 fn read(path: &str) -> String {
-    fs::read_to_string(root().join(path)).unwrap()
+    fs::read_to_string(root().join(path)).expect("the file is text")
 }
 
 /// A page without its blocks of code.

@@ -138,7 +138,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         is_orphaned: false.into(),
         damaged: StopFlag::new(),
         installing: tokio::sync::Mutex::default(),
-        held: Arc::default(),
+        retained_log: Arc::default(),
         dispute: Arc::default(),
         appends: hapax_raft::shard::consensus::appends::Appends::default(),
         differs: StopFlag::new(),

@@ -37,7 +37,7 @@ fn definition() -> Command {
 }
 
 fn exit_statuses() -> String {
-    let mut variants = members(&read("src/cli/src/exit.rs"), "enum", "Exit").unwrap();
+    let mut variants = members(&read("src/cli/src/exit.rs"), "enum", "Exit").expect("it declares Exit");
     variants.retain(|variant| variant.name != "Command(u8)");
     let names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
     assert_eq!(names, EXITS.map(|exit| format!("{exit:?}")));
@@ -85,7 +85,7 @@ fn visible(command: &Command) -> impl Iterator<Item = &Command> {
 }
 
 fn section(command: &Command, name: &str) -> String {
-    let about = command.get_long_about().or(command.get_about()).unwrap();
+    let about = command.get_long_about().or(command.get_about()).expect("a command has a description");
     let usage = command.clone().render_usage().to_string().replace("Usage: ", "").replace("\n       ", "\n");
     let level = "#".repeat(name.split(' ').count() + 1);
     let mut text =
@@ -138,7 +138,9 @@ fn unknown_word<'a>(hapax: &Command, line: &'a str) -> Option<&'a str> {
 }
 
 fn pages(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let entries = std::fs::read_dir(folder)
+        .expect("it can be listed")
+        .map(|entry| entry.expect("it can be listed").path());
     let all = entries.flat_map(|path| if path.is_dir() { pages(&path) } else { vec![path] });
     all.filter(|path| path.extension().is_some_and(|it| it == "md")).collect()
 }

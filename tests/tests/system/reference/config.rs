@@ -61,7 +61,7 @@ impl Schema {
     /// The keys of a struct under a heading, and then its tables under headings of their own.
     fn section(&self, name: &str, path: &str, values: Values<'_>) -> String {
         let (mut rows, mut tables) = (Vec::new(), String::new());
-        for field in members(&self.source, "struct", name).unwrap() {
+        for field in members(&self.source, "struct", name).expect("the schemas declare it") {
             let key = format!("{path}{}", field.name);
             let is_list = field.of_type.starts_with("Vec<");
             let inner =
@@ -118,7 +118,7 @@ fn snake_case(name: &str) -> String {
 }
 
 fn value(text: &str) -> Value {
-    Value::Table(text.parse().unwrap())
+    Value::Table(text.parse().expect("it is TOML"))
 }
 
 #[test]

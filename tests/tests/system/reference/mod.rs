@@ -16,7 +16,7 @@ fn path(from_top: &str) -> PathBuf {
 }
 
 fn read(from_top: &str) -> String {
-    std::fs::read_to_string(path(from_top)).unwrap_or_else(|error| panic!("{from_top}: {error}"))
+    std::fs::read_to_string(path(from_top)).expect(from_top)
 }
 
 /// Fails at the first line in which the page differs from `text`.
@@ -24,7 +24,7 @@ fn assert_page(name: &str, text: &str) {
     let file = path(&format!("docs/reference/{name}"));
     let made = format!("<!-- Generated; do not edit. To rewrite it: {UPDATE} -->\n{text}");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&file, &made).unwrap();
+        std::fs::write(&file, &made).expect("the page can be written");
     }
     let kept = std::fs::read_to_string(&file).unwrap_or_default();
     let first = kept.lines().zip(made.lines()).find(|(kept, made)| kept != made);
