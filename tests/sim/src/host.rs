@@ -5,7 +5,6 @@ use crate::plan::Plan;
 use crate::site::RESERVE_BYTES;
 use hapax_core::PolicyTable;
 use hapax_raft::base::config::Timing;
-use hapax_wire::map::Change;
 use hapax_raft::node::Node;
 use hapax_server::config::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
@@ -15,6 +14,7 @@ use hapax_server::node::{Ports, Running, Tuning};
 use hapax_store::log::LogConfig;
 use hapax_store::records::RecordConfig;
 use hapax_tests::workload::policy;
+use hapax_wire::map::Change;
 use hapax_wire::version::VERSION;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,11 +7,11 @@
 //!
 //! What comes and goes between two looks is not seen.
 
-use hapax_wire::ids::ReplicaId;
-use hapax_wire::map::Map;
 use hapax_raft::node::Node;
 use hapax_raft::shard::consensus::voters::Voters;
 use hapax_store::log::GroupId;
+use hapax_wire::ids::ReplicaId;
+use hapax_wire::map::Map;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -50,7 +50,9 @@ impl Site<'_> {
     /// A node's count of writes as each of the others knows it; none if one of them is down or knows nothing.
     fn known_writes(&self, id: NodeId) -> Option<Vec<u64>> {
         let others = self.members().into_iter().filter(|(_, other)| *other != id);
-        others.map(|(i, _)| Some(self.machines[i].node()?.context().boot_records.boot_record_of(id)?.written)).collect()
+        others
+            .map(|(i, _)| Some(self.machines[i].node()?.context().boot_records.boot_record_of(id)?.written))
+            .collect()
     }
 
     /// Starts the copy when it is old enough, and wipes it when it was refused.

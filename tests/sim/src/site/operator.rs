@@ -12,9 +12,9 @@ use crate::host::Role;
 use crate::invariants::differs_from;
 use crate::machine::Storage;
 use crate::trace;
+use hapax_raft::node::Node;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, Row, SettingsUpdate, Standing};
-use hapax_raft::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -166,7 +166,8 @@ impl Site<'_> {
 
     fn needs_wipe(&self, id: NodeId, node: &Node) -> bool {
         // Damage to the last write looks like a torn write. If peers knew of that write, they refuse the node.
-        let lost_last_write = self.operator.damaged_logs.contains(&id) && node.context().boot_records.is_refused();
+        let lost_last_write =
+            self.operator.damaged_logs.contains(&id) && node.context().boot_records.is_refused();
         lost_last_write || is_damaged_again(node)
     }
 
