@@ -3,13 +3,13 @@
 pub(crate) mod input;
 pub(crate) mod paste;
 
-use crate::commands::values;
 use anyhow::Context as _;
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser as _, ValueParser};
 use hapax_client::fingerprint;
 use hapax_core::outcome::{Metadata, Outcome, OutcomeClass};
 use hapax_core::{Address, Fingerprint, Key, Operation, Reason, Tenant, Token, limits};
+use hapax_server::text::values;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

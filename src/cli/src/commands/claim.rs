@@ -1,11 +1,11 @@
 //! `hapax claim`: ask for the right to run.
 
-use super::values;
 use crate::args::{Globals, Print, Target, ms};
 use crate::render::clamped::Asked;
 use clap::Args;
 use hapax_core::request::{Ask, ClaimAsk};
 use hapax_core::{Label, LogTime, Money, Nonce, Reply, Trace};
+use hapax_server::text::values;
 use std::time::Duration;
 
 /// Ask for the right to run an operation for a key

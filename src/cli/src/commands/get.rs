@@ -1,9 +1,9 @@
 //! `hapax get`: read one record.
 
-use super::values;
 use crate::args::{Globals, Print, Target, ms};
 use clap::Args;
 use hapax_core::request::{Ask, GetAsk};
+use hapax_server::text::values;
 use std::time::Duration;
 
 /// Read what is stored for a key

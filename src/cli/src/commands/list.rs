@@ -1,12 +1,12 @@
 //! `hapax list`: the records of a tenant and of those below it, or of one of its operations.
 
-use super::values;
 use crate::args::{Globals, operation};
 use crate::session::Session;
 use clap::Args;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::view::Row;
 use hapax_core::{Address, Operation, Reply, StateKind, limits};
+use hapax_server::text::values;
 
 /// List records of a tenant and of all tenants below it, shard by shard
 #[derive(Args, Clone, Debug)]

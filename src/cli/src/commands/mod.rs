@@ -44,7 +44,6 @@ use forget::Found;
 use hapax_core::request::GetAsk;
 use hapax_core::{Ask, ErrorCode, Reply};
 use hapax_server::node::World;
-pub(crate) use hapax_server::text::values;
 use std::ffi::OsString;
 
 /// Hapax: a distributed idempotency store

@@ -1,12 +1,12 @@
 //! `hapax renew`: extend a claim, move its recovery point, set its mark.
 
-use super::values;
 use crate::args::{Globals, Holder, Target, input, ms};
 use crate::render::clamped::Asked;
 use crate::session::Session;
 use clap::Args;
 use hapax_core::request::{Ask, GetAsk, RenewAsk};
 use hapax_core::{Answer, Blob, Reply, limits};
+use hapax_server::text::values;
 use std::path::PathBuf;
 use std::time::Duration;
 

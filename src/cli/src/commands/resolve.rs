@@ -1,11 +1,11 @@
 //! `hapax resolve`: decide a claim in doubt.
 
-use super::values;
 use crate::args::{About, Globals, Holder, Target, outcome_class, reason};
 use crate::render::clamped::Asked;
 use clap::{ArgGroup, Args};
 use hapax_core::OutcomeClass;
 use hapax_core::request::{Ask, CorrectAsk, ResolveAsk};
+use hapax_server::text::values;
 
 /// Decide a claim in doubt, once you have found out what happened
 #[derive(Args, Clone, Debug)]

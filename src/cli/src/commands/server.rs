@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 /// Run one node of a cluster
 ///
-/// Every configuration field can be set in the file, by an environment variable (HAPAX_NODE_DATA_DIR for node.data_dir)
+/// A configuration field can be set in the file, by an environment variable (HAPAX_NODE_DATA_DIR for node.data_dir)
 /// or by a flag; later ones override earlier ones.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\

@@ -25,7 +25,7 @@ pub enum Anomaly {
     RecordsDamaged,
     /// A replica's log is damaged: it takes no part until it is replaced.
     Quarantined,
-    /// The wall clocks require a jump of log time that only an operator may allow.
+    /// The wall clocks ask for a jump of log time that is too large to take at once.
     JumpHeld,
     /// Replicas have different digests at the same log position.
     DigestDiffers,

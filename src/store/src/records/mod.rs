@@ -29,7 +29,7 @@
 //! | `unreadable` | tables that a merge cannot read |
 //! | `compaction` | which rows may be dropped or shrunk |
 //! | `room` | writes by the writer and by merges while disk space is low |
-//! | [`snapshot`] | a shard as a stream of verified chunks, and its atomic installation |
+//! | [`snapshot`] | a shard as a stream of verified chunks |
 
 mod bloom;
 mod cache;
@@ -62,8 +62,9 @@ pub use engine::{EngineConfig, EngineKind, MemoryEngine, is_guarded};
 pub use error::StoreError;
 pub use removal::{SetAside, WholeLog};
 pub use scan::{PageSize, ScanPage};
+pub use shard::SnapshotSink;
 pub use shard::{AddressRange, Change, Changes, Content, Expired, Look, ShardRecords, ShardStats};
-pub use snapshot::{SnapshotChunks, SnapshotReader, SnapshotSink, SnapshotSource};
+pub use snapshot::{SnapshotChunks, SnapshotReader, SnapshotSource};
 pub use store::RecordStore;
 pub use tally::Counts;
 pub use unreadable::Unreadable;

@@ -23,7 +23,6 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use super::values;
 use crate::args::{Globals, Target, ms};
 use crate::exit::Exit;
 use crate::render::{Screen, Shown, clamped, span, utc};
@@ -34,6 +33,7 @@ use hapax_client::{ClaimReply, ClaimRequest, CompleteReply};
 use hapax_core::reply::{Granted, Replayed};
 use hapax_core::request::{CompleteAsk, ReleaseAsk};
 use hapax_core::{Answer, ErrorCode, Money, Outcome, OutcomeClass, Reason, Reply, Token};
+use hapax_server::text::values;
 use job::{Attended, Job, Watch};
 use lease::{Lease, Lost, Terms};
 use result::{Ran, with_cut_output};

@@ -13,11 +13,13 @@ mod content;
 mod expired;
 mod flow;
 mod learn;
+mod snapshot_sink;
 
 pub use changes::{Change, Changes};
 pub use content::{AddressRange, Content};
 pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
+pub use snapshot_sink::SnapshotSink;
 
 use super::bloom::BloomFilter;
 use super::config::RecordConfig;
@@ -30,7 +32,7 @@ use super::overlay::{Found, Overlay};
 use super::removal::{Fresh, Replacement};
 use super::room::batch_needs;
 use super::scan::{self, PageSize, Ranges, ScanPage};
-use super::snapshot::{SnapshotSink, SnapshotSource};
+use super::snapshot::SnapshotSource;
 use super::store::Shared;
 use super::tally::{Counts, Tally};
 use crate::codec::meta::{AppliedMeta, decode_meta};

@@ -12,11 +12,9 @@
 
 mod frame;
 mod reader;
-mod sink;
 mod source;
 
 pub use reader::SnapshotReader;
-pub use sink::SnapshotSink;
 pub use source::{SnapshotChunks, SnapshotSource};
 
 /// The maximum size of a chunk.

@@ -1,6 +1,6 @@
 //! The receiving side of a snapshot.
 
-use super::reader::SnapshotReader;
+use super::ShardRecords;
 use crate::codec::meta::{AppliedMeta, encode_meta};
 use crate::codec::record::encode_record;
 use crate::log::LogPosition;
@@ -11,7 +11,7 @@ use crate::records::error::StoreError;
 use crate::records::keys;
 use crate::records::ledger::Ledger;
 use crate::records::removal::{Fresh, Replacement};
-use crate::records::shard::ShardRecords;
+use crate::records::snapshot::SnapshotReader;
 use crate::records::tally::Tally;
 use bytes::Bytes;
 use hapax_core::{Address, Record};
