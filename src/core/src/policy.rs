@@ -34,7 +34,7 @@ tagged!(OnLapse { 1 => TakeoverUnlessMarked, 2 => AlwaysInDoubt, 3 => AlwaysTake
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// Refusals are refusals.
+    /// A claim that must not run is refused.
     #[default]
     Enforce,
     /// A claim that enforce would refuse gets a shadow grant, with the real reply attached.
@@ -51,7 +51,7 @@ pub enum FingerprintRule {
     /// A claim without one is invalid.
     #[default]
     Required,
-    /// A missing one counts as [`crate::Fingerprint::EMPTY`].
+    /// A missing one counts as the empty fingerprint.
     Optional,
 }
 tagged!(FingerprintRule { 1 => Required, 2 => Optional });

@@ -88,8 +88,10 @@ const EFFECTS: [Effect; 5] = [
             "tokio::process",
         ],
         allowed: &[
-            ("src/server/src/process/", "ends the process; the threads for its log and its standard input"),
-            ("src/server/src/node/", "the threads that write to disk"),
+            (
+                "src/server/src/process/",
+                "ends the process; starts the threads for the disk, the log and standard input",
+            ),
             ("src/cli/src/dev/", "runs real processes"),
             ("src/cli/src/commands/run/", "runs the command of `hapax run`"),
         ],

@@ -27,7 +27,7 @@ const EXITS: [Exit; 16] = [
 
 const OF_RUN: &str = "
 [`hapax run`](../guides/hapax-run.md) exits with the status of the command that it ran or replayed. It uses 124 to 127 for its own
-failures, and 11 to 18 for a claim that it was not granted; `--json` distinguishes these from a command's own status.
+failures, and the statuses above for a claim that it was not granted; `--json` distinguishes these from a command's own status.
 ";
 
 fn definition() -> Command {
@@ -102,7 +102,7 @@ fn the_page_has_every_command_flag_and_exit_status() {
     let link =
         |it: &Command| [format!("[`{0}`](#hapax-{0})", it.get_name()), it.get_about().unwrap().to_string()];
     let page = [
-        "# The command line\n\nAnswers go to standard output, hints and errors to standard error. `--help` prints the same as this page.\n\n",
+        "# The command line\n\nAnswers go to standard output, hints and errors to standard error. `hapax COMMAND --help` prints the section of that command.\n\n",
         &table(["command", "does"], visible(&hapax).map(link)),
         "\n## Exit statuses\nThey never change, so scripts can depend on them.\n\n",
         &exit_statuses(),

@@ -25,7 +25,7 @@ route = [{ match = "POST /charges" }]
 "#;
 
 /// Keys whose default depends on other keys or on the command line; their meaning says how.
-const DERIVED: [&str; 3] = ["cluster.shards", "cluster", "tenant"];
+const DERIVED: [&str; 4] = ["cluster.shards", "cluster.replication", "cluster", "tenant"];
 
 const INTRODUCTION: &str = "# Configuration
 
@@ -76,8 +76,9 @@ impl Schema {
                 let default = default(&key, &field, values.at(&field.name));
                 rows.push([format!("`{}`", field.name), default, self.meaning(&field, inner)]);
                 let variable = format!("HAPAX_{}", key.replace('.', "_").to_uppercase());
+                let has_variable = !key.starts_with("cluster.nodes.") && key != "audit.tenants";
                 assert!(
-                    self.variables.is_empty() || key.contains("nodes.") || self.variables.contains(&variable),
+                    self.variables.is_empty() || self.variables.contains(&variable) == has_variable,
                     "{key}"
                 );
             }
@@ -90,9 +91,10 @@ impl Schema {
         keys + &tables
     }
 
-    /// The doc comment, and those of the values that an enum allows.
+    /// The doc comment, and those of an enum's values that it does not explain itself.
     fn meaning(&self, field: &Member, of_type: &str) -> String {
-        let variants = members(&self.source, "enum", of_type).unwrap_or_default();
+        let mut variants = members(&self.source, "enum", of_type).unwrap_or_default();
+        variants.retain(|it| !field.doc.contains(&format!("`{}`", snake_case(&it.name))));
         let values = variants.iter().map(|it| format!("<br>`\"{}\"`: {}", snake_case(&it.name), it.doc));
         field.doc.clone() + &values.collect::<String>()
     }
@@ -139,7 +141,7 @@ fn the_page_has_every_key_with_its_real_default() {
 
     let page = [
         INTRODUCTION,
-        "\n## Node\nEach key outside `[[cluster.nodes]]` has an environment variable: `HAPAX_NODE_DATA_DIR` sets `data_dir` in `[node]`.\n",
+        "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]` and `audit.tenants`: `HAPAX_NODE_DATA_DIR` sets `data_dir`\nin `[node]`.\n",
         &with_variables.section("Config", "", node),
         "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. The [guide](../guides/policies.md) \
          explains how to choose them,\nand how to change them in a running cluster.\n",

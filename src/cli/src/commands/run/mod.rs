@@ -96,6 +96,7 @@ Exit status: that of the command, 128+N if signal N ended it; or one of hapax it
   11 another run is in progress (--wait)   13 mismatch
   12 in doubt: an earlier run, or this one, whose result could not be stored
   14 it ran, and its result has expired    16 a different outcome is stored
+  18 --first-sent is longer ago than keys are remembered
 A command may exit with one of these itself; --json distinguishes them.")]
 pub(super) struct RunArgs {
     #[command(flatten)]
