@@ -4,11 +4,11 @@ use crate::base::call::{Call, Caller};
 use crate::base::config::NodeConfig;
 use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::base::read_permits::ReadPermits;
 use crate::cluster::founding::watch as founding_watch;
 use crate::cluster::map_edit::{EditError, edit, read_newest};
-use crate::cluster::{join, map_follow, moves, planner, repair, sites, status};
+use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
 use crate::router::Router;
@@ -18,11 +18,11 @@ use crate::shard::health::Health;
 use crate::shard::replica::hand_over;
 use crate::shard::replica::replicas::Replicas;
 use crate::shard::serve::group_commit::GroupCommit;
-use crate::shard::serve::payloads::Payloads;
+use crate::shard::serve::payload_memory::Payloads;
 pub use crate::shard::tasks::readiness::Readiness;
 use crate::shard::tasks::{
-    boot_exchange, clock_poll, compare_digests, count_quotas, followers, health_watch, heartbeats, readiness,
-    scrub,
+    boot_exchange, clock_poll, compare_digests, confirm_leadership, count_quotas, health_watch, heartbeats,
+    readiness, scrub,
 };
 use crate::transport::links::Links;
 use futures_util::future::join_all;
@@ -157,13 +157,13 @@ impl Node {
         hapax_host::task::spawn(repair::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(clock_poll::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));
-        hapax_host::task::spawn(followers::confirm_idle(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(confirm_leadership::confirm_idle(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
         hapax_host::task::spawn(boot_exchange::run(Arc::clone(context), stop()));
         hapax_host::task::spawn(count_quotas::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(scrub::run(Arc::clone(replicas), stop()));
-        hapax_host::task::spawn(sites::run(Arc::clone(context), stop()));
+        hapax_host::task::spawn(moved_nodes::run(Arc::clone(context), stop()));
         let every = Duration::from_millis(context.config.timing.maintain_ms);
         hapax_host::task::spawn(compare_digests::run(Arc::clone(replicas), every, stop()));
     }

@@ -16,7 +16,7 @@ use tracing::{Event, Metadata, Subscriber};
 use xxhash_rust::xxh3::Xxh3;
 
 /// Where the product says that log time jumps, and how.
-const LEAD: &str = "hapax_raft::shard::replica::lead";
+const LEAD: &str = "hapax_raft::shard::replica::become_leader";
 const JUMPS: &str = "log time continues after a cold start";
 
 /// Hosts that are told apart: they are numbered from 1 as they were registered, which is the last part

@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn the_lines_of_a_node_are_read() {
         let began = SystemTime::UNIX_EPOCH + Duration::from_secs(1_795_530_318);
-        let jumped = "2026-11-24T14:25:18.363655Z  INFO hapax_raft::shard::replica::lead: log time goes on after a cold \
+        let jumped = "2026-11-24T14:25:18.363655Z  INFO hapax_raft::shard::replica::become_leader: log time goes on after a cold \
                       start shard=3 by_ms=1108 index=77";
         let jump = jump(jumped, began).unwrap();
         assert_eq!((jump.at_us, jump.shard, jump.by_ms, jump.index), (363_655, 3, 1108, 77));

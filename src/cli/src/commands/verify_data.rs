@@ -9,7 +9,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use hapax_core::shard_name;
 use hapax_raft::backup::verify::{self, Verified};
-use hapax_raft::base::placement::Placement;
+use hapax_raft::base::own_replicas::Placement;
 use hapax_server::backup::Backup;
 use hapax_store::disk::{Disk, RealDisk};
 use hapax_store::identity;

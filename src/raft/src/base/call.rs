@@ -1,6 +1,6 @@
 //! A client's call, and the connection that waits for its reply.
 
-use crate::base::usage::Usage;
+use crate::base::client_usage::Usage;
 use hapax_core::{Answer, Principal, Request};
 use std::collections::HashSet;
 use std::net::SocketAddr;

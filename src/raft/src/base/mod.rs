@@ -2,14 +2,14 @@
 
 pub mod atomic_file;
 pub mod call;
+pub mod client_usage;
 pub mod codec;
 pub mod config;
 pub mod current_map;
 pub mod layout;
 pub mod observe;
-pub mod placement;
+pub mod own_replicas;
 pub mod policies;
 pub mod read_permits;
 pub mod security;
 pub mod types;
-pub mod usage;

@@ -6,7 +6,7 @@
 //! its name. Both can change while the node runs: connections that would no longer be accepted are closed.
 
 use crate::base::call::{Caller, Origin};
-use crate::base::usage::Usage;
+use crate::base::client_usage::Usage;
 use hapax_core::{Access, Ask, ErrorCode, Principal, Refusal};
 use hapax_host::net::TcpStream;
 use hapax_tls::{Peer, Port, Tls};

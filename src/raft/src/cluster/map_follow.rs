@@ -4,7 +4,7 @@
 //! longer names it: the group's leader has reported by then that the replica has no vote, and that no older row can give it
 //! one back ([`super::moves`]).
 
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::cluster::peer_state::PeerState;
 use crate::shard::context::Context;
 use crate::shard::replica::replicas::Replicas;

@@ -7,9 +7,9 @@
 //! | [`map_edit`] | publishes a new version of the map |
 //! | [`map_follow`] | asks peers for newer maps; runs the replicas that the map gives this node, and removes others |
 //! | [`plan`], [`planner`] | what should change: lost and drained nodes, replication, even loads |
-//! | [`moves`], [`mover`] | moves the groups that this node leads to their rows |
+//! | [`moves`], [`voter_changes`] | moves the groups that this node leads to their rows |
 //! | [`repair`] | replaces this node's damaged replicas |
-//! | [`sites`] | finds nodes that have moved, without a quorum |
+//! | [`moved_nodes`] | finds nodes that have moved, without a quorum |
 //! | [`peer_state`] | what this node shares with its peers, from before the cluster is formed |
 //! | [`status`] | the status of this node and its replicas |
 
@@ -18,14 +18,14 @@ pub mod founding;
 pub mod join;
 pub mod map_edit;
 pub mod map_follow;
-pub mod mover;
+pub mod moved_nodes;
 pub mod moves;
 mod namesakes;
 pub mod peer_state;
 pub mod plan;
 pub mod planner;
 pub mod repair;
-pub mod sites;
 pub mod status;
 #[cfg(test)]
 mod tests;
+pub mod voter_changes;

@@ -1,6 +1,6 @@
 //! Moves the groups that this node leads to their rows.
 //!
-//! [`crate::cluster::mover`] decides each step; here it is carried out. Before a step the map is proved to be the newest, and
+//! [`crate::cluster::voter_changes`] decides each step; here it is carried out. Before a step the map is proved to be the newest, and
 //! a change of membership is made in the same term and on the same membership that were looked at, or not at all. So a leader
 //! with an old map, or one that was replaced, changes nothing.
 //!
@@ -10,7 +10,7 @@
 
 use super::map_edit::{edit, prove};
 use crate::base::types::{CommittedLeader, Proposal, Responder, Types};
-use crate::cluster::mover::{Group, Step, next};
+use crate::cluster::voter_changes::{Group, Step, next};
 use crate::router::Router;
 use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;

@@ -2,7 +2,7 @@
 
 pub mod acceptor;
 pub mod append_worker;
-mod beats;
+mod heartbeats;
 pub mod replies;
 pub mod service;
 pub mod snapshot_in;

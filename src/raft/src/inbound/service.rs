@@ -7,17 +7,17 @@ use crate::base::call::{Call, Caller, Origin, ReplySink};
 use crate::base::types::Types;
 use crate::cluster::founding::exchange;
 use crate::cluster::peer_state::PeerState;
-use crate::cluster::{join, sites, status};
+use crate::cluster::{join, moved_nodes, status};
 use crate::inbound::append_worker::AppendWorkers;
 use crate::inbound::replies::{Replies, WRITE_TIMEOUT, write_replies};
-use crate::inbound::{beats, snapshot_in};
+use crate::inbound::{heartbeats, snapshot_in};
 use crate::router::Router;
 use crate::shard::consensus::choose_leader::gathering_node;
 use crate::shard::consensus::convert::{ballot, to_log_id, to_position, vote};
 use crate::shard::consensus::dispute::DISPUTED;
 use crate::shard::consensus::snapshot_out::{Ends, SnapshotError, write_snapshot};
 use crate::shard::replica::replicas::Replicas;
-use crate::shard::tasks::{compare_digests, followers, scrub};
+use crate::shard::tasks::{compare_digests, confirm_leadership, scrub};
 use crate::transport::STARTING;
 use crate::transport::boot_check::Guest;
 use crate::transport::connection::{next_frame, write_out};
@@ -40,7 +40,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// How long a peer may be silent before it counts as gone; every node asks its peers for their clocks each second.
-const PEER_SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
+const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a snapshot that a peer has asked for waits for pending changes; well below the peer's timeout.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -71,7 +71,7 @@ pub async fn serve_control(
                     forwarded.cancel_all_of(|client| !access.keeps(&before, client));
                     continue;
                 }
-                frame = timeout(PEER_SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)) => frame,
+                frame = timeout(INBOUND_IDLE_TIMEOUT, next_frame(&mut read, &mut decoder)) => frame,
             };
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
             take_request(peer_state, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
@@ -98,7 +98,7 @@ pub async fn serve_snapshots(
     let (mut read, mut write) = tokio::io::split(stream);
     loop {
         // Peers dial when they have a request, and send it at once.
-        let frame = timeout(PEER_SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)).await;
+        let frame = timeout(INBOUND_IDLE_TIMEOUT, next_frame(&mut read, &mut decoder)).await;
         let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
         let request = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
         let reply = match request.body {
@@ -213,9 +213,9 @@ async fn take_request(
             None => replies.send(rpc, AppendReply { outcome: AppendOutcome::Gone }),
         },
         PeerBody::Beats(beats) => {
-            drop(hapax_host::task::spawn(beats::answer(replicas, rpc, beats, replies.clone())))
+            drop(hapax_host::task::spawn(heartbeats::answer(replicas, rpc, beats, replies.clone())))
         }
-        PeerBody::FollowsAsk(ask) => replies.send(rpc, followers::answer(&replicas, &ask)),
+        PeerBody::FollowsAsk(ask) => replies.send(rpc, confirm_leadership::answer(&replicas, &ask)),
         PeerBody::Vote(ask) => {
             drop(hapax_host::task::spawn(answer_vote(replicas, rpc, ask, replies.clone())))
         }
@@ -234,7 +234,9 @@ async fn take_request(
                 async move { replies.send(rpc, scrub::answer(&replicas, ask).await) },
             ));
         }
-        PeerBody::SitesAsk(ask) => replies.send(rpc, sites::answer(replicas.context(), guest.node, ask)),
+        PeerBody::SitesAsk(ask) => {
+            replies.send(rpc, moved_nodes::answer(replicas.context(), guest.node, ask))
+        }
         // A removed node that still runs gets no new grants or revocations, and its audit log is not read.
         PeerBody::Forward(forward) if replicas.context().map.now().node(guest.node).is_none() => {
             refuse_forward(rpc, &forward, replies);

@@ -11,7 +11,7 @@
 
 use crate::base::call::{Call, Caller};
 use crate::router::{Router, no_leader};
-use crate::shard::serve::payloads::{self, Share};
+use crate::shard::serve::payload_memory::{self, Share};
 use crate::transport::link::{ForwardNumber, ForwardStream};
 use crate::transport::link_error::LinkError;
 use hapax_core::{Answer, ErrorCode, Refusal, Reply, Request};
@@ -292,7 +292,7 @@ const REQUEST_OVERHEAD_BYTES: usize = 4096;
 
 /// Upper estimate of a request's size on the wire.
 fn size_bytes(request: &Request) -> usize {
-    REQUEST_OVERHEAD_BYTES + payloads::size_bytes(&request.ask)
+    REQUEST_OVERHEAD_BYTES + payload_memory::size_bytes(&request.ask)
 }
 
 #[cfg(test)]

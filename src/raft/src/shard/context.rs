@@ -12,7 +12,7 @@ use crate::shard::consensus::halts::Halts;
 use crate::shard::health::Health;
 use crate::shard::serve::LeaderHints;
 use crate::shard::serve::group_commit::GroupCommit;
-use crate::shard::serve::payloads::Payloads;
+use crate::shard::serve::payload_memory::Payloads;
 use crate::transport::links::Links;
 use hapax_host::env::Env;
 use hapax_store::log::Log;

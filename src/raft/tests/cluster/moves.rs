@@ -3,8 +3,8 @@
 use crate::asks::{claim, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_raft::cluster::join;
-use hapax_raft::cluster::mover::{Step, Waiting};
 use hapax_raft::cluster::moves::Decision;
+use hapax_raft::cluster::voter_changes::{Step, Waiting};
 use hapax_raft::shard::replica::Replica;
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::map::{Change, Map, Row};

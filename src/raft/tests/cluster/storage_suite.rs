@@ -140,7 +140,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         installing: tokio::sync::Mutex::default(),
         retained_log: Arc::default(),
         dispute: Arc::default(),
-        appends: hapax_raft::shard::consensus::appends::Appends::default(),
+        appends: hapax_raft::shard::consensus::deferred_apply::Appends::default(),
         differs: StopFlag::new(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
         disk_reads: hapax_raft::base::read_permits::ReadPermits::new(1).of_shard(0),

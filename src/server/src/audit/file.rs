@@ -2,7 +2,7 @@
 
 use super::WRITE_RETRY_INTERVAL;
 use super::chain::{self, Checker, Head};
-use super::entry::Entry;
+use super::line_format::Entry;
 use anyhow::Context as _;
 use hapax_store::disk::{Disk, DiskFile, OpenMode, read_file, replace_file, write_all_at};
 use std::io::IoSlice;

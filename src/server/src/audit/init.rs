@@ -1,7 +1,7 @@
 //! Logs the steps of `hapax init`.
 
 use super::Audit;
-use super::entry::Entry;
+use super::line_format::Entry;
 use hapax_core::Refusal;
 use hapax_raft::base::call::Caller;
 use hapax_wire::client::init::InitRequest;

@@ -5,29 +5,29 @@
 //! with a limit per minute. Each line carries a hash of all lines before it, across all files; see [`chain`]. The node
 //! never deletes a file. No line contains a payload, a checkpoint or a fingerprint.
 
-mod care;
+mod audited_calls;
 pub mod chain;
-mod entry;
 mod file;
-mod floods;
 mod init;
+mod line_format;
+mod rate_limit;
 #[cfg(test)]
 mod tests;
 mod witness;
 
-pub(crate) use care::Care;
-pub(crate) use entry::{Entry, Event};
+pub(crate) use audited_calls::Care;
 pub use file::DAMAGED;
+pub(crate) use line_format::{Entry, Event};
 
 use crate::config::{AuditSection, Config};
 use crate::text::times;
 use file::{AuditFile, Bounds};
-use floods::{Decision, Floods};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::{self, Clock, Env};
 use hapax_raft::base::security::{Denials, Denied};
 use hapax_store::disk::Disk;
 use parking_lot::Mutex;
+use rate_limit::{Decision, Floods};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

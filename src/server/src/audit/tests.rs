@@ -2,9 +2,9 @@
 
 use super::Audit;
 use super::chain::{Checker, Head};
-use super::entry::Entry;
 use super::file::{AuditFile, Bounds};
-use super::floods::{Decision, Floods};
+use super::line_format::Entry;
+use super::rate_limit::{Decision, Floods};
 use hapax_core::request::{ForgetAsk, GetAsk};
 use hapax_core::{Address, Ask, ErrorCode, Key, Operation, Principal, Reason, Refusal, Tenant, Token};
 use hapax_host::env::Env;

@@ -74,7 +74,7 @@ mod tests {
             ("hapax_raft=debug", Level::INFO, 0),
             ("error, hapax_server = warning", Level::WARN, 0),
         ] {
-            assert_eq!(effect(text, "crate::node"), (Some(level), warnings), "{text:?}");
+            assert_eq!(effect(text, "hapax_server::node"), (Some(level), warnings), "{text:?}");
         }
         assert_eq!(effect("off", "hapax_server"), (None, 0));
         assert_eq!(effect("hapax_raft", "hapax_raft::node"), (Some(Level::TRACE), 1));

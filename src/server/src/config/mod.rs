@@ -12,7 +12,7 @@ mod layers;
 mod log_level;
 pub mod policies;
 mod schema;
-mod shared;
+mod settings_digest;
 #[cfg(test)]
 mod tests;
 mod units;

@@ -4,8 +4,8 @@
 //! once, and the effective configuration can be printed as an equivalent file.
 
 use super::caller::{Caller, CallerConfig};
-use super::hops::is_of_connection;
-use super::target::Target;
+use super::hop_headers::is_of_connection;
+use super::route_match::Target;
 use crate::config::{ConfigError, Errors, LogSection, field_error, read};
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderName, StatusCode};

@@ -8,14 +8,14 @@
 mod body_timeout;
 mod caller;
 mod config;
-mod front;
-mod hops;
+mod dispatch;
+mod hop_headers;
 mod metrics;
+mod path_spellings;
 mod proxy;
+mod route_match;
 mod routes;
 mod serve;
-mod spellings;
-mod target;
 #[cfg(test)]
 mod tests;
 
@@ -27,7 +27,7 @@ use crate::process::file_budget::affordable;
 use crate::process::logging;
 use crate::process::signals::on_signals;
 use anyhow::Context as _;
-use front::Front;
+use dispatch::Front;
 use hapax_client::{Client, ClientConfig, fingerprint};
 use hapax_host::net::TcpListener;
 use metrics::{GatewayHealth, GatewayMetrics};

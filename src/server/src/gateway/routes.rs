@@ -7,11 +7,11 @@
 
 use super::caller::Caller;
 use super::config::{GatewayConfig, KeyRule, RouteConfig, Unavailable};
-use super::hops::KEY;
+use super::hop_headers::KEY;
 use super::metrics::GatewayMetrics;
+use super::path_spellings::Spellings;
 use super::proxy::Proxy;
-use super::spellings::Spellings;
-use super::target::Target;
+use super::route_match::Target;
 use anyhow::{Context as _, anyhow};
 use axum::http::Method;
 use axum::http::request::Parts;

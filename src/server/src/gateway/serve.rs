@@ -5,7 +5,7 @@
 //! connection is closed for a new one, as soon as its request has been answered. After a stop, no further connections
 //! or requests are accepted; running requests continue.
 
-use super::front::Front;
+use super::dispatch::Front;
 use crate::ingress::monitor::Figures as _;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;

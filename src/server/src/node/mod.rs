@@ -8,10 +8,10 @@
 mod front;
 pub mod hash_ring;
 mod health;
-mod layout;
 mod open_files;
 mod ports;
 mod preflight;
+mod raft_config;
 mod records;
 mod restore;
 mod startup;

@@ -8,7 +8,7 @@
 //! replica at a time.
 
 use super::health::NodeHealth;
-use super::layout::node_config;
+use super::raft_config::node_config;
 use super::world::World;
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, bail};

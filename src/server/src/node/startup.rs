@@ -2,7 +2,7 @@
 
 use super::front::Front;
 use super::health::NodeHealth;
-use super::layout::{first_layout, node_config};
+use super::raft_config::{first_layout, node_config};
 use super::storage::{STORAGE_CLOSE_TIMEOUT, Storage};
 use super::{Ports, World};
 use crate::VERSION;

@@ -11,7 +11,7 @@
 //! - Every later leader has the promises of a quorum, and two quorums share a replica. So there was no later leader
 //!   when the round began, and whatever was acknowledged by then was acknowledged by this leader or an earlier one.
 //! - An earlier leader's entries come before the first entry of this term, which was applied before this leader began
-//!   to serve ([`crate::shard::replica::lead`]). This leader applies its own entries before it acknowledges them.
+//!   to serve ([`crate::shard::replica::become_leader`]). This leader applies its own entries before it acknowledges them.
 //! - It reads its state only while its own vote is for its term ([`Leadership::follows`]). So this state never contains
 //!   entries of a later leader, which that leader may not have applied yet.
 //!

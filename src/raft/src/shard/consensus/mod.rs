@@ -1,8 +1,8 @@
 //! One Raft member: its applied state, and openraft's storage and network over the store and the links.
 
-pub mod appends;
 pub mod choose_leader;
 pub mod convert;
+pub mod deferred_apply;
 pub mod digests;
 pub mod dispute;
 pub mod election;

@@ -7,7 +7,7 @@ use crate::base::read_permits::ShardReadPermits;
 use crate::base::types::StoredMembership;
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
-use crate::shard::consensus::appends::Appends;
+use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;

@@ -6,7 +6,7 @@
 //! the lease. The followers take turns, so that they do not split the votes. A wrong guess costs nothing: replicas that
 //! still hear from the leader refuse, and no new term begins.
 
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::consensus::election::Election;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::consensus::state_machine::RaftGroup;

@@ -1,21 +1,21 @@
 //! One replica of one shard: its consensus, its applied state, and the tasks that serve it.
 
+pub mod become_leader;
 pub mod early_election;
 pub mod expiry;
 pub mod hand_over;
-pub mod heal;
-pub mod lead;
 pub mod maintain;
 pub mod open;
 pub mod open_error;
 pub mod purge;
 pub mod rebuild;
 pub mod rebuild_sources;
+pub mod replace_diverged;
 pub mod replicas;
 pub mod seed;
 pub(crate) mod supervisor;
 
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::consensus::election::Election;
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::log_store::LogStore;
@@ -134,7 +134,7 @@ impl Replica {
                 Arc::clone(&shard),
                 stop.subscribe(),
             )),
-            hapax_host::task::spawn(lead::watch(
+            hapax_host::task::spawn(become_leader::watch(
                 Arc::clone(context),
                 *placement,
                 raft,

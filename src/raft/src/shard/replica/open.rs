@@ -6,8 +6,8 @@
 
 use crate::base::codec;
 use crate::base::observe::Anomaly;
-use crate::base::placement::Placement;
-use crate::shard::consensus::appends::Appends;
+use crate::base::own_replicas::Placement;
+use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;

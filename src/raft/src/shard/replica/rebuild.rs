@@ -7,7 +7,7 @@
 //! or there is no other replica, nothing more is lost.
 
 use crate::base::observe::Anomaly;
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
 use crate::transport::connection::{dial, next_frame, write_out};

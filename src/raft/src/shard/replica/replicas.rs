@@ -1,6 +1,6 @@
 //! The replicas of this node.
 
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;

@@ -6,13 +6,13 @@
 //! their records.
 
 use crate::base::observe::Anomaly;
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::consensus::choose_leader::gathering_node;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
-use crate::shard::replica::heal::heal;
 use crate::shard::replica::open_error::OpenError;
+use crate::shard::replica::replace_diverged::heal;
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogError;
 use hapax_store::records::StoreError;

@@ -1,7 +1,7 @@
 //! A call that waits for its answer from the shard's leader.
 
 use crate::base::call::Caller;
-use crate::shard::serve::payloads::Share;
+use crate::shard::serve::payload_memory::Share;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::request::ListAsk;
 use hapax_core::{Address, Command, Fingerprint, ReadRights, Verb};

@@ -14,7 +14,7 @@ pub mod group_commit;
 pub mod lanes;
 pub mod list;
 pub mod outbox;
-pub mod payloads;
+pub mod payload_memory;
 pub mod queue;
 pub mod run;
 pub mod scheduler;

@@ -3,8 +3,8 @@
 pub mod boot_exchange;
 pub mod clock_poll;
 pub mod compare_digests;
+pub mod confirm_leadership;
 pub mod count_quotas;
-pub mod followers;
 pub(crate) mod health_watch;
 pub mod heartbeats;
 pub mod readiness;

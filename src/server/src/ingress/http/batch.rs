@@ -3,9 +3,9 @@
 //! Contract: each call gets the answer that it would get by itself, in order. An invalid call gets an error and does
 //! not affect the others. The batch is not atomic across records; calls on the same record take effect in order.
 
-use super::members::{Member, Members, invalid};
-use super::problems::{Rendered, json, render};
 use super::requests::{Asked, Verb};
+use super::status_codes::{Rendered, json, render};
+use super::strict_json::{Member, Members, invalid};
 use super::{Api, calls};
 use crate::security::Identified;
 use axum::extract::{Extension, Request, State};

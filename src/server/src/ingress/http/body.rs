@@ -5,8 +5,8 @@
 //! body is still read for a moment, so that a caller that writes all of it before it reads will receive the refusal.
 
 use super::encoding::is_json;
-use super::members::invalid;
-use super::problems::{self, Rendered};
+use super::status_codes::{self, Rendered};
+use super::strict_json::invalid;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -148,7 +148,7 @@ impl Room {
             None => {
                 let text = "too many answers are waiting for slow clients";
                 let refusal = Refusal::indefinite(ErrorCode::Overloaded, text);
-                respond(problems::refuse(&refusal), None)
+                respond(status_codes::refuse(&refusal), None)
             }
         }
     }

@@ -3,7 +3,7 @@
 //! Contract: each call is answered once. If the caller hangs up, its call is withdrawn: whatever it waited for is not
 //! granted afterwards.
 
-use super::members::invalid;
+use super::strict_json::invalid;
 use crate::security::{Identified, OVER_RATE};
 use crate::service::{Service, payload_bytes};
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request};

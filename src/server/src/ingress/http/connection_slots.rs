@@ -5,8 +5,8 @@
 //! security, clients cannot be distinguished, and a new connection is refused.
 
 use hapax_core::{ErrorCode, Principal, Refusal};
+use hapax_raft::base::client_usage::Used;
 use hapax_raft::base::security::Security;
-use hapax_raft::base::usage::Used;
 use hapax_tls::Peer;
 use parking_lot::Mutex;
 use std::collections::VecDeque;

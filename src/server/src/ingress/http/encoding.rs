@@ -3,7 +3,7 @@
 //! Contract: decoding and encoding preserve the bytes. A JSON value is stored exactly as sent. The encoding of a byte
 //! string is in the adjacent member `…_encoding`.
 
-use super::members::{Member, invalid, word};
+use super::strict_json::{Member, invalid, word};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use hapax_core::Refusal;

@@ -20,7 +20,7 @@ pub(super) fn reshape(schemas: &mut Map<String, Value>) {
         let word = object["properties"]["reply"]["enum"][0].as_str().unwrap_or_default().to_owned();
         let name =
             variant["allOf"][0]["$ref"].as_str().map_or_else(|| camel(&word), |it| it.replace(PREFIX, ""));
-        if super::problems::find(&word).is_some() {
+        if super::status_codes::find(&word).is_some() {
             refusal_members.extend(object["properties"].as_object().cloned().unwrap_or_default());
         }
         let mut only_word = object["properties"]["reply"].take();

@@ -11,19 +11,19 @@ mod answers;
 mod batch;
 mod body;
 mod calls;
+mod cluster_status;
 mod connection_slots;
 mod encoding;
 #[cfg(test)]
 mod flat_schemas;
-mod members;
+mod listing;
 #[cfg(test)]
 mod openapi;
-mod parts;
-mod problems;
-mod records;
 mod requests;
 mod serve;
-mod status;
+mod shared_fields;
+mod status_codes;
+mod strict_json;
 #[cfg(test)]
 mod tests;
 mod timeouts;
@@ -49,10 +49,10 @@ use hapax_raft::base::security::{Denied, Security};
 use hapax_raft::transport::handshake_limit::HandshakeLimit;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
-use members::Members;
 use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
+use strict_json::Members;
 
 /// The node that the API serves.
 pub trait Backend: Health {
@@ -104,7 +104,7 @@ impl Api {
     /// Refuses a request that did not reach the node.
     fn refuse(&self, refusal: &Refusal) -> Response {
         self.metrics.operations.refused(refusal);
-        self.room.respond(problems::refuse(refusal))
+        self.room.respond(status_codes::refuse(refusal))
     }
 }
 
@@ -174,8 +174,8 @@ fn router(api: Arc<Api>) -> Router {
         .into_iter()
         .fold(Router::new(), verb)
         .route("/v1/batch", post(batch::serve))
-        .route("/v1/records", get(records::serve))
-        .route("/v1/status", get(status::serve))
+        .route("/v1/records", get(listing::serve))
+        .route("/v1/status", get(cluster_status::serve))
         .route("/openapi.json", get(show_openapi))
         .route("/hapax/problems/{name}", get(explain))
         .route("/healthz", get(|| async { "ok\n" }))
@@ -201,14 +201,14 @@ async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) ->
     match asked.await {
         Ok((service, asked)) => {
             let answer = calls::answer(&api.as_caller(&*service, caller), asked.request, asked.wait_ms).await;
-            api.room.respond(problems::render(&answer, false))
+            api.room.respond(status_codes::render(&answer, false))
         }
         Err(refusal) => api.refuse(&refusal),
     }
 }
 
 fn refuse_path(api: &Api, name: &'static str, status: u16) -> Response {
-    api.room.respond(problems::refuse_path(name, status))
+    api.room.respond(status_codes::refuse_path(name, status))
 }
 
 /// Serves the document from the documentation. A test compares it with the body types, so the program does not need the
@@ -227,7 +227,7 @@ async fn show_ready(State(api): State<Arc<Api>>, caller: Option<Extension<Identi
 
 /// Explains a problem to people.
 async fn explain(State(api): State<Arc<Api>>, Path(name): Path<String>) -> Response {
-    match problems::find(&name) {
+    match status_codes::find(&name) {
         Some(kind) => {
             let text = format!("{}: {}\n\n{}\n", kind.name, kind.title, kind.advice);
             (StatusCode::OK, text).into_response()

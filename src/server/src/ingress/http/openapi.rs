@@ -2,9 +2,9 @@
 
 use super::answers::Body;
 use super::batch::{Answers, Batch};
-use super::problems::Problem;
+use super::cluster_status::Status;
 use super::requests::{Claim, Complete, Forget, Get, Release, Renew, Resolve, Verb};
-use super::status::Status;
+use super::status_codes::Problem;
 use hapax_core::{StateKind, limits};
 use std::sync::LazyLock;
 use utoipa::ToSchema;

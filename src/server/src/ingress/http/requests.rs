@@ -4,11 +4,11 @@
 //! parser and its schema in the OpenAPI document, so the two cannot differ.
 
 use super::encoding::Encoding;
-use super::members::{Given, Member, Members, invalid, word};
-use super::parts::{
+use super::shared_fields::{
     Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint, nonce,
     outcome, token,
 };
+use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
 use hapax_core::request::{
     ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk,

@@ -7,7 +7,7 @@
 use super::body::Room;
 use super::connection_slots::{Connection, ConnectionSlots};
 use super::timeouts::{Requests, TimedStream};
-use super::{Api, Backend, answer, problems, router};
+use super::{Api, Backend, answer, router, status_codes};
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::body::Body;
@@ -237,7 +237,7 @@ async fn serve(
 /// Answers a connection for which there is no slot, whatever it requests.
 async fn refuse(mut stream: TcpStream) {
     let text = "the node has reached its connection limit";
-    let body = problems::refuse(&Refusal::definite(ErrorCode::Overloaded, text)).text;
+    let body = status_codes::refuse(&Refusal::definite(ErrorCode::Overloaded, text)).text;
     let head = format!(
         "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nRetry-After: 1\r\n\
          Connection: close\r\nContent-Length: {}\r\n\r\n",

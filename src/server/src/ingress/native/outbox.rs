@@ -3,7 +3,7 @@
 use crate::service::{REPLY_BYTES, payload_bytes};
 use hapax_core::{Answer, Blob, Refusal};
 use hapax_raft::base::call::ReplySink;
-use hapax_raft::base::usage::{Usage, Used};
+use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
 use hapax_wire::client::init::InitReply;
 use hapax_wire::status::NodeStatus;

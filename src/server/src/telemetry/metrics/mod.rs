@@ -5,15 +5,15 @@
 //! tenant, an operation or a key. Every value called prevented is an estimate.
 
 mod events;
-mod families;
-mod node;
+mod family_builder;
+mod gauges;
 mod operations;
 #[cfg(test)]
 mod tests;
 
 pub use events::Events;
-pub use families::{Families, Kind};
-pub use node::{of_disk, of_node};
+pub use family_builder::{Families, Kind};
+pub use gauges::{of_disk, of_node};
 pub use operations::Operations;
 
 use crate::telemetry::anomaly::{Counts, Finding, Signal};

@@ -13,14 +13,14 @@
 //!
 //! Contract:
 //! - Every call is answered once, by its deadline. A refusal is definite unless the call was proposed.
-//! - Calls on one address take effect in order ([`lines`]). A call looks up its record once for each state that it
+//! - Calls on one address take effect in order ([`address_order`]). A call looks up its record once for each state that it
 //!   sees; the reply is kept until it may be sent.
 //! - A reply without an entry is sent only once leadership is confirmed (`reads`).
 //! - When leadership ends, or its term changes, all calls that are not in an entry are refused.
 
+pub mod address_order;
 pub mod decide;
 mod entries;
-pub mod lines;
 mod reads;
 pub mod refusals;
 pub mod waiting;
@@ -31,6 +31,7 @@ use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::group_commit::{GroupCommit, Member};
 use crate::shard::serve::lanes::Lanes;
 use crate::shard::serve::window::Window;
+use address_order::Lines;
 use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
 use hapax_core::quota::QuotaLimits;
@@ -41,7 +42,6 @@ use hapax_core::{
 use hapax_store::address_map::AddressSet;
 use hapax_store::log::Purpose;
 use hapax_store::records::StoreError;
-use lines::Lines;
 use parking_lot::Mutex;
 use reads::Confirmations;
 use std::collections::VecDeque;

@@ -1,6 +1,6 @@
 //! The unanswered calls of a shard, each with its stage.
 
-use crate::base::usage::Used;
+use crate::base::client_usage::Used;
 use crate::shard::serve::call::QueuedCall;
 use hapax_core::{Answer, Event};
 use slab::Slab;

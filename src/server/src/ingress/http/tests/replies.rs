@@ -7,8 +7,8 @@ use hapax_core::reply::{
 };
 use hapax_core::view::{Page, View};
 use hapax_core::{Answer, Blob, LogTime, Reply, StateKind, Token};
-use problems::{KINDS, render};
 use serde_json::{Value, json};
+use status_codes::{KINDS, render};
 
 fn granted() -> Reply {
     Reply::Granted(Granted {

@@ -1,6 +1,6 @@
 //! The cluster as seen by this node.
 
-use super::{Api, problems};
+use super::{Api, status_codes};
 use crate::security::Identified;
 use axum::extract::{Extension, State};
 use axum::response::Response;
@@ -64,7 +64,11 @@ pub(super) async fn serve(State(api): State<Arc<Api>>, Extension(caller): Extens
     };
     let (node, not_ready) = (service.status().name, api.backend.not_ready());
     let status = Status::of(service.table(), node, not_ready);
-    api.room.respond(problems::Rendered { status: 200, retry_after_s: None, text: problems::json(&status) })
+    api.room.respond(status_codes::Rendered {
+        status: 200,
+        retry_after_s: None,
+        text: status_codes::json(&status),
+    })
 }
 
 impl Status {

@@ -2,7 +2,7 @@
 //! unprotected.
 
 use super::config::{GatewayConfig, Unmatched};
-use super::hops::{self, KEY};
+use super::hop_headers::{self, KEY};
 use super::metrics::GatewayMetrics;
 use super::proxy::Proxy;
 use super::routes::{Routes, methods_of};
@@ -70,7 +70,7 @@ impl Front {
     async fn dispatch(&self, mut request: Request<Incoming>, slot: Arc<ConnectionSlot>) -> Response<Body> {
         let client_side = hyper::upgrade::on(&mut request);
         let (mut parts, body) = request.into_parts();
-        let wishes = match hops::take(&mut parts) {
+        let wishes = match hop_headers::take(&mut parts) {
             Ok(wishes) => wishes,
             Err(problem) => {
                 self.metrics.request("malformed");

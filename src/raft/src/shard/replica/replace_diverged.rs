@@ -1,7 +1,7 @@
 //! Replaces the records of a replica that was stopped because its digest differs ([`crate::shard::consensus::halts`]).
 
 use crate::base::codec;
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use crate::shard::consensus::halts::Halted;
 use crate::shard::consensus::log_store::newest_stamped;

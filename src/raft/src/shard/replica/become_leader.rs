@@ -12,7 +12,7 @@
 //! Only then does it propose, and its first entry is a tick.
 
 use crate::base::observe::Anomaly;
-use crate::base::placement::Placement;
+use crate::base::own_replicas::Placement;
 use crate::base::types::log_id;
 use crate::log_time::begun::started_after;
 use crate::log_time::stamp::ColdStart;

@@ -1,7 +1,7 @@
 //! The parts shared by several bodies: addresses, tokens, nonces, fingerprints and outcomes.
 
 use super::encoding::Encoding;
-use super::members::{Member, Members, invalid, word};
+use super::strict_json::{Member, Members, invalid, word};
 use crate::text::values;
 use hapax_client::fingerprint::Print;
 use hapax_core::command::ForgetMode;

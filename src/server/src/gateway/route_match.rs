@@ -1,6 +1,6 @@
 //! The requests that a route matches: a method, and a path in axum's syntax.
 
-use super::spellings::{Spellings, decode, short};
+use super::path_spellings::{Spellings, decode, short};
 use axum::http::Method;
 use matchit::Router;
 

@@ -4,9 +4,9 @@
 //! than requested without being the last; the listing ends when there is no next page.
 
 use super::answers::{Body, Page, Row};
-use super::members::{invalid, shown};
-use super::parts::TENANT;
-use super::{Api, calls, problems};
+use super::shared_fields::TENANT;
+use super::strict_json::{invalid, shown};
+use super::{Api, calls, status_codes};
 use crate::security::Identified;
 use crate::text::values;
 use axum::extract::{Extension, Request, State};
@@ -49,8 +49,8 @@ pub(super) async fn serve(
         Err(refusal) => return api.refuse(&refusal),
     };
     api.room.respond(match list(&api.as_caller(&*service, caller), query).await {
-        Ok(page) => problems::success(Body::Page(page)),
-        Err(answer) => problems::render(&answer, false),
+        Ok(page) => status_codes::success(Body::Page(page)),
+        Err(answer) => status_codes::render(&answer, false),
     })
 }
 
