@@ -77,7 +77,8 @@ fn upward(parent: &str, order: &[&str], code: &BTreeMap<String, String>) -> Vec<
         let only = order[from].split_once(" < ").map(|(_, only)| only);
         let may = |to: usize| to < from && only.is_none_or(|only| only.split(' ').any(|it| it == names[to]));
         for path in paths_named(module, text) {
-            if rank(&path).is_some_and(|to| to != from && !may(to)) {
+            // An import of the parent itself would hide which of its children are used.
+            if path == parent || rank(&path).is_some_and(|to| to != from && !may(to)) {
                 breaches.push(format!("{module} imports {path}"));
             }
         }
@@ -102,7 +103,9 @@ fn no_import_points_upwards() {
         let (source, folder) = split(directory);
         for (module, text) in code_of(source).iter().filter(|(module, _)| module.starts_with(&folder)) {
             let mut paths = paths_named(module, text);
-            paths.retain(|path| part_below(parent, path).is_some_and(|part| !allowed.contains(&part)));
+            paths.retain(|path| {
+                path == parent || part_below(parent, path).is_some_and(|part| !allowed.contains(&part))
+            });
             breaches.extend(paths.iter().map(|path| format!("{source}: {module} imports {path}")));
         }
     }
@@ -139,12 +142,12 @@ fn an_upward_import_is_found_however_it_is_written() {
     let code = [
         ("p::a", "use crate::p::{a::X, b::Y};"),
         ("p::a::deep", "fn f() { super::super::c::g(); super::h() }"),
-        ("p::b", "use super::a::X; use crate::other::Z;"),
+        ("p::b", "use super::a::X; use crate::other::Z; use crate::p;"),
         ("p::c", "use crate::p::a::X; use crate::p::b::Y;"),
     ];
     let code = code.map(|(module, code)| (module.to_owned(), code.to_owned())).into();
     assert_eq!(
         upward("p", &["a", "b", "c < a"], &code),
-        ["p::a imports p::b::Y", "p::a::deep imports p::c::g", "p::c imports p::b::Y"]
+        ["p::a imports p::b::Y", "p::a::deep imports p::c::g", "p::b imports p", "p::c imports p::b::Y"]
     );
 }

@@ -21,7 +21,7 @@ pub(crate) fn code_of(folder: &str) -> BTreeMap<String, String> {
 pub(crate) fn paths_named(module: &str, code: &str) -> Vec<String> {
     let mut written = Vec::new();
     for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")) {
-        if !code[..at].ends_with("::") {
+        if !code[..at].ends_with("::") && !code[..at].ends_with("pub(in ") {
             let _after = expand(&code[at..], String::new(), &mut written);
         }
     }

@@ -31,12 +31,12 @@ impl Source {
         while let Some((number, line)) = lines.next() {
             if own_tests(line) {
                 let next = lines.peek().map_or("", |(_, next)| next.trim_start());
-                // `#[cfg(test)] mod tests;` names a file that is no product file.
-                if next.starts_with("mod ") && next.ends_with(';') {
-                    lines.next();
-                    continue;
+                if next.contains("mod ") && next.ends_with('{') {
+                    break;
                 }
-                break;
+                // `#[cfg(test)] mod tests;` names a file that is no product file; the product goes on after it.
+                lines.next_if(|(_, next)| next.ends_with(';'));
+                continue;
             }
             let kept = line.split("//").next().unwrap_or_default();
             // A `//` inside of a string is no comment.
@@ -93,8 +93,7 @@ fn walk(folder: &Path, ending: &str, found: &mut Vec<Source>) {
 
 #[test]
 fn comments_and_own_tests_are_no_code() {
-    let text =
-        "//! use tokio;\nlet a = 1; // tokio\nlet b = \"http://x\";\n#[cfg(test)]\nmod tests {\n tokio }\n";
+    let text = "//! use tokio;\nlet a = 1; // tokio\n#[cfg(test)]\nuse tokio;\nlet b = \"http://x\";\n#[cfg(test)]\nmod tests {\n tokio }\n";
     let source = Source { path: "src/core/src/x.rs".to_owned(), text: text.to_owned() };
     let code: Vec<&str> = source.code().into_iter().map(|(_, line)| line).collect();
     assert_eq!(code, ["", "let a = 1; ", "let b = \"http://x\";"]);

@@ -106,7 +106,10 @@ fn default(key: &str, field: &Member, values: Values<'_>) -> String {
         _ if values.given.is_some() || is_required => "required".to_owned(),
         _ if DERIVED.contains(&key) => "not set".to_owned(),
         Some(value) => format!("`{value}`"),
-        // The product does not print these defaults.
+        None if field.attributes.contains("default = ") => {
+            unreachable!("the product must print the default of {key}")
+        }
+        // The product does not print the default of a type.
         None if field.of_type == "bool" => "`false`".to_owned(),
         None if field.of_type.starts_with("Vec<") => "`[]`".to_owned(),
         None => "not set".to_owned(),

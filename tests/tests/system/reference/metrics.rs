@@ -83,18 +83,22 @@ async fn of_gateway() -> Result<String> {
         let answer = exchange(gateway.at(), request).await?;
         ensure!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     }
-    let scraped = scrape("hapax_gateway_would_refuse_total{", async || gateway.metrics().await).await?;
+    let scraped = scrape(&["hapax_gateway_would_refuse_total{"], async || gateway.metrics().await).await?;
     backend.abort();
     drop(gateway);
     cluster.finish()?;
     Ok(scraped)
 }
 
-/// The first scrape that has this text.
-async fn scrape(text: &str, metrics: impl AsyncFn() -> Result<String>) -> Result<String> {
-    until(text, SCRAPE_TIMEOUT, async || {
+/// The first scrape that has all of these texts.
+async fn scrape(texts: &[&str], metrics: impl AsyncFn() -> Result<String>) -> Result<String> {
+    until(&texts.join(" and "), SCRAPE_TIMEOUT, async || {
         let scraped = metrics().await.map_err(|error| error.to_string())?;
-        if scraped.contains(text) { Ok(scraped) } else { Err("it is missing".to_owned()) }
+        if texts.iter().all(|text| scraped.contains(text)) {
+            Ok(scraped)
+        } else {
+            Err("it is missing".to_owned())
+        }
     })
     .await
 }
@@ -103,7 +107,10 @@ async fn scrape(text: &str, metrics: impl AsyncFn() -> Result<String>) -> Result
 async fn the_page_has_what_a_node_and_a_gateway_serve() -> Result<()> {
     // With certificates and as a leader, a node has every metric.
     let cluster = TestCluster::start(program!(), Spec::nodes(1).secure()).await?;
-    let node = scrape("hapax_shard_replicas_missing{", async || cluster.metrics(0).await).await?;
+    let node = scrape(&["hapax_shard_replicas_missing{", "hapax_claims_in_doubt{"], async || {
+        cluster.metrics(0).await
+    })
+    .await?;
     cluster.finish()?;
     let gateway = of_gateway().await?;
     assert_page(
