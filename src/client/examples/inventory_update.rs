@@ -129,13 +129,16 @@ async fn main() -> Result<()> {
             bail!("order {order} was not replayed: {}", again.name());
         }
     }
-    check(service.stock().await == stock, "each was told what it came to, and nothing changed")?;
+    check(service.stock().await == stock, "each got its first result, and nothing changed")?;
 
     println!("changes that do not hold:");
     let refused = service.update(99, stock.version, -1000).await?;
-    check(refused.outcome().is_some_and(|(_, c)| *c == Err(Refused::TooLittle)), "too little stock is told")?;
+    check(
+        refused.outcome().is_some_and(|(_, c)| *c == Err(Refused::TooLittle)),
+        "too little stock is reported",
+    )?;
     let late = service.update(98, start.version, -1).await?;
-    check(late.outcome().is_some_and(|(_, c)| *c == Err(Refused::Moved)), "an old version is told")?;
+    check(late.outcome().is_some_and(|(_, c)| *c == Err(Refused::Moved)), "an old version is reported")?;
     let other = service.update(99, stock.version, -1).await?;
     check(matches!(other, Executed::Mismatch(_)), "another change under the same key is refused")?;
     check(service.stock().await == stock, "nothing changed")

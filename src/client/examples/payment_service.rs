@@ -91,7 +91,7 @@ async fn doomed_worker(job: &str) -> Result<()> {
             run.mark().await?;
         }
         die();
-        #[expect(unreachable_code, reason = "tells the compiler what the work would have given")]
+        #[expect(unreachable_code, reason = "gives the work its result type")]
         Ok::<Ending<Receipt>, HoldError>(Ending::TryAgain(String::new()))
     };
     client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).run(work).await?;
