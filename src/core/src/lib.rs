@@ -6,8 +6,8 @@
 //!
 //! Reading order: [`address`] (identifies a record), [`record`] (stored state), [`command`] (changes to it), [`reply`]
 //! (answers), [`policy`] (parameters); then [`mod@transition`] (applies one command), [`shard_state`] (applies one
-//! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`] and
-//! [`prevented`] (the leader's work before and after).
+//! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`],
+//! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after).
 
 pub mod access;
 pub mod address;
@@ -15,6 +15,7 @@ pub mod bytes;
 pub mod command;
 pub mod digest;
 pub mod error;
+pub mod facts;
 pub mod fingerprint;
 pub mod forms;
 pub mod limits;
@@ -24,6 +25,7 @@ pub mod outcome;
 pub mod policy;
 pub mod prepare_request;
 pub mod prevented;
+pub mod protect;
 pub mod quota;
 pub mod read;
 pub mod record;
@@ -34,6 +36,7 @@ pub mod shard_state;
 pub mod text;
 pub mod time;
 pub mod token;
+pub mod trace_parent;
 pub mod transition;
 mod verbs;
 pub mod view;
@@ -61,5 +64,6 @@ pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_
 pub use text::{Label, Principal, Reason, Trace};
 pub use time::LogTime;
 pub use token::Token;
+pub use trace_parent::TraceParent;
 pub use transition::{At, Change, Transition, UnknownFormat, transition};
 pub use view::{StateKind, View};

@@ -1,8 +1,8 @@
 //! Counts what the protocol prevented, for metrics: derived from a record, a command and its reply.
 //!
-//! The value at stake is counted once for each logical call (incarnation and nonce) that was kept from running again,
-//! however often that call is retried. It is an estimate: each replica remembers the counted calls on its own, in
-//! bounded memory.
+//! A prevented run is counted once for each logical call (incarnation and nonce), however often that call is retried.
+//! It is an estimate: each replica remembers the counted calls on its own, in bounded memory. The value that was
+//! protected is counted once for each key instead: see [`crate::protect`].
 
 use crate::command::{Command, Resolve, Verb, Verdict};
 use crate::money::Money;
@@ -50,6 +50,17 @@ pub enum Event {
     Corrected,
 }
 
+impl Event {
+    /// The second run that was prevented, if one was.
+    #[must_use]
+    pub fn prevented(&self) -> Option<&Prevented> {
+        match self {
+            Self::DuplicateInFlight(it) | Self::Replay(it) | Self::BlockedInDoubt(it) => Some(it),
+            _ => None,
+        }
+    }
+}
+
 /// A second run that was prevented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prevented {
@@ -59,6 +70,8 @@ pub struct Prevented {
     pub nonce: Nonce,
     /// The value at stake, from the record.
     pub value: Option<Money>,
+    /// Whether that value has already been counted as protected.
+    pub is_protected: bool,
 }
 
 /// The event to count for a command that found this record (as stored) at `now` and got this reply.
@@ -72,6 +85,7 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
                 incarnation: record.incarnation,
                 nonce: claim.nonce,
                 value: record.value,
+                is_protected: record.is_protected,
             });
             claim_event(reply, prevented)
         }

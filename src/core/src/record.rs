@@ -55,6 +55,8 @@ pub struct Record {
     pub exact: Option<Exact>,
     /// Why the holder released its claim, while the record is open or in doubt because of that.
     pub release_reason: Option<Reason>,
+    /// Whether its value has been counted as [protected](crate::protect) in this incarnation.
+    pub is_protected: bool,
     /// The state.
     pub state: State,
 }

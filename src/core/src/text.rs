@@ -79,11 +79,23 @@ bounded_text!(
     limits::PRINCIPAL_BYTES
 );
 
+const PROTECTION: &str = "@protection";
+
 impl Principal {
     /// The nodes themselves. No client can have this name.
     #[must_use]
     pub fn of_cluster() -> Self {
         Self("@cluster".to_owned())
+    }
+
+    /// The sender of the [note](crate::protect) that a value was protected. No client can have this name.
+    pub(crate) fn of_protection() -> Self {
+        Self(PROTECTION.to_owned())
+    }
+
+    /// Whether it is that sender.
+    pub(crate) fn is_protection(&self) -> bool {
+        self.0 == PROTECTION
     }
 
     /// Whether it is the nodes themselves.

@@ -101,6 +101,9 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
         let text = "the log time is past not_after";
         return Transition::keep(Reply::Error(Refusal::definite(ErrorCode::TooLate, text)));
     }
+    if let Some(noted) = crate::protect::apply(found, command, at.time) {
+        return noted;
+    }
     let settled = found.and_then(|record| record.settle(at.time));
     let (format, principal) = (command.format, &command.principal);
     let scene = Scene { found: settled.as_deref(), format, principal, at, stamp };

@@ -8,7 +8,7 @@
 //! | 1 | everything not named below |
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
-//! | 4 | command format 3; [foundings](crate::founding) |
+//! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -25,6 +25,8 @@ pub const VERSION_OF_MAPS: u16 = 3;
 pub const VERSION_OF_CONTENT: u16 = 4;
 /// The first version whose nodes exchange their addresses without a quorum.
 pub const VERSION_OF_SITES: u16 = 4;
+/// The first version in which a call may carry a trace, and a forwarded one its origin.
+pub const VERSION_OF_TRACES: u16 = 4;
 /// The oldest version that this code speaks.
 pub const VERSION_OLDEST: u16 = 1;
 

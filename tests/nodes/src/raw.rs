@@ -176,7 +176,7 @@ pub fn hello() -> Result<Vec<u8>> {
 /// # Errors
 /// When it fits no frame.
 pub fn call(id: u64, deadline_ms: u32, ask: Ask) -> Result<Vec<u8>> {
-    let calls = vec![Call { id, deadline_ms, request: Request { not_after: None, ask } }];
+    let calls = vec![Call { id, deadline_ms, trace: None, request: Request { not_after: None, ask } }];
     let mut out = BytesMut::new();
     hapax_wire::client::Calls { calls, malformed: Vec::new() }.put(&mut out)?;
     Ok(out.to_vec())

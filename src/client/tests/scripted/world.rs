@@ -339,7 +339,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");
             world.note(Event::Frame { calls: calls.calls.len() });
             for call in calls.calls {
-                let wire::Call { id, deadline_ms, request } = call;
+                let wire::Call { id, deadline_ms, request, .. } = call;
                 let seen = Seen { node, conn, id, deadline_ms, at: Instant::now(), request };
                 world.note(Event::Call(Box::new(seen.clone())));
                 if !perform(world.act(&seen), id, say) {

@@ -12,6 +12,8 @@ use bincode::error::{DecodeError, EncodeError};
 const HAS_RESOLUTION: u8 = 1;
 const HAS_EXACT: u8 = 2;
 const HAS_RELEASE_REASON: u8 = 4;
+/// This field is the bit alone.
+const IS_PROTECTED: u8 = 8;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -30,13 +32,15 @@ impl Encode for Record {
             resolution,
             exact,
             release_reason,
+            is_protected,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
         (principal, first_trace, value, label, terms).encode(encoder)?;
         let present = (u8::from(resolution.is_some()) * HAS_RESOLUTION)
             | (u8::from(exact.is_some()) * HAS_EXACT)
-            | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON);
+            | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON)
+            | (u8::from(*is_protected) * IS_PROTECTED);
         present.encode(encoder)?;
         encode_present(resolution.as_ref(), encoder)?;
         encode_present(exact.as_ref(), encoder)?;
@@ -50,7 +54,7 @@ impl<C> Decode<C> for Record {
         let (fingerprint, fields, incarnation, token, nonce, attempt) = Decode::decode(decoder)?;
         let (principal, first_trace, value, label, terms) = Decode::decode(decoder)?;
         let present = u8::decode(decoder)?;
-        if present & !(HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON) != 0 {
+        if present & !(HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED) != 0 {
             return Err(DecodeError::Other("unknown field of Record"));
         }
         Ok(Self {
@@ -68,6 +72,7 @@ impl<C> Decode<C> for Record {
             resolution: decode_present(present & HAS_RESOLUTION, decoder)?,
             exact: decode_present(present & HAS_EXACT, decoder)?,
             release_reason: decode_present(present & HAS_RELEASE_REASON, decoder)?,
+            is_protected: present & IS_PROTECTED != 0,
             state: Decode::decode(decoder)?,
         })
     }

@@ -98,6 +98,7 @@ impl Record {
             resolution: self.resolution.clone(),
             exact: self.exact,
             release_reason: None,
+            is_protected: self.is_protected,
             state,
         }
     }

@@ -231,6 +231,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         resolution: last.and_then(|record| record.resolution.clone()),
         exact,
         release_reason: None,
+        is_protected: last.is_some_and(|record| record.is_protected),
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)

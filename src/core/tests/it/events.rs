@@ -21,7 +21,7 @@ fn at_stage(at: Stage, command: impl Fn(Token) -> Command) -> Option<Event> {
 }
 
 fn prevented(token: Token, n: u8) -> Prevented {
-    Prevented { incarnation: token, nonce: nonce(n), value: None }
+    Prevented { incarnation: token, nonce: nonce(n), value: None, is_protected: false }
 }
 
 #[test]

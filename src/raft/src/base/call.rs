@@ -1,7 +1,9 @@
 //! A client's call, and the connection that waits for its reply.
 
 use crate::base::client_usage::Usage;
-use hapax_core::{Answer, Principal, Request};
+use crate::base::served::{Served, Timing, address_hash};
+use hapax_core::facts::Facts;
+use hapax_core::{Answer, Ask, Principal, Request, TraceParent};
 use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,6 +25,8 @@ pub struct Call {
     pub frame: u64,
     /// The verb.
     pub request: Request,
+    /// The caller's trace.
+    pub trace: Option<TraceParent>,
 }
 
 /// Receives replies. Implementations are bounded and never block: a connection that does not read its replies is
@@ -128,6 +132,32 @@ impl Caller {
     #[must_use]
     pub fn principal(&self) -> &Principal {
         &self.principal
+    }
+
+    /// The record of an answer to one of its calls that did not go through a shard's queue on this node.
+    #[must_use]
+    pub fn served<'a>(
+        &'a self,
+        shard: u32,
+        (ask, trace): (&'a Ask, Option<TraceParent>),
+        answer: &'a Answer,
+    ) -> Served<'a> {
+        let of_claim = if let Ask::Claim(claim) = ask { claim.trace.as_ref() } else { None };
+        Served {
+            shard,
+            verb: ask.name(),
+            address: ask.address(),
+            address_hash: ask.address().map_or(0, address_hash),
+            claim: None,
+            token: None,
+            answer,
+            facts: Facts::default(),
+            stopped_duplicate: false,
+            principal: &self.principal,
+            from: self.origin.from.map(|from| from.ip()),
+            trace: trace.or_else(|| TraceParent::parse(of_claim?.as_str())),
+            timing: Timing::default(),
+        }
     }
 
     /// Marks the connection as gone: its waiting calls are never granted.

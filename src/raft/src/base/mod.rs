@@ -12,4 +12,5 @@ pub mod own_replicas;
 pub mod policies;
 pub mod read_permits;
 pub mod security;
+pub mod served;
 pub mod types;

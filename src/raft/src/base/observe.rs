@@ -1,11 +1,15 @@
 //! Events that a node reports to its metrics.
 
-use hapax_core::Answer;
+use crate::base::served::Served;
+use hapax_core::{Address, Money};
 
-/// Receives events on the hot path: implementations only add to counters.
+/// Receives events on the hot path: implementations never wait for I/O.
 pub trait Observer: Send + Sync + 'static {
-    /// A client's call was answered `latency_us` after its arrival at this node.
-    fn answered(&self, shard: u32, verb: &'static str, answer: &Answer, latency_us: u64);
+    /// These calls of clients are being answered by this node.
+    fn served(&self, served: &[Served<'_>]);
+    /// A second run was stopped for the first time in this record's incarnation. Only the replica that proposed the note
+    /// reports it, whether or not it still leads.
+    fn protected(&self, address: &Address, value: Money);
     /// An entry with this many commands was proposed.
     fn proposed(&self, shard: u32, commands: usize);
     /// An event worth counting happened, in apply or in an answer from applied state; only the shard's leader reports

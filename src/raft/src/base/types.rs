@@ -112,6 +112,10 @@ pub struct Applied {
     pub replies: Vec<Reply>,
     /// The log time at which they took effect.
     pub time: LogTime,
+    /// What each reply means for metrics; empty unless this replica proposed the entry.
+    pub facts: Vec<hapax_core::facts::Facts>,
+    /// How long it took to apply.
+    pub took: std::time::Duration,
 }
 
 /// The store's form of an entry's identity.

@@ -287,7 +287,7 @@ async fn ask_as(router: &Arc<Router>, principal: Principal, ask: Ask) -> Answer 
     let (reply, answer) = oneshot::channel();
     let caller = Caller::new(principal, Box::new(One(Mutex::new(Some(reply)))));
     let deadline_ms = u32::try_from(META_CALL_TIMEOUT.as_millis()).unwrap_or(u32::MAX);
-    let call = Call { id: 1, deadline_ms, frame: 0, request: Request { not_after: None, ask } };
+    let call = Call { id: 1, deadline_ms, frame: 0, trace: None, request: Request { not_after: None, ask } };
     router.submit(vec![call], &caller);
     let lost = |_| Answer::refused(refused("the node is stopping"));
     answer.await.unwrap_or_else(lost)

@@ -351,17 +351,19 @@ fn take_forward(
     }
     let mut calls = forward.calls.into_iter().peekable();
     while let Some(first) = calls.next() {
-        let principal = first.principal.clone();
+        let (principal, from) = (first.principal.clone(), first.from);
         let mut share = vec![first.call];
-        while let Some(next) = calls.next_if(|next| next.principal == principal) {
+        while let Some(next) = calls.next_if(|next| next.principal == principal && next.from == from) {
             share.push(next.call);
         }
         let share = share
             .into_iter()
-            .map(|call| Call { id: call.id, deadline_ms: call.deadline_ms, frame: 0, request: call.request })
+            .map(|call| Call { id: call.id, deadline_ms: call.deadline_ms, frame: 0, request: call.request, trace: call.trace })
             .collect();
         let sink = Box::new(ForwardSink { rpc, replies: replies.clone() });
-        let known = (Origin::default(), router.context().config.security.usage(&principal));
+        // The port of a forwarded call's client is not sent.
+        let origin = Origin { from: from.map(|ip| (ip, 0).into()), certificate: None };
+        let known = (origin, router.context().config.security.usage(&principal));
         let caller = Caller::known(principal, known, sink, Arc::clone(&forwarded.open));
         forwarded.note(rpc, &caller);
         router.submit_here(share, &caller);

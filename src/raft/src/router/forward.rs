@@ -14,9 +14,10 @@ use crate::router::{Router, no_leader};
 use crate::shard::serve::payload_memory::{self, Share};
 use crate::transport::link::{ForwardNumber, ForwardStream};
 use crate::transport::link_error::LinkError;
-use hapax_core::{Answer, ErrorCode, Refusal, Reply, Request};
+use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Forward, Forwarded};
+use hapax_wire::version::{VERSION_OF_TRACES, format_of};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +38,7 @@ struct Out {
     /// Its position among the calls that arrived together.
     position: usize,
     request: Request,
+    trace: Option<TraceParent>,
     deadline: Instant,
     redirected: bool,
     /// Whether a later call on its address has gone on to another leader.
@@ -47,6 +49,10 @@ struct Out {
 }
 
 impl Out {
+    fn asked(&self) -> (&Ask, Option<TraceParent>) {
+        (&self.request.ask, self.trace)
+    }
+
     /// Whether this call came after `other` on the same address.
     fn is_behind(&self, other: &Self) -> bool {
         self.position > other.position
@@ -77,15 +83,15 @@ pub(crate) fn forward(router: &Arc<Router>, to: NodeId, calls: Vec<Call>, caller
         bytes += size;
         for (position, call) in frame {
             let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
-            let request = call.request;
+            let (request, trace) = (call.request, call.trace);
             match router.context().payloads.take(&request.ask) {
                 Ok(_share) => {
                     let (redirected, overtaken, cancelled) = (false, false, false);
                     let call_out =
-                        Out { position, request, deadline, redirected, overtaken, cancelled, _share };
+                        Out { position, request, trace, deadline, redirected, overtaken, cancelled, _share };
                     out.insert(call.id, call_out);
                 }
-                Err(refusal) => refused.push((call.id, Answer::refused(refusal))),
+                Err(refusal) => refused.push((call.id, own_refusal(router, &caller, (&request.ask, trace), refusal))),
             }
         }
     }
@@ -98,14 +104,15 @@ pub(crate) fn forward(router: &Arc<Router>, to: NodeId, calls: Vec<Call>, caller
 /// Queues the calls on the link at once, so that later ones follow them. A task handles the answers.
 fn start(router: &Arc<Router>, to: NodeId, mut out: HashMap<u64, Out>, caller: &Arc<Caller>, bytes: usize) {
     let link = router.context().links.get(to);
-    if let Some(format) = link.as_ref().and_then(|link| link.format()) {
-        refuse_unknown(caller, &mut out, format);
+    let format = link.as_ref().and_then(|link| link.format());
+    if let Some(format) = format {
+        refuse_unknown(router, caller, &mut out, format);
     }
     if out.is_empty() {
         return;
     }
     let sent = match link {
-        Some(link) => link.forward(message(&out, caller), bytes),
+        Some(link) => link.forward(message(&out, caller, format >= Some(format_of(VERSION_OF_TRACES))), bytes),
         None => Err(LinkError::Down),
     };
     match sent {
@@ -114,18 +121,18 @@ fn start(router: &Arc<Router>, to: NodeId, mut out: HashMap<u64, Out>, caller: &
         }
         Err(error) => {
             forget(router, to, &out);
-            refuse(caller, out, &Refusal::definite(ErrorCode::Unavailable, error.to_string()));
+            refuse(router, caller, out, &Refusal::definite(ErrorCode::Unavailable, error.to_string()));
         }
     }
 }
 
 /// Refuses calls that the other node cannot read, since it supports command formats only up to `format`: it would
 /// refuse them as invalid, which is permanent.
-fn refuse_unknown(caller: &Caller, out: &mut HashMap<u64, Out>, format: u8) {
+fn refuse_unknown(router: &Router, caller: &Caller, out: &mut HashMap<u64, Out>, format: u8) {
     let unknown = out.extract_if(|_, call| call.request.ask.check_format(format).is_err());
     let answer = |(id, call): (u64, Out)| {
         let refusal = call.request.ask.check_format(format).err()?;
-        Some((id, Answer::refused(refusal)))
+        Some((id, own_refusal(router, caller, call.asked(), refusal)))
     };
     let refused: Vec<_> = unknown.filter_map(answer).collect();
     if !refused.is_empty() {
@@ -133,16 +140,18 @@ fn refuse_unknown(caller: &Caller, out: &mut HashMap<u64, Out>, format: u8) {
     }
 }
 
-/// The message for the other node, with the calls in order.
-fn message(out: &HashMap<u64, Out>, caller: &Caller) -> Forward {
+/// The message for the other node, with the calls in order; with their traces and origin if that node can read them.
+fn message(out: &HashMap<u64, Out>, caller: &Caller, has_context: bool) -> Forward {
     let now = Instant::now();
     let mut calls: Vec<(&u64, &Out)> = out.iter().collect();
     calls.sort_unstable_by_key(|(_, call)| call.position);
     let forwarded = |(id, call): (&u64, &Out)| {
         let left = call.deadline.saturating_duration_since(now);
         let deadline_ms = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
-        let call = hapax_wire::client::Call { id: *id, deadline_ms, request: call.request.clone() };
-        Forwarded { call, principal: caller.principal().clone() }
+        let (request, trace) = (call.request.clone(), call.trace.filter(|_| has_context));
+        let call = hapax_wire::client::Call { id: *id, deadline_ms, request, trace };
+        let from = caller.origin().from.filter(|_| has_context).map(|from| from.ip());
+        Forwarded { call, principal: caller.principal().clone(), from }
     };
     Forward { hops: 0, calls: calls.into_iter().map(forwarded).collect(), malformed: Vec::new() }
 }
@@ -166,7 +175,7 @@ async fn pass_on(
                 None => {
                     forget(&router, to, &out);
                     let why = "the connection to the leader broke before it answered";
-                    return refuse(&caller, out, &Refusal::indefinite(ErrorCode::Unavailable, why));
+                    return refuse(&router, &caller, out, &Refusal::indefinite(ErrorCode::Unavailable, why));
                 }
             },
             // This cannot fail: the sender is the caller, which is held here.
@@ -176,7 +185,7 @@ async fn pass_on(
                 let late = out.extract_if(|_, call| call.deadline <= now).collect();
                 forget(&router, to, &late);
                 let why = "the leader did not answer before the deadline";
-                refuse(&caller, late, &Refusal::indefinite(ErrorCode::Deadline, why));
+                refuse(&router, &caller, late, &Refusal::indefinite(ErrorCode::Deadline, why));
             }
         }
     }
@@ -223,7 +232,13 @@ fn deliver(
                 if not_leader {
                     router.forget_leader(call.request.ask.shard(router.context().shards), from);
                 }
-                let mut answer = if not_leader { without_leader(answer) } else { answer };
+                let mut answer = match &answer.reply {
+                    // The client could do nothing with "this node does not lead" from a node that knows no leader either.
+                    Reply::Error(refusal) if not_leader && refusal.definite && refusal.hint.is_none() => {
+                        own_refusal(router, caller, call.asked(), no_leader())
+                    }
+                    _ => answer,
+                };
                 answer.reply = access.limit(caller.principal(), &call.request.ask, answer.reply);
                 done.push((id, answer));
             }
@@ -233,7 +248,7 @@ fn deliver(
     let mut again: HashMap<NodeId, HashMap<u64, Out>> = HashMap::new();
     for (leader, id, call) in redirected {
         if call.overtaken || out.values().any(|other| other.is_behind(&call)) {
-            done.push((id, Answer::refused(moved.clone())));
+            done.push((id, own_refusal(router, caller, call.asked(), moved.clone())));
         } else {
             // A call in an entry is refused after those that were not in one: it must not be sent on after them.
             out.values_mut().filter(|other| call.is_behind(other)).for_each(|other| other.overtaken = true);
@@ -244,7 +259,7 @@ fn deliver(
     for (leader, calls) in again {
         if leader == router.context().config.node {
             // This node has become the leader; the client's next attempt will find it.
-            refuse(caller, calls, &moved);
+            refuse(router, caller, calls, &moved);
         } else {
             let bytes = calls.values().map(|call| size_bytes(&call.request)).sum();
             start(router, leader, calls, caller, bytes);
@@ -261,14 +276,6 @@ fn forget(router: &Router, to: NodeId, out: &HashMap<u64, Out>) {
     }
 }
 
-/// Replaces "this node does not lead" from a node that knows no leader either: the client could do nothing with it.
-fn without_leader(answer: Answer) -> Answer {
-    match &answer.reply {
-        Reply::Error(refusal) if refusal.definite && refusal.hint.is_none() => Answer::refused(no_leader()),
-        _ => answer,
-    }
-}
-
 fn is_not_leader(answer: &Answer) -> bool {
     matches!(&answer.reply, Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader)
 }
@@ -282,9 +289,16 @@ fn redirect(answer: &Answer) -> Option<NodeId> {
     }
 }
 
-fn refuse(caller: &Caller, out: HashMap<u64, Out>, refusal: &Refusal) {
-    let answer = |id| (id, Answer::refused(refusal.clone()));
-    caller.deliver(out.into_keys().map(answer).collect());
+fn refuse(router: &Router, caller: &Caller, out: HashMap<u64, Out>, refusal: &Refusal) {
+    let answer = |(id, call): (u64, Out)| (id, own_refusal(router, caller, call.asked(), refusal.clone()));
+    caller.deliver(out.into_iter().map(answer).collect());
+}
+
+/// An answer that this node gives in place of the leader. It is reported here, since a leader that died reports nothing.
+fn own_refusal(router: &Router, caller: &Caller, asked: (&Ask, Option<TraceParent>), refusal: Refusal) -> Answer {
+    let (answer, context) = (Answer::refused(refusal), router.context());
+    context.observer.served(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
+    answer
 }
 
 /// Upper estimate of a request's size on the wire without its payload, bytes.
@@ -299,7 +313,7 @@ fn size_bytes(request: &Request) -> usize {
 mod tests {
     use super::*;
     use hapax_core::request::GetAsk;
-    use hapax_core::{Address, Ask, Key, Operation, Tenant};
+    use hapax_core::{Address, Key, Operation, Tenant};
 
     fn get(position: usize, key: &str) -> Out {
         let (tenant, operation) = (Tenant::new("acme").unwrap(), Operation::new("pay").unwrap());
@@ -309,6 +323,7 @@ mod tests {
         Out {
             position,
             request,
+            trace: None,
             deadline: Instant::now(),
             redirected: false,
             overtaken: false,

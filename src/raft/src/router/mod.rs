@@ -13,10 +13,11 @@ use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::outbox::Outbox;
 use crate::shard::serve::scheduler::refusals;
 use crate::shard::serve::stale::{self, Stale};
+use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
 use hapax_core::{
     Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply,
-    prepare_request,
+    Trace, Verb, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -173,7 +174,11 @@ impl Router {
         let principal = caller.principal();
         let format = self.context().links.format();
         let (work, wait_ms) = match prepare_request(&call.request, principal, reads, policies, format) {
-            Ok(Prepared::Command { command, wait_ms, quota }) => {
+            Ok(Prepared::Command { mut command, wait_ms, quota }) => {
+                // The record keeps the trace of its first run, so that a replay can link to it.
+                if let (Verb::Claim(claim), Some(trace)) = (&mut command.verb, call.trace) {
+                    claim.trace = claim.trace.take().or_else(|| Trace::new(trace.to_string()).ok());
+                }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)
             }
             Ok(Prepared::Get { address, fingerprint, wait_ms, reads, stale: _ }) => {
@@ -191,7 +196,8 @@ impl Router {
         };
         let wait_until = (wait_ms > 0).then(|| wait_until(arrived, deadline, wait_ms));
         let caller = Arc::clone(caller);
-        Some(QueuedCall { caller, id: call.id, verb, arrived, deadline, wait_until, share, work })
+        let (id, trace, stopwatch) = (call.id, call.trace, Stopwatch::start(arrived));
+        Some(QueuedCall { caller, id, verb, arrived, deadline, wait_until, share, trace, stopwatch, work })
     }
 
     /// Whether a call is for a version of the map that the meta shard has lost. Answered as absent, it would prove an old map
@@ -279,7 +285,7 @@ impl Router {
     }
 
     fn deliver_now(&self, caller: &Caller, shard: u32, call: &Call, answer: Answer) {
-        self.context().observer.answered(shard, call.request.ask.name(), &answer, 0);
+        self.context().observer.served(&[caller.served(shard, (&call.request.ask, call.trace), &answer)]);
         caller.deliver(vec![(call.id, answer)]);
     }
 

@@ -49,7 +49,8 @@ impl Counting {
 }
 
 impl Observer for Counting {
-    fn answered(&self, _: u32, _: &'static str, _: &Answer, _: u64) {}
+    fn served(&self, _: &[hapax_raft::base::served::Served<'_>]) {}
+    fn protected(&self, _: &hapax_core::Address, _: hapax_core::Money) {}
     fn proposed(&self, _: u32, commands: usize) {
         self.entries.fetch_add(1, Ordering::Relaxed);
         self.commands.fetch_add(commands as u64, Ordering::Relaxed);

@@ -204,6 +204,8 @@ impl Story {
             deadline: arrived + Duration::from_secs(30),
             wait_until: (wait_ms > 0).then(|| arrived + Duration::from_millis(wait_ms)),
             share: None,
+            trace: None,
+            stopwatch: hapax_raft::shard::serve::stopwatch::Stopwatch::start(arrived),
             work,
         })
     }
@@ -220,7 +222,7 @@ impl Story {
                 self.tokens.insert(command.address.clone(), granted.token);
             }
         }
-        Ok(AppliedEntry { index, applied: Applied { replies, time: self.replica.state.time } })
+        Ok(AppliedEntry { index, applied: Applied { replies, time: self.replica.state.time, ..Applied::default() } })
     }
 
     fn turn(&mut self, events: Vec<Event>) -> String {

@@ -26,7 +26,8 @@ use tokio::sync::watch;
 struct Silent;
 
 impl Observer for Silent {
-    fn answered(&self, _: u32, _: &'static str, _: &Answer, _: u64) {}
+    fn served(&self, _: &[hapax_raft::base::served::Served<'_>]) {}
+    fn protected(&self, _: &hapax_core::Address, _: hapax_core::Money) {}
     fn proposed(&self, _: u32, _: usize) {}
     fn event(&self, _: u32, _: &Event, _: bool) {}
     fn anomaly(&self, _: u32, _: Anomaly) {}
@@ -142,6 +143,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         dispute: Arc::default(),
         appends: hapax_raft::shard::consensus::deferred_apply::Appends::default(),
         differs: StopFlag::new(),
+        led_term: 0.into(),
         counted: Mutex::new(hapax_core::CountedPairs::new(16)),
         disk_reads: hapax_raft::base::read_permits::ReadPermits::new(1).of_shard(0),
         uncounted: Arc::default(),

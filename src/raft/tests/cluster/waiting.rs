@@ -211,6 +211,8 @@ async fn a_replica_that_has_stopped_refuses_every_call() {
         deadline: now + Duration::from_secs(30),
         wait_until: Some(now + Duration::from_secs(20)),
         share: None,
+        trace: None,
+        stopwatch: hapax_raft::shard::serve::stopwatch::Stopwatch::start(now),
         work: Work::Get { address: address("k"), fingerprint: None, reads: hapax_core::ReadRights::READER },
     };
     cluster.wait("its task has ended", |_| group.queue().submit(vec![call(1)]).is_err()).await;

@@ -302,6 +302,7 @@ pub(super) mod tests {
             resolution: None,
             exact: None,
             release_reason: None,
+is_protected: false,
             state: State::Open(open),
         })
     }

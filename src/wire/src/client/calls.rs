@@ -8,7 +8,7 @@ use crate::limits::{CALLS, CLIENT_FRAME_BYTES};
 use crate::message::Message;
 use bincode::error::{DecodeError, EncodeError};
 use bytes::BytesMut;
-use hapax_core::{Refusal, Request};
+use hapax_core::{Refusal, Request, TraceParent};
 
 /// One operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub struct Call {
     pub deadline_ms: u32,
     /// The request.
     pub request: Request,
+    /// The caller's trace; only for a node that speaks [`crate::version::VERSION_OF_TRACES`].
+    pub trace: Option<TraceParent>,
 }
 
 /// A call whose request was malformed. It is answered with the refusal, and the connection stays open. Only ever
@@ -33,8 +35,8 @@ pub struct Malformed {
 
 /// Up to 1024 operations in one frame, in the order in which they take effect.
 ///
-/// Each call has a section of its own (`length: u32, id: u64, deadline_ms: u32, request`), so a malformed one affects
-/// neither its neighbours nor the connection.
+/// Each call has a section of its own (`length: u32, id: u64, deadline_ms: u32, request`, and the 25 bytes of its trace
+/// if it has one), so a malformed one affects neither its neighbours nor the connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Calls {
     /// The well-formed calls.
@@ -51,7 +53,7 @@ impl Message for Calls {
         if self.calls.len() > CALLS {
             return Err(EncodeError::Other("calls"));
         }
-        self.calls.iter().try_for_each(|call| put_call(body, call.id, call.deadline_ms, &call.request))
+        self.calls.iter().try_for_each(|call| put_call(body, call.id, call.deadline_ms, &call.request, call.trace))
     }
 
     fn take_body(body: &mut BodyReader) -> Result<Self, DecodeError> {
@@ -75,11 +77,13 @@ pub(crate) fn put_call(
     id: u64,
     deadline_ms: u32,
     request: &Request,
+    trace: Option<TraceParent>,
 ) -> Result<(), EncodeError> {
     body.section(|section| {
         section.u64(id)?;
         section.u32(deadline_ms)?;
-        section.value(request)
+        section.value(request)?;
+        trace.map_or(Ok(()), |trace| section.value(&trace.to_bytes()))
     })
 }
 
@@ -87,13 +91,23 @@ pub(crate) fn put_call(
 pub(crate) fn take_call(mut section: BodyReader) -> Result<Result<Call, Malformed>, DecodeError> {
     let id = section.u64()?;
     let deadline_ms = section.u32()?;
-    Ok(match section.whole() {
-        Ok(request) => Ok(Call { id, deadline_ms, request }),
+    Ok(match take_request(section) {
+        Ok((request, trace)) => Ok(Call { id, deadline_ms, request, trace }),
         Err(error) => {
             let field = field_at_fault(&error, "request");
             Err(Malformed { id, refusal: invalid(field, format!("invalid {field}")) })
         }
     })
+}
+
+/// Reads the rest of a call's section. A trace with an id of zero counts as none.
+fn take_request(mut section: BodyReader) -> Result<(Request, Option<TraceParent>), DecodeError> {
+    let request = section.value()?;
+    if section.is_empty() {
+        return Ok((request, None));
+    }
+    let trace = section.whole().map_err(|_| DecodeError::Other("request"))?;
+    Ok((request, TraceParent::from_bytes(&trace)))
 }
 
 /// The result of adding a call to a [`CallsFrame`].
@@ -137,12 +151,17 @@ impl<'a> CallsFrame<'a> {
 
     /// Adds a call.
     pub fn push(&mut self, id: u64, deadline_ms: u32, request: &Request) -> Push {
+        self.push_traced(id, deadline_ms, request, None)
+    }
+
+    /// Adds a call with its caller's trace.
+    pub fn push_traced(&mut self, id: u64, deadline_ms: u32, request: &Request, trace: Option<TraceParent>) -> Push {
         if self.calls == CALLS {
             return Push::Full;
         }
         let before = self.out.len();
         let end = self.at + CLIENT_FRAME_BYTES;
-        let Err(error) = put_call(&mut BodyWriter::new(self.out, end), id, deadline_ms, request) else {
+        let Err(error) = put_call(&mut BodyWriter::new(self.out, end), id, deadline_ms, request, trace) else {
             self.calls += 1;
             return Push::Taken;
         };

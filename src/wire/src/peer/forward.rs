@@ -7,6 +7,7 @@ use crate::kind;
 use crate::limits::CALLS;
 use bincode::error::{DecodeError, EncodeError};
 use hapax_core::{Answer, Principal};
+use std::net::{IpAddr, Ipv6Addr};
 
 /// Operations for the leader; at most 1024.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,6 +28,9 @@ pub struct Forwarded {
     pub call: Call,
     /// The client, as authenticated by the forwarding node.
     pub principal: Principal,
+    /// The client's address, as 16 bytes after the principal; only for a node that speaks
+    /// [`crate::version::VERSION_OF_TRACES`].
+    pub from: Option<IpAddr>,
 }
 
 impl Body for Forward {
@@ -37,9 +41,16 @@ impl Body for Forward {
             return Err(EncodeError::Other("calls"));
         }
         body.u32(self.hops)?;
-        self.calls.iter().try_for_each(|Forwarded { call, principal }| {
-            body.section(|section| section.value(principal))?;
-            put_call(body, call.id, call.deadline_ms, &call.request)
+        self.calls.iter().try_for_each(|Forwarded { call, principal, from }| {
+            let from = from.map(|from| match from {
+                IpAddr::V4(from) => from.to_ipv6_mapped().octets(),
+                IpAddr::V6(from) => from.octets(),
+            });
+            body.section(|section| {
+                section.value(principal)?;
+                from.map_or(Ok(()), |from| section.value(&from))
+            })?;
+            put_call(body, call.id, call.deadline_ms, &call.request, call.trace)
         })
     }
 
@@ -49,9 +60,12 @@ impl Body for Forward {
             if taken.calls.len() + taken.malformed.len() == CALLS {
                 return Err(DecodeError::Other("calls"));
             }
-            let principal = body.section()?.whole()?;
+            let mut client = body.section()?;
+            let principal = client.value()?;
+            let from: Option<[u8; 16]> = if client.is_empty() { None } else { Some(client.whole()?) };
+            let from = from.map(|from| Ipv6Addr::from(from).to_canonical());
             match take_call(body.section()?)? {
-                Ok(call) => taken.calls.push(Forwarded { call, principal }),
+                Ok(call) => taken.calls.push(Forwarded { call, principal, from }),
                 Err(malformed) => taken.malformed.push(malformed),
             }
         }

@@ -87,7 +87,7 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(asks().into_iter().map(named).chain(newer_asks()).map(|(name, ask)| {
         let name = format!("calls_{name}");
         let request = Request { not_after: Some(LogTime(1_800_000_000_000)), ask };
-        let calls = vec![Call { id: 7, deadline_ms: 2_500, request }];
+        let calls = vec![Call { id: 7, deadline_ms: 2_500, request, trace: None }];
         (name, Sample::ToServer(ToServer::Calls(Calls { calls, malformed: Vec::new() })))
     }));
     let named = |reply: Reply| (reply.name(), reply);
@@ -458,7 +458,7 @@ fn snapshot_open() -> SnapshotOpen {
 
 fn forward() -> Forward {
     let principal = Principal::new("alice").unwrap();
-    Forward { hops: 0, calls: vec![Forwarded { call: call(1), principal }], malformed: Vec::new() }
+    Forward { hops: 0, calls: vec![Forwarded { call: call(1), principal, from: None }], malformed: Vec::new() }
 }
 
 fn forward_replies() -> ForwardReplies {
@@ -487,7 +487,7 @@ pub(crate) fn address() -> Address {
 
 pub(crate) fn call(id: u64) -> Call {
     let ask = GetAsk { address: address(), fingerprint: None, wait_ms: 0, stale: false };
-    Call { id, deadline_ms: 1_000, request: Request { not_after: None, ask: Ask::Get(ask) } }
+    Call { id, deadline_ms: 1_000, trace: None, request: Request { not_after: None, ask: Ask::Get(ask) } }
 }
 
 fn fingerprint() -> Fingerprint {

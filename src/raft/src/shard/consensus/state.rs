@@ -11,8 +11,9 @@ use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
-use hapax_core::prevented::{CountedPairs, Event, event};
-use hapax_core::{Address, Command, LogTime, Quotas, Record, Reply, ShardState, State, Verb};
+use hapax_core::facts::Facts;
+use hapax_core::prevented::{CountedPairs, Event};
+use hapax_core::{Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::log::LogPosition;
@@ -21,7 +22,7 @@ use hapax_wire::ids::{NodeId, ReplicaId};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
@@ -69,6 +70,8 @@ pub struct ReplicaState {
     pub readings: Arc<Mutex<Readings>>,
     /// Set while this replica leads and may propose.
     pub lead: watch::Sender<Option<Lead>>,
+    /// The last term in which this replica has led since it was opened; 0 if it has not.
+    pub led_term: AtomicU64,
     /// When this follower last received something from its leader.
     pub leader_contact: Mutex<Option<Instant>>,
     /// Whether there has been no sign of the leader for too long. Updated regularly, for the router.
@@ -146,25 +149,30 @@ impl ReplicaState {
         self.applied.lock().quotas.as_ref().is_none_or(Quotas::is_ready)
     }
 
-    /// Counts what a reply prevented or revealed.
-    pub fn report(&self, found: Option<&Record>, command: &Command, reply: &Reply, now: LogTime) {
-        log_release(self.shard, found, command, reply);
-        let Some(event) = event(found, command, reply, now) else { return };
-        if event == Event::Corrected {
+    /// Counts what a command that this replica proposed has done, and returns the facts for its answer. A prevented run is
+    /// counted with the answer instead: the call may go on to wait, and be granted after all.
+    pub fn report(&self, Step { at, command, found, reply, change }: &Step<'_>) -> Facts {
+        if let Change::Put(record) = change
+            && let Some(value) = record.value.filter(|_| protect::is_note(command))
+        {
+            self.observer.protected(&command.address, value);
+        }
+        log_release(self.shard, *found, command, reply);
+        let facts = Facts::of(*found, command, reply, at.time);
+        if facts.event == Some(Event::Corrected) {
             log_correction(self.shard, command);
         }
-        self.count(&event);
+        if let Some(event) = facts.event.filter(|event| event.prevented().is_none()) {
+            self.count(&event);
+        }
+        facts
     }
 
-    /// Counts the event of an answer.
-    pub fn count(&self, event: &Event) {
-        let first = match event {
-            Event::DuplicateInFlight(prevented)
-            | Event::Replay(prevented)
-            | Event::BlockedInDoubt(prevented) => self.counted.lock().count(prevented),
-            _ => false,
-        };
+    /// Counts an event; returns whether it is the first that prevented its logical call from running.
+    pub fn count(&self, event: &Event) -> bool {
+        let first = event.prevented().is_some_and(|prevented| self.counted.lock().count(prevented));
         self.observer.event(self.shard, event, first);
+        first
     }
 
     /// The stored record of an address. Damage stops the replica.

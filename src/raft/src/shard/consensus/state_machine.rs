@@ -26,9 +26,10 @@ use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot};
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Interval between checks of a backlogged record store.
 const BACKLOG_CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -115,19 +116,22 @@ impl StateMachine {
         at: LogPosition,
         Prepared { batch, mut view }: Prepared,
     ) -> io::Result<(Applied, Vec<(Address, Change)>)> {
-        let leads = self.shard.lead().is_some();
+        // No other replica leads in this term, and a replica that is opened again has led in none: so each entry is
+        // reported at most once, even if leadership has moved on since it was proposed.
+        let is_own = self.shard.led_term.load(Ordering::Relaxed) == at.term;
+        let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
         let AppliedState { state, quotas, format, .. } = applied;
         let replies = hapax_core::apply_batch_with(state, &batch, at.index, &mut view, |step| {
             if let Some(quotas) = quotas {
                 quotas.apply(&step);
             }
-            if leads {
-                self.shard.report(step.found, step.command, step.reply, step.at.time);
+            if is_own {
+                facts.push(self.shard.report(&step));
             }
         })
         .map_err(|error| io::Error::other(error.to_string()))?;
         *format = batch.commands.iter().map(|command| command.format).fold(*format, u8::max);
-        Ok((Applied { replies, time: state.time }, view.into_changes()))
+        Ok((Applied { replies, time: state.time, facts, took: Duration::ZERO }, view.into_changes()))
     }
 }
 
@@ -214,9 +218,10 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.shard.appends.wait_for_next(entry.log_id.index).await;
             }
             self.wait_for_engine().await?;
+            let began = Instant::now();
             let result = self.apply_entry(&entry)?;
             if let Some(responder) = responder {
-                responder.send(result);
+                responder.send(Applied { took: began.elapsed(), ..result });
             }
         }
         Ok(())

@@ -128,6 +128,7 @@ async fn take_over(
     }
     shard.clock.lock().lead(term);
     tracing::info!(shard = shard.shard, term, "became leader");
+    shard.led_term.store(term, std::sync::atomic::Ordering::Relaxed);
     shard.lead.send_replace(Some(Lead { term }));
     // A tick, so that the followers know this leader's time from now on.
     if let Some(time) = shard.stamp() {

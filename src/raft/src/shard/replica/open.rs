@@ -147,6 +147,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         dispute: Arc::default(),
         appends: Appends::default(),
         differs: StopFlag::new(),
+        led_term: 0.into(),
         counted: parking_lot::Mutex::new(CountedPairs::new(counted)),
         disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),

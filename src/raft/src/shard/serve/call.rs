@@ -2,9 +2,10 @@
 
 use crate::base::call::Caller;
 use crate::shard::serve::payload_memory::Share;
+use crate::shard::serve::stopwatch::Stopwatch;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::request::ListAsk;
-use hapax_core::{Address, Command, Fingerprint, ReadRights, Verb};
+use hapax_core::{Address, Command, Fingerprint, ReadRights, TraceParent, Verb, protect};
 use hapax_store::log::Purpose;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -48,6 +49,10 @@ pub struct QueuedCall {
     pub wait_until: Option<Instant>,
     /// Its share of the memory for large payloads, held until it is answered.
     pub share: Option<Share>,
+    /// The caller's trace.
+    pub trace: Option<TraceParent>,
+    /// Where its time goes.
+    pub stopwatch: Stopwatch,
     /// The work to do.
     pub work: Work,
 }
@@ -81,6 +86,12 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Claim(_)))
     }
 
+    /// Whether it is the leader's own note that a value was protected, and not a client's call.
+    #[must_use]
+    pub fn is_note(&self) -> bool {
+        matches!(&self.work, Work::Command { command, .. } if protect::is_note(command))
+    }
+
     /// The class that decides whether it is refused when the disk or a queue is short of space. Reads are refused like
     /// claims.
     #[must_use]
@@ -90,6 +101,7 @@ impl QueuedCall {
             // The map must be able to change on full disks: that is how a node with free space joins.
             Verb::Claim(_) if command.address.is_reserved() => Purpose::End,
             Verb::Claim(_) => Purpose::Begin,
+            Verb::Renew(_) if protect::is_note(command) => Purpose::Begin,
             Verb::Renew(_)
             | Verb::Complete(_)
             | Verb::Release(_)

@@ -19,6 +19,7 @@ pub mod queue;
 pub mod run;
 pub mod scheduler;
 pub mod stale;
+pub mod stopwatch;
 pub mod window;
 
 use hapax_core::LeaderHint;

@@ -15,7 +15,7 @@ use crate::shard::serve::queue::CallQueue;
 use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::{Action, AppliedEntry, EntryError, Event, Now, ReplicaView, Scheduler};
 use hapax_core::quota::QuotaLimits;
-use hapax_core::{Address, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
+use hapax_core::{Address, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
 use hapax_host::stop::Stopping;
 use hapax_store::log::{Log, Purpose};
 use hapax_store::records::Look;
@@ -205,11 +205,12 @@ impl Server {
         let mut records = Vec::new();
         for action in actions {
             match action {
-                Action::Answer(call, answer, event) => {
-                    if let Some(event) = event {
-                        shard.count(&event);
-                    }
-                    outbox.answer(call, answer);
+                Action::Answer(call, answer, facts) => {
+                    // Apply has counted what happened there, whether or not its caller still waits.
+                    let is_read = answer.witness.is_some_and(|witness| witness.basis == Basis::Read);
+                    let event = facts.event.filter(|event| is_read || event.prevented().is_some());
+                    let stopped_duplicate = event.is_some_and(|event| shard.count(&event));
+                    outbox.answer(call, answer, facts, stopped_duplicate);
                 }
                 Action::Propose { entry, term, proposal, commands } => {
                     shard.observer.proposed(shard.shard, commands);

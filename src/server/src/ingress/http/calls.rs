@@ -140,7 +140,7 @@ async fn all(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answe
     let deadline_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).saturating_add(CALL_TIMEOUT_MS);
     let end = Duration::from_millis(deadline_ms.into()) + LATE_ANSWER_TIMEOUT;
     let marks: Vec<bool> = requests.iter().map(|it| matches!(&it.ask, Ask::Renew(ask) if ask.mark)).collect();
-    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request };
+    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request, trace: None };
     line.service.submit((0..).zip(requests).map(call).collect(), &waiting.caller);
     let missing = tokio::select! {
         biased;

@@ -463,6 +463,7 @@ impl<S: Service> Reader<'_, S> {
                 deadline_ms: call.deadline_ms,
                 frame: number,
                 request: call.request,
+                trace: call.trace,
             });
         }
     }

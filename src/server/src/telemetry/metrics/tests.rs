@@ -18,6 +18,7 @@ fn value(text: &str, series: &str) -> f64 {
 
 fn prevented(nonce: u8, value: Option<(u64, &[u8; 3])>) -> Prevented {
     Prevented {
+        is_protected: false,
         incarnation: Token::from(7),
         nonce: Nonce::try_from([nonce; 16]).unwrap(),
         value: value.map(|(units, currency)| Money::new(units, *currency).unwrap()),

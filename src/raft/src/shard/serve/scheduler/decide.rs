@@ -2,8 +2,8 @@
 
 use super::waiting::Waiting;
 use crate::shard::serve::call::Work;
-use hapax_core::prevented::event;
-use hapax_core::{Event, LogTime, ReadAt, Record, Reply, State, StateKind, Token};
+use hapax_core::facts::Facts;
+use hapax_core::{LogTime, ReadAt, Record, Reply, State, StateKind, Token};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -45,7 +45,7 @@ impl Holder {
 #[derive(Debug)]
 pub enum Decision {
     /// Only this reply, once leadership is confirmed.
-    Reply(Reply, Option<Event>),
+    Reply(Reply, Facts),
     /// An entry, since it may change the record.
     Propose,
     /// The end of the holder's claim.
@@ -77,8 +77,8 @@ pub fn decide(
             if let (Reply::InFlight(_), Some(holder)) = (&reply, holder()) {
                 return Decision::WaitForHolder(holder);
             }
-            let event = event(found, command, &reply, stamp.max(seen.time));
-            Decision::Reply(reply, event)
+            let facts = Facts::of(found, command, &reply, stamp.max(seen.time));
+            Decision::Reply(reply, facts)
         }
         Work::Get { fingerprint, reads, .. } => {
             match hapax_core::read_get(found, fingerprint.as_ref(), *reads, at) {
@@ -87,7 +87,7 @@ pub fn decide(
                     (Reply::State(view), Some(holder)) if view.state == StateKind::Claimed => {
                         Decision::WaitForHolder(holder)
                     }
-                    _ => Decision::Reply(reply, None),
+                    _ => Decision::Reply(reply, Facts::default()),
                 },
             }
         }

@@ -6,6 +6,7 @@ use crate::base::types::Proposal;
 use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::group_commit::Backlog;
 use crate::shard::serve::window::NextEntry;
+use hapax_core::facts::Facts;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LogTime, Record, Refusal, Reply, Witness, limits,
 };
@@ -63,7 +64,7 @@ impl Scheduler {
             if !quota.is_none()
                 && let Some(reply) = now.replica.refuse_by_quota(command, found, *quota)
             {
-                return self.answer(id, Answer { reply, witness: None }, None);
+                return self.answer(id, Answer { reply, witness: None }, Facts::default());
             }
         }
         self.ready.push(lane, id);
@@ -278,9 +279,11 @@ impl Scheduler {
         now: &Now<'_>,
     ) {
         let mut replies = applied.replies.into_iter();
+        let mut all_facts = applied.facts.into_iter();
         for (position, id) in (0u32..).zip(calls) {
-            let reply = replies.next();
-            let Some(waiting) = self.calls.get(id) else { continue };
+            let (reply, facts) = (replies.next(), all_facts.next().unwrap_or_default());
+            let Some(waiting) = self.calls.get_mut(id) else { continue };
+            waiting.call.stopwatch.lap_applied(applied.took, now.at);
             freed.extend(waiting.call.address().cloned());
             match reply {
                 // The key has a holder, and the call may wait for it.
@@ -289,9 +292,10 @@ impl Scheduler {
                     waiters.push(id);
                 }
                 Some(reply) => {
+                    self.notes.add(&waiting.call, &facts);
                     let (shard, time) = (self.shard, applied.time);
                     let witness = Witness { shard, index, position, time, basis: Basis::Applied };
-                    self.answer(id, Answer { reply, witness: Some(witness) }, None);
+                    self.answer(id, Answer { reply, witness: Some(witness) }, facts);
                 }
                 None => {
                     let refusal = refusals::indefinite(ErrorCode::Unavailable, "the reply is missing");

@@ -21,6 +21,7 @@
 pub mod address_order;
 pub mod decide;
 mod entries;
+mod protection;
 mod reads;
 pub mod refusals;
 pub mod waiting;
@@ -34,6 +35,7 @@ use crate::shard::serve::window::Window;
 use address_order::Lines;
 use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
+use hapax_core::facts::Facts;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::request::ListAsk;
 use hapax_core::{
@@ -43,6 +45,7 @@ use hapax_store::address_map::AddressSet;
 use hapax_store::log::Purpose;
 use hapax_store::records::StoreError;
 use parking_lot::Mutex;
+use protection::Notes;
 use reads::Confirmations;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -93,7 +96,7 @@ pub enum EntryError {
 #[expect(clippy::large_enum_variant, reason = "most actions are answers")]
 pub enum Action {
     /// Send this answer.
-    Answer(QueuedCall, Answer, Option<hapax_core::Event>),
+    Answer(QueuedCall, Answer, Facts),
     /// Read a call's record from disk, unless that cannot begin before its deadline.
     LoadRecord(CallId, Address, Instant),
     /// Read a page of a listing from disk.
@@ -200,6 +203,7 @@ pub struct Scheduler {
     confirmations: Confirmations,
     /// Whether the last entry had no space for some commands.
     is_short_of_room: bool,
+    notes: Notes,
     actions: Vec<Action>,
 }
 
@@ -231,6 +235,7 @@ impl Scheduler {
             delayed_until: None,
             confirmations: Confirmations::default(),
             is_short_of_room: false,
+            notes: Notes::new(),
             actions: Vec::new(),
         }
     }
@@ -238,6 +243,7 @@ impl Scheduler {
     /// Handles events, and returns the actions to carry out now.
     #[must_use]
     pub fn handle(&mut self, events: impl IntoIterator<Item = Event>, now: &Now<'_>) -> Vec<Action> {
+        self.calls.set_time(now.at);
         let term = now.leads.map(|(term, _)| term);
         if term != self.term {
             self.term = term;
@@ -257,6 +263,7 @@ impl Scheduler {
         self.end_late(now);
         if self.term.is_some() {
             self.end_lapsed_waits(now);
+            self.queue_notes(now);
             self.propose(now);
             self.give_confirmed(now);
         }
@@ -372,9 +379,10 @@ impl Scheduler {
             },
         };
         match decide(waiting, &seen, now.stamp(), now.at, now.replica.seeded()) {
-            Decision::Reply(reply, event) => {
+            Decision::Reply(reply, facts) => {
+                self.notes.add(&waiting.call, &facts);
                 let witness = self.read_witness(&seen);
-                self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, event, now);
+                self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, facts, now);
             }
             Decision::Propose => self.enqueue(id, seen.found.as_deref(), now),
             Decision::WaitForHolder(holder) => self.wait_for_holder(id, holder),
@@ -602,22 +610,23 @@ impl Scheduler {
         self.lines.clear();
         self.keep_lines_of_entries();
         self.confirmations.forget();
+        self.notes.forget();
         self.group_commit.leave();
         self.new_loads = 0;
         (self.is_tick_wanted, self.tick_retry_at, self.delayed_until) = (false, None, None);
     }
 
-    fn answer(&mut self, id: CallId, answer: Answer, event: Option<hapax_core::Event>) {
+    fn answer(&mut self, id: CallId, answer: Answer, facts: Facts) {
         if let Some(waiting) = self.calls.remove(id) {
-            self.actions.push(Action::Answer(waiting.call, answer, event));
+            self.actions.push(Action::Answer(waiting.call, answer, facts));
         }
     }
 
     fn refuse(&mut self, id: CallId, refusal: Refusal) {
-        self.answer(id, Answer::refused(refusal), None);
+        self.answer(id, Answer::refused(refusal), Facts::default());
     }
 }
 
 fn refuse(call: QueuedCall, refusal: Refusal) -> Action {
-    Action::Answer(call, Answer::refused(refusal), None)
+    Action::Answer(call, Answer::refused(refusal), Facts::default())
 }

@@ -12,7 +12,8 @@
 use super::waiting::{CallId, Stage};
 use super::{Action, Now, Scheduler, refusals};
 use crate::shard::consensus::leadership::Unconfirmed;
-use hapax_core::{Answer, Event, Refusal, Reply, Witness};
+use hapax_core::facts::Facts;
+use hapax_core::{Answer, Refusal, Reply, Witness};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -74,7 +75,7 @@ impl Scheduler {
         &mut self,
         id: CallId,
         answer: Answer,
-        event: Option<Event>,
+        facts: Facts,
         now: &Now<'_>,
     ) {
         let Some(waiting) = self.calls.get(id) else { return };
@@ -83,13 +84,13 @@ impl Scheduler {
             if wait.replies.is_empty() { waiting.came_after } else { wait.newest.max(waiting.came_after) };
         wait.since.get_or_insert(now.at);
         wait.replies.push(id);
-        self.calls.set_stage(id, Stage::Leadership(Box::new((answer, event))));
+        self.calls.set_stage(id, Stage::Leadership(Box::new((answer, facts))));
     }
 
     pub(super) fn page_loaded(&mut self, id: CallId, page: Result<(Reply, Witness), Refusal>, now: &Now<'_>) {
         match page {
             Ok((reply, witness)) => {
-                self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, None, now)
+                self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, Facts::default(), now)
             }
             Err(refusal) => self.refuse(id, refusal),
         }
@@ -123,8 +124,8 @@ impl Scheduler {
             for id in confirmed {
                 let Some(waiting) = self.calls.remove(id) else { continue };
                 if let Stage::Leadership(kept) = waiting.stage {
-                    let (answer, event) = *kept;
-                    self.actions.push(Action::Answer(waiting.call, answer, event));
+                    let (answer, facts) = *kept;
+                    self.actions.push(Action::Answer(waiting.call, answer, facts));
                     is_any_given = true;
                 }
             }

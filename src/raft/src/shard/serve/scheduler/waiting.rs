@@ -1,8 +1,10 @@
 //! The unanswered calls of a shard, each with its stage.
 
 use crate::base::client_usage::Used;
+use crate::base::served;
 use crate::shard::serve::call::QueuedCall;
-use hapax_core::{Answer, Event};
+use hapax_core::Answer;
+use hapax_core::facts::Facts;
 use slab::Slab;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
@@ -34,7 +36,7 @@ pub enum Stage {
     /// The entry with this number to be applied.
     Proposed(u64),
     /// A quorum to confirm leadership; the answer is ready.
-    Leadership(Box<(Answer, Option<Event>)>),
+    Leadership(Box<(Answer, Facts)>),
     /// Another caller's claim to end.
     Holder,
 }
@@ -88,6 +90,18 @@ impl Waiting {
         &self.stage
     }
 
+    /// Counts the time up to `now` in its stage.
+    fn lap(&mut self, now: Instant) {
+        let stopwatch = &mut self.call.stopwatch;
+        match self.stage {
+            Stage::New | Stage::Queued => stopwatch.lap(served::Stage::Queue, now),
+            Stage::Loading => stopwatch.lap(served::Stage::Load, now),
+            Stage::Tick | Stage::Leadership(_) => stopwatch.lap(served::Stage::Confirm, now),
+            Stage::Proposed(_) => stopwatch.lap(served::Stage::Replicate, now),
+            Stage::Holder => stopwatch.lap_held(now),
+        }
+    }
+
     /// When it stops waiting, whatever its stage.
     #[must_use]
     pub fn ends_at(&self) -> Instant {
@@ -111,6 +125,8 @@ pub struct Calls {
     /// they are most of the heap.
     ends: BinaryHeap<Reverse<(Instant, CallId)>>,
     serial: u64,
+    /// The time of the current turn.
+    now: Option<Instant>,
     for_holder: usize,
     proposed: usize,
     tenants: Tenants,
@@ -126,11 +142,17 @@ impl Calls {
             calls: Slab::new(),
             ends: BinaryHeap::new(),
             serial: 0,
+            now: None,
             for_holder: 0,
             proposed: 0,
             tenants: Tenants::default(),
             node_waiters,
         }
+    }
+
+    /// Sets the time at which calls change their stage from now on.
+    pub fn set_time(&mut self, now: Instant) {
+        self.now = Some(now);
     }
 
     /// Adds a new call.
@@ -190,6 +212,7 @@ impl Calls {
             self.count(&stage, -1);
             return None;
         };
+        self.now.into_iter().for_each(|now| waiting.lap(now));
         let left = std::mem::replace(&mut waiting.stage, stage);
         match (left.is_queued(), waiting.stage.is_queued()) {
             (true, false) => self.tenants.subtract(waiting.call.tenant()),
@@ -207,7 +230,8 @@ impl Calls {
     /// Removes a call that is answered now.
     pub fn remove(&mut self, id: CallId) -> Option<Waiting> {
         self.get(id)?;
-        let waiting = self.calls.remove(id.slot);
+        let mut waiting = self.calls.remove(id.slot);
+        self.now.into_iter().for_each(|now| waiting.lap(now));
         self.count(&waiting.stage, -1);
         if waiting.stage.is_queued() {
             self.tenants.subtract(waiting.call.tenant());

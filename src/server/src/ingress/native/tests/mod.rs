@@ -145,7 +145,7 @@ fn request() -> Request {
 }
 
 fn calls(ids: &[u64]) -> Calls {
-    let call = |id: &u64| Call { id: *id, deadline_ms: 1000, request: request() };
+    let call = |id: &u64| Call { id: *id, deadline_ms: 1000, request: request(), trace: None };
     Calls { calls: ids.iter().map(call).collect(), malformed: vec![] }
 }
 
