@@ -35,6 +35,7 @@ mod running;
 mod scripted_node;
 mod security;
 mod security_between_nodes;
+mod seen;
 mod short_of_room;
 mod silent_connections;
 mod terminal;

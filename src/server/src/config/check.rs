@@ -209,7 +209,7 @@ impl Config {
 
     fn check_bounds(&self, errors: &mut Errors) {
         let limits = &self.limits;
-        let bounded: [(&str, u64, u64, u64); 15] = [
+        let bounded: [(&str, u64, u64, u64); 14] = [
             ("storage.segment_bytes", self.storage.segment_bytes, 48 << 20, 1 << 30),
             ("storage.reserve_bytes", self.storage.reserve_bytes, 0, 1 << 50),
             ("storage.cache_bytes_per_shard", self.storage.cache_bytes_per_shard, 64 << 10, 1 << 30),
@@ -224,7 +224,6 @@ impl Config {
             ("limits.waiters_per_node", limits.waiters_per_node.into(), 1, 10_000_000),
             ("http.connections", self.http.connections.into(), 1, 65_536),
             ("http.connection_ms", self.http.connection_ms, 100, 600_000),
-            ("anomaly.bucket_ms", self.anomaly.bucket_ms, 100, 3_600_000),
         ];
         for (field, value, min, max) in bounded {
             errors.between(field, value, min, max);
@@ -234,12 +233,10 @@ impl Config {
             "storage.segment_bytes",
             "is not a multiple of 65536",
         );
-        errors.between("anomaly.history_buckets", self.anomaly.history_buckets, 10, 100_000);
-        errors.that(
-            self.anomaly.threshold.is_finite() && self.anomaly.threshold >= 1.0,
-            "anomaly.threshold",
-            "is not a number of at least 1",
-        );
+        self.metrics.check(errors);
+        self.explain.check(errors);
+        self.tracing.check(errors);
+        self.anomaly.check(errors);
     }
 
     /// The protocol's own rules for policies, checked for each policy separately so that all errors are reported.

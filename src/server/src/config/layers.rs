@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// The fields other than lists in which empty text would be valid.
-const MAY_BE_EMPTY: [&str; 3] = ["security.dir", "audit.dir", "log.level"];
+const MAY_BE_EMPTY: [&str; 4] = ["security.dir", "audit.dir", "log.level", "tracing.endpoint"];
 
 /// The sources of a configuration.
 #[derive(Clone, Debug, Default)]
@@ -199,8 +199,11 @@ pub(super) fn template() -> Table {
         http: HttpSection::default(),
         api: super::ApiSection::default(),
         security: super::SecuritySection { dir: Some(PathBuf::new()), open: false },
-        audit: super::AuditSection { dir: Some(PathBuf::new()), tenants: Vec::new() },
+        audit: super::AuditSection { dir: Some(PathBuf::new()), tenants: vec![String::new()] },
         log: LogSection::default(),
+        metrics: super::MetricsSection { named: vec![String::new()], ..Default::default() },
+        explain: super::ExplainSection::default(),
+        tracing: super::TracingSection { endpoint: Some(String::new()) },
         anomaly: super::AnomalySection::default(),
         policies: PolicyTable::default(),
     };

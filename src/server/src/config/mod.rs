@@ -5,6 +5,7 @@
 //! every error names its field by path, all errors are reported at once, and the effective configuration can be printed
 //! as an equivalent file. What is valid but probably not meant gives a warning.
 
+mod anomaly;
 mod check;
 mod error;
 mod inherit;
@@ -13,10 +14,13 @@ mod log_level;
 pub mod policies;
 mod schema;
 mod settings_digest;
+mod telemetry;
 #[cfg(test)]
 mod tests;
+mod trace_export;
 mod units;
 
+pub use anomaly::AnomalySection;
 pub(crate) use check::Errors;
 pub use error::{ConfigError, FieldError};
 pub(crate) use layers::beside;
@@ -25,7 +29,9 @@ pub(crate) use layers::field_error;
 pub use layers::read;
 pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
 pub use schema::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
+    ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
     LimitsSection, LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection,
     TimingSection,
 };
+pub use telemetry::{ExplainSection, MetricsSection};
+pub use trace_export::TracingSection;

@@ -1,5 +1,6 @@
 //! The fields of a node's configuration. Their doc comments are the text of docs/reference/config.md.
 
+use super::{AnomalySection, ExplainSection, MetricsSection, TracingSection};
 use hapax_core::PolicyTable;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -36,7 +37,16 @@ pub struct Config {
     /// This section configures the process log, which goes to standard error.
     #[serde(default)]
     pub log: LogSection,
-    /// This section tunes the detection of unusual rates of mismatches, takeovers and fenced verbs.
+    /// This section decides which tenants and operations get labels in the metrics. It should be the same on every node.
+    #[serde(default)]
+    pub metrics: MetricsSection,
+    /// This section limits the journal of answers that `hapax explain` reads.
+    #[serde(default)]
+    pub explain: ExplainSection,
+    /// This section turns on the export of spans.
+    #[serde(default)]
+    pub tracing: TracingSection,
+    /// This section tunes the detection of anomalies.
     #[serde(default)]
     pub anomaly: AnomalySection,
     /// This section sets the policies by tenant and operation, and must be the same on every node. It applies until the
@@ -329,23 +339,5 @@ pub struct LogSection {
 impl Default for LogSection {
     fn default() -> Self {
         Self { format: LogFormat::default(), level: "info".to_owned() }
-    }
-}
-
-/// Detection of unusual rates of mismatches, takeovers and fenced verbs.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct AnomalySection {
-    /// Rates are measured in buckets of this length, in milliseconds: 100 to 3600000.
-    pub bucket_ms: u64,
-    /// The moving average covers about this many buckets: 10 to 100000.
-    pub history_buckets: u32,
-    /// A rate is an anomaly if it is this many standard deviations above its moving average: 1 or more.
-    pub threshold: f64,
-}
-
-impl Default for AnomalySection {
-    fn default() -> Self {
-        Self { bucket_ms: 10_000, history_buckets: 360, threshold: 4.0 }
     }
 }

@@ -1,5 +1,13 @@
-//! What a node reports about itself: metrics, and anomalies in its traffic.
+//! What a node reports about itself: metrics, anomalies, explanations and spans, all made from one record of each answer.
 
 pub mod anomaly;
+pub mod hub;
+pub mod inspect;
+pub mod journal;
 pub mod metrics;
-mod observer;
+pub mod moment;
+pub mod report;
+pub mod space_saving;
+pub mod spans;
+pub mod traffic;
+pub mod watch;

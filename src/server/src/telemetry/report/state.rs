@@ -1,0 +1,112 @@
+//! The state of the whole cluster, for the page and `hapax status`.
+
+use super::{Alarm, Day, Doubts, Missing, OperationRow, PairRow};
+use serde::{Deserialize, Serialize};
+
+/// The state of the whole cluster, as one node has gathered it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ClusterState {
+    /// When it was gathered.
+    pub at_ms: u64,
+    /// The node that gathered it.
+    pub node: String,
+    /// Whether the cluster serves.
+    pub condition: Condition,
+    /// Why it is not healthy, each a short clause such as "node-3 is silent".
+    pub reasons: Vec<String>,
+    /// The claims answered per second, over the last minute.
+    pub claims_per_second: f64,
+    /// The last 24 hours.
+    pub day: Day,
+    /// The number of claims in doubt, in the shards whose leader answered.
+    pub in_doubt: u64,
+    /// Those of the 200 pairs with the oldest ones, the oldest first.
+    pub doubts: Vec<Doubts>,
+    /// The active alarms, the newest first.
+    pub alarms: Vec<Alarm>,
+    /// The operations, the busiest first.
+    pub operations: Vec<OperationRow>,
+    /// The 20 busiest pairs.
+    pub pairs: Vec<PairRow>,
+    /// All nodes of the map.
+    pub nodes: Vec<NodeRow>,
+    /// All data shards.
+    pub shards: Vec<ShardRow>,
+    /// The nodes whose part is missing from all figures.
+    pub missing: Vec<Missing>,
+}
+
+/// Whether a cluster serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Condition {
+    /// Every node is ready, every shard has a leader, and no claim is in doubt.
+    Healthy,
+    /// Every shard has a leader, but something needs attention.
+    Degraded,
+    /// A shard has no leader that this node can reach.
+    Down,
+}
+
+/// The state of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeState {
+    /// It is ready.
+    Up,
+    /// It answers, but is not ready.
+    NotReady,
+    /// It does not answer.
+    Silent,
+    /// It is connected, but runs a version that reports no figures.
+    Older,
+}
+
+/// One node. Its figures are `None` unless it reported them.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeRow {
+    /// Its name.
+    pub name: String,
+    /// Its state.
+    pub state: NodeState,
+    /// The version of its software.
+    pub software: Option<String>,
+    /// The time since its process started, ms.
+    pub uptime_ms: Option<u64>,
+    /// The number of data shards that it leads.
+    pub leads: Option<u64>,
+    /// The records of its replicas.
+    pub records: Option<u64>,
+    /// The free space of its data directory, bytes.
+    pub free_bytes: Option<u64>,
+    /// The 99th percentile of its log's recent syncs, ms.
+    pub sync_p99_ms: Option<f64>,
+    /// Its wall clock minus the median of the quorum's, ms.
+    pub clock_offset_ms: Option<i64>,
+}
+
+/// One data shard. Its figures are those of its leader, and `None` without one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardRow {
+    /// The shard.
+    pub shard: u32,
+    /// The node that leads it.
+    pub leader: Option<String>,
+    /// Its replicas.
+    pub replicas: Vec<ReplicaRow>,
+    /// Its records.
+    pub records: Option<u64>,
+    /// The log entries that its slowest replica lacks.
+    pub lag: Option<u64>,
+    /// Its claims in doubt.
+    pub in_doubt: Option<u64>,
+}
+
+/// One replica of a shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaRow {
+    /// Its node.
+    pub node: String,
+    /// `leader`, `follower`, `learner`, `candidate` or `stopped`; `None` if its node is silent.
+    pub role: Option<String>,
+}

@@ -1,0 +1,12 @@
+//! What operators see of a cluster: metrics, alerts, anomalies, explanations, the page and traces.
+
+mod alerts;
+mod anomalies;
+mod commands;
+mod explain;
+mod inspect;
+mod labels;
+mod list_all;
+mod money;
+mod page;
+mod traces;
