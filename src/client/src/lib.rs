@@ -82,6 +82,7 @@ mod error;
 mod execute;
 pub mod fingerprint;
 mod fork;
+mod inspect;
 pub mod keys;
 #[cfg(feature = "tower")]
 pub mod layer;
@@ -102,6 +103,8 @@ pub use error::Error;
 pub use execute::{
     AttachedExecute, Ending, Execute, ExecuteError, Executed, Execution, Fresh, HoldError, Raw, Replay,
 };
+#[doc(hidden)]
+pub use inspect::Inspector;
 pub use listing::{ListRequest, Listing, ShardPage};
 pub use reply::{
     ClaimReply, CompleteReply, ForgetReply, GetReply, ReleaseReply, RenewReply, Replied, ResolveReply,

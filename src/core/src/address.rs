@@ -275,6 +275,20 @@ impl Address {
         tenant.split(|byte| *byte == b'/').next().unwrap_or_default()
     }
 
+    /// The start of the canonical encoding, which is the same for all keys of one tenant and operation.
+    #[must_use]
+    pub fn pair_bytes(&self) -> &[u8] {
+        let (tenant, operation) = self.tenant_and_operation();
+        &self.canonical[..3 + tenant.len() + operation.len()]
+    }
+
+    /// The tenant path and the operation's name in what [`Address::pair_bytes`] returned.
+    #[must_use]
+    pub fn pair_of(bytes: &[u8]) -> Option<(&str, &str)> {
+        let (tenant, operation, _) = split(bytes)?;
+        Some((str::from_utf8(tenant).ok()?, str::from_utf8(operation).ok()?))
+    }
+
     /// The tenant path and the operation's name.
     #[must_use]
     pub(crate) fn tenant_and_operation(&self) -> (&[u8], &[u8]) {

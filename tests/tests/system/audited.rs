@@ -18,7 +18,8 @@ const IN_FORCE: Duration = Duration::from_secs(12);
 
 /// One frame with these calls.
 fn frame(calls: Vec<(u64, Ask)>) -> Result<Vec<u8>> {
-    let call = |(id, ask)| Call { id, deadline_ms: 10_000, trace: None, request: Request { not_after: None, ask } };
+    let call =
+        |(id, ask)| Call { id, deadline_ms: 10_000, trace: None, request: Request { not_after: None, ask } };
     let mut out = BytesMut::new();
     Calls { calls: calls.into_iter().map(call).collect(), malformed: Vec::new() }.put(&mut out)?;
     Ok(out.to_vec())

@@ -358,7 +358,13 @@ fn take_forward(
         }
         let share = share
             .into_iter()
-            .map(|call| Call { id: call.id, deadline_ms: call.deadline_ms, frame: 0, request: call.request, trace: call.trace })
+            .map(|call| Call {
+                id: call.id,
+                deadline_ms: call.deadline_ms,
+                frame: 0,
+                request: call.request,
+                trace: call.trace,
+            })
             .collect();
         let sink = Box::new(ForwardSink { rpc, replies: replies.clone() });
         // The port of a forwarded call's client is not sent.

@@ -91,7 +91,9 @@ pub(crate) fn forward(router: &Arc<Router>, to: NodeId, calls: Vec<Call>, caller
                         Out { position, request, trace, deadline, redirected, overtaken, cancelled, _share };
                     out.insert(call.id, call_out);
                 }
-                Err(refusal) => refused.push((call.id, own_refusal(router, &caller, (&request.ask, trace), refusal))),
+                Err(refusal) => {
+                    refused.push((call.id, own_refusal(router, &caller, (&request.ask, trace), refusal)))
+                }
             }
         }
     }
@@ -112,7 +114,9 @@ fn start(router: &Arc<Router>, to: NodeId, mut out: HashMap<u64, Out>, caller: &
         return;
     }
     let sent = match link {
-        Some(link) => link.forward(message(&out, caller, format >= Some(format_of(VERSION_OF_TRACES))), bytes),
+        Some(link) => {
+            link.forward(message(&out, caller, format >= Some(format_of(VERSION_OF_TRACES))), bytes)
+        }
         None => Err(LinkError::Down),
     };
     match sent {
@@ -295,7 +299,12 @@ fn refuse(router: &Router, caller: &Caller, out: HashMap<u64, Out>, refusal: &Re
 }
 
 /// An answer that this node gives in place of the leader. It is reported here, since a leader that died reports nothing.
-fn own_refusal(router: &Router, caller: &Caller, asked: (&Ask, Option<TraceParent>), refusal: Refusal) -> Answer {
+fn own_refusal(
+    router: &Router,
+    caller: &Caller,
+    asked: (&Ask, Option<TraceParent>),
+    refusal: Refusal,
+) -> Answer {
     let (answer, context) = (Answer::refused(refusal), router.context());
     context.observer.served(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
     answer

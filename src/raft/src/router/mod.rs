@@ -16,8 +16,8 @@ use crate::shard::serve::stale::{self, Stale};
 use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
 use hapax_core::{
-    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply,
-    Trace, Verb, prepare_request,
+    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply, Trace,
+    Verb, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};

@@ -222,7 +222,10 @@ impl Story {
                 self.tokens.insert(command.address.clone(), granted.token);
             }
         }
-        Ok(AppliedEntry { index, applied: Applied { replies, time: self.replica.state.time, ..Applied::default() } })
+        Ok(AppliedEntry {
+            index,
+            applied: Applied { replies, time: self.replica.state.time, ..Applied::default() },
+        })
     }
 
     fn turn(&mut self, events: Vec<Event>) -> String {

@@ -29,9 +29,8 @@ pub(crate) use layers::field_error;
 pub use layers::read;
 pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
 pub use schema::{
-    ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
-    LimitsSection, LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection,
-    TimingSection,
+    ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection, LimitsSection,
+    LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
 };
 pub use telemetry::{ExplainSection, MetricsSection};
 pub use trace_export::TracingSection;

@@ -302,7 +302,7 @@ pub(super) mod tests {
             resolution: None,
             exact: None,
             release_reason: None,
-is_protected: false,
+            is_protected: false,
             state: State::Open(open),
         })
     }

@@ -225,7 +225,7 @@ mod tests {
             resolution: None,
             exact: None,
             release_reason: None,
-is_protected: false,
+            is_protected: false,
             state,
         }
     }

@@ -45,7 +45,7 @@ fn record(state: State) -> Record {
         terms: terms(),
         exact: None,
         release_reason: None,
-is_protected: false,
+        is_protected: false,
         resolution: Some(Resolution {
             token: Token::from(0x1001),
             verdict_digest: [3; 16],

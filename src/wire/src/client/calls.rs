@@ -53,7 +53,9 @@ impl Message for Calls {
         if self.calls.len() > CALLS {
             return Err(EncodeError::Other("calls"));
         }
-        self.calls.iter().try_for_each(|call| put_call(body, call.id, call.deadline_ms, &call.request, call.trace))
+        self.calls
+            .iter()
+            .try_for_each(|call| put_call(body, call.id, call.deadline_ms, &call.request, call.trace))
     }
 
     fn take_body(body: &mut BodyReader) -> Result<Self, DecodeError> {
@@ -155,13 +157,20 @@ impl<'a> CallsFrame<'a> {
     }
 
     /// Adds a call with its caller's trace.
-    pub fn push_traced(&mut self, id: u64, deadline_ms: u32, request: &Request, trace: Option<TraceParent>) -> Push {
+    pub fn push_traced(
+        &mut self,
+        id: u64,
+        deadline_ms: u32,
+        request: &Request,
+        trace: Option<TraceParent>,
+    ) -> Push {
         if self.calls == CALLS {
             return Push::Full;
         }
         let before = self.out.len();
         let end = self.at + CLIENT_FRAME_BYTES;
-        let Err(error) = put_call(&mut BodyWriter::new(self.out, end), id, deadline_ms, request, trace) else {
+        let Err(error) = put_call(&mut BodyWriter::new(self.out, end), id, deadline_ms, request, trace)
+        else {
             self.calls += 1;
             return Push::Taken;
         };

@@ -458,7 +458,11 @@ fn snapshot_open() -> SnapshotOpen {
 
 fn forward() -> Forward {
     let principal = Principal::new("alice").unwrap();
-    Forward { hops: 0, calls: vec![Forwarded { call: call(1), principal, from: None }], malformed: Vec::new() }
+    Forward {
+        hops: 0,
+        calls: vec![Forwarded { call: call(1), principal, from: None }],
+        malformed: Vec::new(),
+    }
 }
 
 fn forward_replies() -> ForwardReplies {

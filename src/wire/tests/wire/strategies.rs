@@ -388,7 +388,14 @@ fn beat_replies() -> impl Strategy<Value = PeerBody> {
 
 pub(crate) fn peer_frame() -> impl Strategy<Value = PeerFrame> {
     let forward = (any::<u32>(), vec((call(), principal()), 0..6)).prop_map(|(hops, calls)| {
-        let calls = calls.into_iter().map(|(call, principal)| Forwarded { from: [None, Some([10, 0, 3, 7].into()), Some([1_u16; 8].into())][(call.id % 3) as usize], call, principal }).collect();
+        let calls = calls
+            .into_iter()
+            .map(|(call, principal)| Forwarded {
+                from: [None, Some([10, 0, 3, 7].into()), Some([1_u16; 8].into())][(call.id % 3) as usize],
+                call,
+                principal,
+            })
+            .collect();
         Forward { hops, calls, malformed: Vec::new() }.into()
     });
     let answers = vec((any::<u64>(), core_answer()), 0..6).prop_map(|answers| {

@@ -24,7 +24,12 @@ fn completes(id: u64, result_bytes: usize) -> Call {
         metadata: hapax_core::Metadata::default(),
     };
     let ask = CompleteAsk { address: samples::address(), token: id.into(), outcome, retention_ms: None };
-    Call { id, deadline_ms: 1_000, trace: None, request: Request { not_after: Some(LogTime(1)), ask: Ask::Complete(ask) } }
+    Call {
+        id,
+        deadline_ms: 1_000,
+        trace: None,
+        request: Request { not_after: Some(LogTime(1)), ask: Ask::Complete(ask) },
+    }
 }
 
 /// Writes all calls as a connection's writer does, and returns the frames' sizes in calls.

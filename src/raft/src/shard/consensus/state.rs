@@ -13,7 +13,9 @@ use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::{CountedPairs, Event};
-use hapax_core::{Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect};
+use hapax_core::{
+    Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect,
+};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::log::LogPosition;

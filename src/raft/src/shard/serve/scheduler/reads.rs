@@ -71,13 +71,7 @@ impl Confirmations {
 }
 
 impl Scheduler {
-    pub(super) fn keep_until_confirmed(
-        &mut self,
-        id: CallId,
-        answer: Answer,
-        facts: Facts,
-        now: &Now<'_>,
-    ) {
+    pub(super) fn keep_until_confirmed(&mut self, id: CallId, answer: Answer, facts: Facts, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let wait = &mut self.confirmations;
         wait.newest =
