@@ -1,0 +1,32 @@
+/** The rules for the page's script, which `lint` extracts, and for its tests. */
+import js from "@eslint/js";
+import globals from "globals";
+
+const MARKUP = ["innerHTML", "outerHTML", "insertAdjacentHTML", "setHTMLUnsafe", "createContextualFragment", "write", "srcdoc"];
+
+export default [
+  js.configs.recommended,
+  {
+    languageOptions: { ecmaVersion: 2023, globals: globals.browser },
+    linterOptions: { reportUnusedDisableDirectives: "error" },
+    rules: {
+      eqeqeq: "error",
+      "no-eval": "error",
+      "no-implied-eval": "error",
+      "no-new-func": "error",
+      "no-shadow": "error",
+      "no-throw-literal": "error",
+      "no-var": "error",
+      "prefer-const": ["error", { destructuring: "all" }],
+    },
+  },
+  // The tests run in Node, and pass functions to the browser.
+  { ignores: ["page.html.js"], languageOptions: { globals: globals.nodeBuiltin } },
+  {
+    files: ["page.html.js"],
+    languageOptions: { sourceType: "script" },
+    rules: {
+      "no-restricted-properties": ["error", ...MARKUP.map((property) => ({ property, message: "Data stays text." }))],
+    },
+  },
+];
