@@ -79,6 +79,10 @@ impl ReadRights {
     }
 }
 
+/// The roles that may list.
+const LISTERS: &[(Role, ReadRights)] =
+    &[(Role::Reader, ReadRights::READER), (Role::Operator, ReadRights::OPERATOR)];
+
 /// The result of a successful access check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Permit {
@@ -143,6 +147,8 @@ struct AccessTarget<'a> {
 
 impl<'a> AccessTarget<'a> {
     const CLUSTER: Self = Self { tenant: RESERVED_TENANT.as_bytes(), operation: None };
+    /// No tenant has this name, so only a scope for all tenants covers it.
+    const EVERYTHING: Self = Self { tenant: b"*", operation: None };
 
     fn of(address: &'a Address) -> Self {
         let (tenant, operation) = address.tenant_and_operation();
@@ -209,6 +215,25 @@ impl Access {
             Some(client) if client.monitor => Ok(()),
             Some(_) => Err(forbidden("verb", "this needs the role monitor")),
             None => Err(unlisted()),
+        }
+    }
+
+    /// Whether a client has the role operator for a tenant and an operation; `None` asks for all of them.
+    ///
+    /// # Errors
+    /// As for [`Access::check`].
+    pub fn check_operator(
+        &self,
+        principal: &Principal,
+        tenant: Option<&str>,
+        operation: Option<&str>,
+    ) -> Result<(), Refusal> {
+        let tenant = tenant.map_or(AccessTarget::EVERYTHING.tenant, str::as_bytes);
+        let target = AccessTarget { tenant, operation: operation.map(str::as_bytes) };
+        match self.grants(principal) {
+            Grants::Node | Grants::All => Ok(()),
+            Grants::Unlisted => Err(unlisted()),
+            Grants::Of(client) => client.needs(Role::Operator, &target),
         }
     }
 
@@ -289,7 +314,7 @@ impl Grants<'_> {
     /// As for [`Access::check`].
     pub fn check(self, ask: &Ask) -> Result<Permit, Refusal> {
         let is_reserved = match ask {
-            Ask::List(ask) => ask.tenant.is_reserved(),
+            Ask::List(ask) => ask.tenant.is_reserved() && !ask.is_of_all_tenants(),
             _ => ask.address().is_some_and(Address::is_reserved),
         };
         let client = match self {
@@ -327,15 +352,17 @@ impl Grants<'_> {
                     (Role::Operator, ReadRights::OPERATOR),
                 ],
             ),
+            // Also with an operation: where a page ends reveals an address of any other.
+            Ask::List(ask) if ask.is_of_all_tenants() => {
+                let why = "a listing of all tenants needs the role reader or operator for `*`";
+                client.reads(&AccessTarget::EVERYTHING, LISTERS).map_err(|_| forbidden("tenant", why))
+            }
             Ask::List(ask) => {
                 let target = AccessTarget {
                     tenant: ask.tenant.as_str().as_bytes(),
                     operation: ask.operation.as_ref().map(|operation| operation.as_str().as_bytes()),
                 };
-                client.reads(
-                    &target,
-                    &[(Role::Reader, ReadRights::READER), (Role::Operator, ReadRights::OPERATOR)],
-                )
+                client.reads(&target, LISTERS)
             }
         }
     }

@@ -3,7 +3,7 @@
 //! This step looks up the policy, checks limits and clamps durations; its result is self-contained.
 
 use crate::access::ReadRights;
-use crate::address::{Address, Operation};
+use crate::address::{Address, META_SHARD, Operation};
 use crate::bytes::Blob;
 use crate::command::{Claim, Command, Complete, Correction, Forget, Release, Renew, Resolve};
 use crate::command::{Verb, Verdict, VerdictComplete};
@@ -192,7 +192,12 @@ fn list(ask: &ListAsk) -> Result<ListAsk, Refusal> {
         let is_asked = |operation: &Operation| after.operation() == operation.as_str();
         ask.tenant.covers(after.tenant()) && (!is_own || ask.operation.as_ref().is_none_or(is_asked))
     };
-    if !ask.after.as_ref().is_none_or(inside) {
+    if ask.is_of_all_tenants() {
+        // Its records need the role admin.
+        if ask.shard == META_SHARD {
+            return Err(Invalid::new("shard", "the meta shard has no records of tenants").into());
+        }
+    } else if !ask.after.as_ref().is_none_or(inside) {
         return Err(Invalid::new("after", "outside of what is listed").into());
     }
     Ok(ListAsk { limit: ask.limit.clamp(1, limits::LIST_ROWS), ..ask.clone() })

@@ -5,6 +5,7 @@ use crate::bytes::Blob;
 use crate::command::{FORMAT_OLDEST, ForgetMode};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::limits;
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
@@ -93,6 +94,7 @@ impl Ask {
             Self::Complete(ask) => ask.outcome.format(),
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
+            Self::List(ask) if ask.is_of_all_tenants() => 3,
             Self::Claim(_)
             | Self::Renew(_)
             | Self::Release(_)
@@ -256,7 +258,8 @@ pub struct GetAsk {
 pub struct ListAsk {
     /// The shard.
     pub shard: u32,
-    /// The tenant whose records to list, including those of the tenants below it.
+    /// The tenant whose records to list, including those of the tenants below it. See also
+    /// [`ListAsk::of_all_tenants`].
     pub tenant: Tenant,
     /// List only this operation; all operations if `None`.
     pub operation: Option<Operation>,
@@ -266,4 +269,27 @@ pub struct ListAsk {
     pub after: Option<Address>,
     /// The maximum number of rows; clamped to 1000.
     pub limit: u32,
+}
+
+impl ListAsk {
+    /// The name that stands for all tenants.
+    const ALL_TENANTS: &str = ".cluster/all-tenants";
+
+    /// The first page of all records of a data shard, whatever their tenant. Set the other fields to narrow it or to
+    /// continue. It needs the role reader or operator for `*`.
+    ///
+    /// The encoding of a listing is frozen and always has a tenant, so this one names `.cluster/all-tenants`: no record
+    /// has that tenant, and no client can write one. An older node would answer an empty page, so the listing has
+    /// [command format](Ask::format) 3, and is refused with `version` until every node knows it.
+    #[must_use]
+    pub fn of_all_tenants(shard: u32) -> Self {
+        let tenant = Tenant::new(Self::ALL_TENANTS).expect("the name is a valid path");
+        Self { shard, tenant, operation: None, state: None, after: None, limit: limits::LIST_ROWS }
+    }
+
+    /// Whether it is a listing [of all tenants](ListAsk::of_all_tenants).
+    #[must_use]
+    pub fn is_of_all_tenants(&self) -> bool {
+        self.tenant.as_str() == Self::ALL_TENANTS
+    }
 }

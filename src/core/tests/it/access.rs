@@ -280,3 +280,48 @@ fn only_an_admin_of_the_cluster_reads_its_maps() {
         assert_eq!(check("root").unwrap().role, Role::Admin);
     }
 }
+
+#[test]
+fn a_listing_of_all_tenants_needs_a_reader_or_an_operator_of_everything() {
+    let all = ListAsk::of_all_tenants(0);
+    let of_pay = ListAsk { operation: Some(Operation::new("pay").unwrap()), ..all.clone() };
+    for (grant, expected) in [
+        ("reader = ['*']", Ok("reader")),
+        ("operator = ['*']", Ok("operator")),
+        ("operator = ['acme']", Err("forbidden tenant")),
+        ("operator = ['*:pay']", Err("forbidden tenant")),
+        ("reader = ['.cluster']", Err("forbidden tenant")),
+        ("caller = ['*']\nadmin = ['*']\nmonitor = true", Err("forbidden tenant")),
+    ] {
+        let access = access(&format!("[clients.ann]\n{grant}"));
+        for listing in [&all, &of_pay] {
+            let role = ask(&access, "ann", &Ask::List(listing.clone())).map(|permit| permit.role.name());
+            assert_eq!(role, expected.map_err(str::to_owned), "{grant}");
+        }
+    }
+}
+
+#[test]
+fn an_operator_is_one_only_within_the_scopes() {
+    let ann = Principal::new("ann").unwrap();
+    let asked = [
+        (Some("acme/eu"), Some("pay")),
+        (Some("acme"), None),
+        (Some("zeta"), Some("pay")),
+        (None, Some("pay")),
+        (None, None),
+    ];
+    for (grant, expected) in [
+        ("operator = ['*']", [true, true, true, true, true]),
+        ("operator = ['*:pay']", [true, false, true, true, false]),
+        ("operator = ['acme']", [true, true, false, false, false]),
+        ("reader = ['*']\nadmin = ['*']", [false; 5]),
+    ] {
+        let access = access(&format!("[clients.ann]\n{grant}"));
+        let allowed = asked.map(|(tenant, operation)| access.check_operator(&ann, tenant, operation).is_ok());
+        assert_eq!(allowed, expected, "{grant}");
+        let stranger = access.check_operator(&Principal::default(), None, None);
+        assert_eq!(stranger.unwrap_err().code, ErrorCode::Unauthenticated);
+    }
+    assert_eq!(Access::open().check_operator(&ann, None, None), Ok(()));
+}

@@ -351,3 +351,12 @@ fn a_listing_is_bounded_and_goes_on_only_inside_its_range() {
     });
     assert!(prepare(all).is_ok());
 }
+
+#[test]
+fn a_listing_of_all_tenants_continues_anywhere_and_needs_nodes_that_know_it() {
+    let all = ListAsk { after: Some(address_of("zeta", "pay", "k")), ..ListAsk::of_all_tenants(0) };
+    assert!(matches!(prepare(Ask::List(all.clone())), Ok(Prepared::List(ask)) if ask == all));
+    assert_eq!(Ask::List(all).check_format(2).unwrap_err().code, ErrorCode::Version);
+    let of_meta = Ask::List(ListAsk::of_all_tenants(hapax_core::META_SHARD));
+    refused(prepare(of_meta), ErrorCode::Invalid, "shard");
+}

@@ -239,7 +239,8 @@ impl Entry {
                 self.force = ask.force;
             }
             Ask::List(ask) => {
-                self.tenant = Some(ask.tenant.as_str().to_owned());
+                self.tenant =
+                    Some(if ask.is_of_all_tenants() { "*" } else { ask.tenant.as_str() }.to_owned());
                 self.operation = ask.operation.as_ref().map(|operation| operation.as_str().to_owned());
             }
         }

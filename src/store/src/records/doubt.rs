@@ -8,6 +8,7 @@
 use super::engine::EngineView;
 use super::error::StoreError;
 use super::keys;
+use super::scan::Ranges;
 use hapax_core::{Address, LogTime, Record, State, StateKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -67,7 +68,18 @@ impl DoubtIndex {
         (doubtful.count() + usize::from(oldest.is_some()), oldest)
     }
 
-    fn until(&self, now: LogTime) -> impl Iterator<Item = &(LogTime, Address)> {
+    /// The addresses in `ranges` that are in doubt at a log time, in canonical order.
+    pub(crate) fn within<'a>(
+        &'a self,
+        ranges: &'a Ranges,
+        now: LogTime,
+    ) -> impl Iterator<Item = &'a Address> {
+        let rows = ranges.bounds().flat_map(|bounds| self.since.range::<[u8], _>(bounds));
+        rows.filter(move |(_, since)| since.has_passed_at(now)).map(|(address, _)| address)
+    }
+
+    /// The addresses that are in doubt at a log time, each with the time since when; the oldest first.
+    pub(crate) fn until(&self, now: LogTime) -> impl Iterator<Item = &(LogTime, Address)> {
         self.by_time.iter().take_while(move |(since, _)| since.has_passed_at(now))
     }
 }

@@ -181,6 +181,29 @@ impl World {
         let doubtful = |record: &&Record| record.state.kind() == hapax_core::StateKind::InDoubt;
         let in_doubt = expected.values().filter(doubtful).count();
         assert_eq!(self.replica.shard.in_doubt(now).0, in_doubt, "the in-doubt index");
+        self.check_doubts(expected.iter().filter(|(_, record)| doubtful(record)));
+    }
+
+    /// The index names these records, by age and in pages of two.
+    fn check_doubts<'a>(&self, expected: impl Iterator<Item = (&'a Address, &'a Record)>) {
+        let (shard, now) = (&self.replica.shard, self.state.time);
+        let since = |record: &Record| record.view(now, hapax_core::ViewLevel::Outline).since;
+        let mut expected: Vec<_> =
+            expected.map(|(address, record)| (since(record), address.clone())).collect();
+        let (mut paged, mut after) = (Vec::new(), None::<Vec<u8>>);
+        loop {
+            let (page, _) = shard.scan_doubts_at(&[Vec::new()], after.as_deref(), 2).expect("a page");
+            paged.extend(page.rows.into_iter().map(|(address, record)| (since(&record), address)));
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        assert_eq!(paged, expected, "the pages of records in doubt");
+        let mut visited = Vec::new();
+        shard.doubts(now, |address, since| visited.push((Some(since), address.clone())));
+        expected.sort();
+        assert_eq!(visited, expected, "the records in doubt by age");
     }
 }
 

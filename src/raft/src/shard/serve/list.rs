@@ -20,21 +20,24 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 /// # Errors
 /// When the store cannot be read; the refusal is definite.
 pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Refusal> {
-    let own = match &ask.operation {
-        Some(operation) => Address::operation_prefix(&ask.tenant, operation),
-        None => Address::tenant_prefix(&ask.tenant),
-    };
     let after = ask.after.as_ref().map(Address::canonical);
     let failed = |error: StoreError| {
         tracing::error!(shard = shard.shard, %error, "a range of records could not be read");
         shard.note(&error);
         Refusal::definite(ErrorCode::Unavailable, "the records could not be read")
     };
-    // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
-    let prefixes: Vec<_> = std::iter::once(own).chain(Address::prefixes_below(&ask.tenant)).collect();
-    let (scanned, at) = shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX).map_err(failed)?;
-    let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
     let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
+    // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
+    let prefixes = prefixes(ask);
+    let scanned = if ask.state == Some(StateKind::InDoubt) {
+        // Only the filter for an operation can reject what the index names.
+        let records = if ask.operation.is_some() { SCANNED_RECORDS_MAX } else { limit };
+        shard.records.scan_doubts_at(&prefixes, after, records)
+    } else {
+        shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX)
+    };
+    let (scanned, at) = scanned.map_err(failed)?;
+    let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
     let is_wanted = |address: &Address, view: &View| {
         view.state != StateKind::Absent
             && ask.state.is_none_or(|wanted| wanted == view.state)
@@ -53,6 +56,18 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
         }
     }
     Ok((Reply::Page(Page { rows, next }), witness(shard, &at)))
+}
+
+/// The prefixes of the addresses that `ask` covers, in order.
+fn prefixes(ask: &ListAsk) -> Vec<Vec<u8>> {
+    if ask.is_of_all_tenants() {
+        return vec![Vec::new()];
+    }
+    let own = match &ask.operation {
+        Some(operation) => Address::operation_prefix(&ask.tenant, operation),
+        None => Address::tenant_prefix(&ask.tenant),
+    };
+    std::iter::once(own).chain(Address::prefixes_below(&ask.tenant)).collect()
 }
 
 /// The witness of a page read at `at`.
