@@ -1,12 +1,44 @@
-//! Anomaly detection: an early signal that traffic has changed.
+//! Anomaly detection: names what is wrong, for which tenant or node, and what to do.
 //!
-//! Contract: the shares of operations that were a mismatch, a takeover or fenced are each compared with their own
-//! recent history, once per bucket. The score is the number of standard deviations above that history, including
-//! sampling noise, so that a single mismatch on a quiet system raises no alarm. Pure: time is counted in buckets, and
-//! the caller supplies the counts.
+//! Contract: [`Alarms`] counts answers as they are given, and judges once a minute. It is pure: the caller supplies the
+//! time and the node's readings, and ends each minute. All its tables have a fixed bound. Four mechanisms find symptoms:
+//!
+//! | mechanism | modules |
+//! |---|---|
+//! | shares of keys, now against usual | `compare`, `pairs`, `answers`; fed by `once`, `content`, `grants` |
+//! | heavy hitters | `heavy` |
+//! | fixed limits | `limits`, `clock_keys` |
+//! | a node against its peers | `limits` |
+//!
+//! `book` turns lasting symptoms into alarms, with `evidence` and `wording`. A node sees only the shards that it leads, so
+//! [`merge`] joins the alarms of all nodes.
+//!
+//! [`Watch`] is independent of all that. It scores the node's overall shares of mismatches, takeovers and fenced verbs in
+//! standard deviations above their recent history.
 
+mod alarms;
+mod answers;
+mod book;
+mod clock_keys;
+mod compare;
+mod content;
 mod detector;
+mod evidence;
+mod grants;
+mod heavy;
+mod latch;
+mod limits;
+mod merging;
+mod once;
+mod pairs;
+mod series;
+mod shards;
+#[cfg(test)]
+mod tests;
 mod watch;
+mod wording;
 
+pub use alarms::{Alarms, Readings};
 pub use detector::{Detector, Settings};
+pub use merging::merge;
 pub use watch::{Counts, Finding, Signal, Watch};

@@ -43,6 +43,31 @@ pub enum AlarmKind {
 }
 
 impl AlarmKind {
+    /// All kinds that this version raises.
+    pub const ALL: [Self; 15] = [
+        Self::Mismatch,
+        Self::Duplicates,
+        Self::NoDuplicates,
+        Self::SameContent,
+        Self::Takeover,
+        Self::Abandoned,
+        Self::Fenced,
+        Self::LateRetry,
+        Self::HotKey,
+        Self::Storm,
+        Self::InDoubt,
+        Self::Clock,
+        Self::TimeHeld,
+        Self::ClockKeys,
+        Self::SlowNode,
+    ];
+
+    /// Whether it is about a node, not about a tenant and an operation.
+    #[must_use]
+    pub fn is_about_node(self) -> bool {
+        matches!(self, Self::Clock | Self::TimeHeld | Self::SlowNode)
+    }
+
     /// The stable name.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -94,7 +119,7 @@ pub struct Alarm {
     pub summary: String,
     /// What that means and the next step, in one or two sentences without a key.
     pub advice: String,
-    /// When it began.
+    /// When its condition first held; for `in_doubt`, since when the oldest claim was in doubt then.
     pub since_ms: u64,
     /// When it ended; `None` while it is active.
     pub until_ms: Option<u64>,

@@ -1,0 +1,257 @@
+//! Tests of the alarms, through made-up answers.
+
+mod bounds;
+mod kinds;
+mod leadership;
+mod reports;
+mod week;
+
+use super::{Alarms, Readings};
+use crate::config::{AnomalySection, MetricsSection};
+use crate::telemetry::metrics::{Families, render};
+use crate::telemetry::moment::Moment;
+use crate::telemetry::report::{Alarm, AlarmKind, Doubts, Pair};
+use crate::telemetry::traffic::{LabelList, next_labels};
+use hapax_core::command::Claim;
+use hapax_core::facts::{ClaimEnd, Facts, How};
+use hapax_core::reply::{CompletedReply, Granted, InFlight, Mismatch};
+use hapax_core::{
+    Address, Answer, Basis, Fields, Fingerprint, Key, LogTime, Mode, Nonce, OnLapse, Operation, Principal,
+    Reply, Tenant, Terms, Token, TraceParent, Witness,
+};
+use hapax_raft::base::served::{Served, Timing, address_hash};
+
+const MINUTE_MS: u64 = 60_000;
+const LEASE_MS: u64 = 30_000;
+const OPERATION: &str = "pay";
+
+/// One node's alarms, and a world that the test makes up.
+struct Rig {
+    alarms: Alarms,
+    now: Moment,
+    labels: LabelList,
+    doubts: Vec<Doubts>,
+    clock_offset_ms: Option<i64>,
+    time_held_ms: Option<u64>,
+    /// Its own, and its peers'.
+    sync_p99_ms: (Option<f64>, Vec<f64>),
+    /// Who makes the next calls, and in which shard.
+    client: Principal,
+    shard: u32,
+    indexes: [u64; 16],
+    serial: u64,
+}
+
+impl Rig {
+    /// It learns for ten minutes.
+    fn new() -> Self {
+        Self::with(&AnomalySection { learn_minutes: 10, ..AnomalySection::default() })
+    }
+
+    fn with(section: &AnomalySection) -> Self {
+        let now = Moment { wall_ms: 1_800_000_000_000, steady_ms: 0 };
+        Self {
+            alarms: Alarms::new(section, "node-1", [7; 16], now),
+            now,
+            labels: LabelList::default(),
+            doubts: Vec::new(),
+            clock_offset_ms: Some(0),
+            time_held_ms: None,
+            sync_p99_ms: (Some(2.0), vec![2.0, 2.0]),
+            client: Principal::new("checkout").unwrap(),
+            shard: 0,
+            indexes: [0; 16],
+            serial: 0,
+        }
+    }
+
+    fn label(&mut self, tenant: &str) {
+        let section =
+            MetricsSection { named: vec![format!("{tenant}:{OPERATION}")], ..MetricsSection::default() };
+        self.labels = next_labels(&LabelList::default(), &[], &section, true);
+        assert!(self.labels.has(&pair(tenant)));
+    }
+
+    fn fresh(&mut self, tenant: &str) -> Address {
+        self.serial += 1;
+        address(tenant, &format!("order-{}", self.serial))
+    }
+
+    fn send(
+        &mut self,
+        address: &Address,
+        reply: Reply,
+        how: Option<How>,
+        with: (Option<&Claim>, Option<Token>),
+    ) {
+        let (claim, token) = with;
+        let index = &mut self.indexes[self.shard as usize];
+        *index += 1;
+        let (shard, time) = (self.shard, LogTime(self.now.wall_ms));
+        let witness = Some(Witness { shard, index: *index, position: 0, time, basis: Basis::Applied });
+        let served = Served {
+            shard,
+            verb: if token.is_some() { "complete" } else { "claim" },
+            address: Some(address),
+            address_hash: address_hash(address),
+            claim,
+            token,
+            answer: &Answer { reply, witness },
+            facts: Facts { event: None, end: how.map(|how| ClaimEnd { how, ran_ms: None }) },
+            stopped_duplicate: false,
+            principal: &self.client,
+            from: Some([10, 0, 3, 7].into()),
+            trace: TraceParent::new([0xab; 16], [1; 8], 1),
+            timing: Timing::default(),
+        };
+        self.alarms.take(&[served], self.now);
+    }
+
+    /// Answers a claim without granting it.
+    fn refuse(&mut self, address: &Address, reply: Reply) {
+        self.send(address, reply, None, (None, None));
+    }
+
+    /// Grants a first claim for a request that no other key has.
+    fn grant(&mut self, address: &Address) -> Token {
+        self.grant_for(address, fingerprint(address_hash(address)))
+    }
+
+    fn grant_for(&mut self, address: &Address, fingerprint: Fingerprint) -> Token {
+        self.serial += 1;
+        let token = Token::from(self.serial);
+        let terms = Terms {
+            on_lapse: OnLapse::default(),
+            mode: Mode::Enforce,
+            max_hold_ms: 0,
+            abandoned_ms: 0,
+            retention_success_ms: 0,
+            memory_ms: 0,
+        };
+        let claim = Claim {
+            fingerprint,
+            fields: Fields::default(),
+            nonce: Nonce::try_from([1; 16]).unwrap(),
+            lease_ms: LEASE_MS,
+            first_sent: None,
+            label: None,
+            trace: None,
+            value: None,
+            name_fields: false,
+            terms,
+        };
+        self.send(address, Reply::Granted(granted(token)), None, (Some(&claim), None));
+        token
+    }
+
+    fn complete(&mut self, address: &Address, token: Token) {
+        let reply = Reply::Completed(CompletedReply { late: false, expires_at: LogTime(0) });
+        self.send(address, reply, Some(How::Success), (None, Some(token)));
+    }
+
+    /// Claims and completes a new key.
+    fn run(&mut self, tenant: &str) -> Address {
+        let address = self.fresh(tenant);
+        let token = self.grant(&address);
+        self.complete(&address, token);
+        address
+    }
+
+    /// A minute's usual traffic: 97 keys, and 3 duplicates.
+    fn usual(&mut self, tenant: &str) {
+        for n in 0..97 {
+            let address = self.run(tenant);
+            if n < 3 {
+                self.refuse(&address, in_flight());
+            }
+        }
+    }
+
+    /// Lets minutes pass, each with this traffic at its start.
+    fn pass(&mut self, minutes: u32, mut traffic: impl FnMut(&mut Self)) {
+        for _ in 0..minutes {
+            traffic(self);
+            self.now.wall_ms += MINUTE_MS;
+            self.now.steady_ms += MINUTE_MS;
+            let readings = Readings {
+                labels: &self.labels,
+                doubts: &self.doubts,
+                clock_offset_ms: self.clock_offset_ms,
+                time_held_ms: self.time_held_ms,
+                sync_p99_ms: self.sync_p99_ms.0,
+                peer_sync_p99_ms: &self.sync_p99_ms.1,
+            };
+            self.alarms.end_minute(&readings, self.now);
+        }
+    }
+
+    /// Lets minutes pass in none of which an alarm is active.
+    #[track_caller]
+    fn pass_quietly(&mut self, minutes: u32, mut traffic: impl FnMut(&mut Self)) {
+        for minute in 0..minutes {
+            self.pass(1, &mut traffic);
+            assert_eq!(self.active(), [], "in minute {minute}");
+        }
+    }
+
+    fn active(&self) -> Vec<Alarm> {
+        self.alarms.list(0, self.now)
+    }
+
+    fn kinds(&self) -> Vec<AlarmKind> {
+        self.active().iter().map(|alarm| alarm.kind).collect()
+    }
+
+    /// The one active alarm, which is of this kind.
+    #[track_caller]
+    fn only(&self, kind: AlarmKind) -> Alarm {
+        assert_eq!(self.kinds(), [kind], "{:#?}", self.active());
+        self.active().remove(0)
+    }
+
+    fn metrics(&self) -> String {
+        let mut families = Families::new();
+        self.alarms.scrape(&self.labels, &mut families);
+        render(&prometheus::Registry::new(), families).unwrap()
+    }
+}
+
+fn address(tenant: &str, key: &str) -> Address {
+    Address::new(&Tenant::new(tenant).unwrap(), &Operation::new(OPERATION).unwrap(), &Key::new(key).unwrap())
+}
+
+fn pair(tenant: &str) -> Pair {
+    Pair { tenant: tenant.to_owned(), operation: OPERATION.to_owned() }
+}
+
+fn fingerprint(content: u64) -> Fingerprint {
+    let mut digest = [0; 32];
+    digest[..8].copy_from_slice(&content.to_be_bytes());
+    Fingerprint { algorithm: Fingerprint::ALGORITHM_OPAQUE, digest }
+}
+
+fn granted(token: Token) -> Granted {
+    Granted {
+        token,
+        attempt: 1,
+        lease_ms: LEASE_MS,
+        lease_left_ms: LEASE_MS,
+        checkpoint: None,
+        takeover: false,
+        prior_mark: false,
+        recovered: false,
+        shadow_of: None,
+    }
+}
+
+fn in_flight() -> Reply {
+    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1 })
+}
+
+fn mismatch() -> Reply {
+    Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new() })
+}
+
+fn doubts(tenant: &str, claims: u64, now: Moment, oldest_age_ms: u64) -> Doubts {
+    Doubts { pair: pair(tenant), claims, oldest_since_ms: now.wall_ms - oldest_age_ms, oldest_age_ms }
+}

@@ -1,0 +1,139 @@
+//! What an alarm says: its summary, and the next step.
+//!
+//! Contract: no text has a key or a client's name, so anyone who may see an alarm may read it. A command is between
+//! backticks and can be pasted: the names of tenants and operations need no quoting.
+
+use super::book::Symptom;
+use crate::telemetry::report::{AlarmKind, Unit};
+use crate::text::times::span;
+
+pub(super) fn unit(kind: AlarmKind) -> Unit {
+    match kind {
+        AlarmKind::HotKey | AlarmKind::Storm => Unit::PerMinute,
+        AlarmKind::InDoubt => Unit::Claims,
+        AlarmKind::Clock | AlarmKind::TimeHeld | AlarmKind::SlowNode => Unit::Ms,
+        _ => Unit::Share,
+    }
+}
+
+pub(super) fn summary(kind: AlarmKind, now: f64, usual: Option<f64>) -> String {
+    let usual = usual.unwrap_or_default();
+    let share = |what: &str| format!("{} {what}, usually {}", percent(now), percent(usual));
+    match kind {
+        AlarmKind::Mismatch => share("mismatches"),
+        AlarmKind::Duplicates => share("duplicates"),
+        AlarmKind::NoDuplicates => format!("only {}", share("duplicates")),
+        AlarmKind::SameContent => share("of new keys repeat another key's request"),
+        AlarmKind::Takeover => share("of grants take over a lapsed claim"),
+        AlarmKind::Abandoned => share("of grants lapse without an end"),
+        AlarmKind::Fenced => share("of outcomes are fenced"),
+        AlarmKind::LateRetry => share("of claims come after their result has expired"),
+        AlarmKind::HotKey => format!("one key has {now:.0} refused or replayed claims a minute"),
+        AlarmKind::Storm => format!("{now:.0} refused or replayed claims a minute"),
+        AlarmKind::InDoubt if now < 2.0 => "1 claim in doubt".to_owned(),
+        AlarmKind::InDoubt => format!("{now:.0} claims in doubt"),
+        AlarmKind::Clock if now < 0.0 => format!("its clock is {} behind the quorum's", time(-now)),
+        AlarmKind::Clock => format!("its clock is {} ahead of the quorum's", time(now)),
+        AlarmKind::TimeHeld => format!("log time is held {} behind the clocks", time(now)),
+        AlarmKind::ClockKeys => format!("{} of new keys are the current time", percent(now)),
+        AlarmKind::SlowNode => {
+            format!("its log syncs take {} at p99, its peers' at most {}", time(now), time(usual))
+        }
+        AlarmKind::Unknown => String::new(),
+    }
+}
+
+pub(super) fn advice(symptom: &Symptom, node: &str) -> String {
+    let (tenant, operation) = symptom.pair.as_ref().map_or(("", ""), |it| (&it.tenant, &it.operation));
+    let watch = |reply: &str| format!("`hapax --tenant {tenant} watch {operation} --reply {reply}`");
+    let list = |state: &str| format!("`hapax --tenant {tenant} list {operation} --state {state}`");
+    let explain = format!("`hapax --tenant {tenant} explain {operation} KEY`");
+    match symptom.kind {
+        AlarmKind::Mismatch => format!(
+            "A client uses one key for different requests, or its fingerprint has a part that changes on a retry, such as \
+             a timestamp. See who sends them and which fields differ: {}",
+            watch("mismatch")
+        ),
+        AlarmKind::Duplicates => format!(
+            "Clients retry much more than usual; the retries are stopped, but they cost load. Check the timeouts and the \
+             backoff of the busiest client: {}",
+            watch("replayed")
+        ),
+        AlarmKind::NoDuplicates => format!(
+            "Retries may now come with new keys and run twice. Check whether the client's last release changed how it \
+             makes keys, and look at new ones: {}",
+            watch("granted")
+        ),
+        AlarmKind::SameContent => format!(
+            "A client seems to make a new key for each retry, so its requests run twice. Make it keep one key for all \
+             attempts, and check your ledger for double effects of these keys: {}",
+            watch("granted")
+        ),
+        AlarmKind::Takeover => format!(
+            "Workers die or outlast their leases, and others run their work again. Look for crashes; if there are none, \
+             renew the lease or raise lease_ms. See what happened to an example: {explain}"
+        ),
+        AlarmKind::Abandoned => format!(
+            "Workers get a grant and do not end it within its lease. Look for crashes, and for code that neither \
+             completes nor releases; if the work is only slow, raise lease_ms. List the keys that are left: {}",
+            list("open")
+        ),
+        AlarmKind::Fenced => format!(
+            "Holders finish after another attempt took over, so the work may have run twice. Renew the lease while the \
+             work runs or raise lease_ms, and check your ledger for these keys: {}",
+            watch("fenced")
+        ),
+        AlarmKind::LateRetry => format!(
+            "A queue or a client redelivers after the retention, and gets no result. Raise retention_success_ms of \
+             {operation} above the longest delay: `hapax policy show` prints the file for `hapax policy set`"
+        ),
+        AlarmKind::HotKey if symptom.is_mostly_mismatch => format!(
+            "Different requests come with one key, and all but the first are refused: the key is probably a constant. \
+             Make the client derive it from the request's own id. See who sends it: {}",
+            watch("mismatch")
+        ),
+        AlarmKind::HotKey => {
+            "A client asks for one key in a loop. Make it back off, or wait for the result in a single \
+                              claim. Find the key: `hapax top --keys`"
+                .to_owned()
+        }
+        AlarmKind::Storm => format!(
+            "A tenant that the metrics count as OTHER floods the cluster with retries. Make its busiest client back off. \
+             See its calls: `hapax --tenant {tenant} watch {operation}`"
+        ),
+        AlarmKind::InDoubt => format!(
+            "These operations may have had their effect, and do not run again until they are resolved. Look each up in \
+             your ledger and decide it with `hapax resolve`. List them: {}",
+            list("in_doubt")
+        ),
+        AlarmKind::Clock => format!(
+            "One wrong clock changes no lease, but a majority would make log time drift. Fix the time service on {node}: \
+             `timedatectl status`"
+        ),
+        AlarmKind::TimeHeld => format!(
+            "Log time did not follow a jump of the clocks, so leases and records last longer; nothing runs twice. Check \
+             the clock of {node}, and if it is right, let log time catch up: `timedatectl status`"
+        ),
+        AlarmKind::ClockKeys => format!(
+            "Two requests in one tick get the same key, and a retry gets a new one and runs twice. Make the client derive \
+             its keys from the request's own id. See who sends them: {}",
+            watch("granted")
+        ),
+        AlarmKind::SlowNode => format!(
+            "The disk of {node} is much slower than its peers', so writes become slow if another node fails. Look there \
+             with `iostat -x 1`; if the disk is failing, move its replicas away: `hapax node drain {node}`"
+        ),
+        AlarmKind::Unknown => String::new(),
+    }
+}
+
+/// A share as `88 %`, `3 %` or `0.4 %`.
+fn percent(share: f64) -> String {
+    let text = format!("{:.*}", usize::from(share < 0.1), share * 100.0);
+    format!("{} %", text.trim_end_matches(".0"))
+}
+
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
+fn time(ms: f64) -> String {
+    span(ms.ceil() as u64)
+}
