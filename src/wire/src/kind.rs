@@ -37,6 +37,10 @@ pub const ADMIN_ANSWER: u8 = 16;
 pub const INIT_ASK: u8 = 17;
 /// Node to client: the reply.
 pub const INIT_ANSWER: u8 = 18;
+/// Client to node: a question about the whole cluster.
+pub const INSPECT_ASK: u8 = 19;
+/// Node to client: the report.
+pub const INSPECT_ANSWER: u8 = 20;
 
 /// Peers: introduces the node, with its supported versions.
 pub const PEER_HELLO: u8 = 64;
@@ -130,3 +134,7 @@ pub const LOAD: u8 = 106;
 pub const FOUNDING_ASK: u8 = 107;
 /// Peers: the cluster that the peer belongs to.
 pub const FOUNDING_REPLY: u8 = 108;
+/// Peers: a question to the node's telemetry.
+pub const TELEMETRY_ASK: u8 = 109;
+/// Peers: its report.
+pub const TELEMETRY_REPLY: u8 = 110;

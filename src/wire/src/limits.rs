@@ -61,6 +61,11 @@ pub const REFUSAL_BYTES: usize = 512;
 /// Parts of the configuration that nodes compare.
 pub const SETTINGS: usize = 16;
 
+/// A question to telemetry; from a client, the frame that carries it.
+pub const QUESTION_BYTES: usize = 16 * 1024;
+/// A report of telemetry; it fits a client's frame.
+pub const REPORT_BYTES: usize = CLIENT_FRAME_BYTES - 1024;
+
 /// Named figures in one part of a status report.
 pub const FIGURES: usize = 64;
 /// The name of such a figure.

@@ -27,6 +27,8 @@ pub const VERSION_OF_CONTENT: u16 = 4;
 pub const VERSION_OF_SITES: u16 = 4;
 /// The first version in which a call may carry a trace, and a forwarded one its origin.
 pub const VERSION_OF_TRACES: u16 = 4;
+/// The first version whose nodes answer questions about the cluster, and those of their peers' telemetry.
+pub const VERSION_OF_INSPECTION: u16 = 4;
 /// The oldest version that this code speaks.
 pub const VERSION_OLDEST: u16 = 1;
 

@@ -3,9 +3,11 @@
 use super::call_slots::CallSlots;
 use super::owned::Owned;
 use super::{Bounds, Link, Origin, Shared, drive};
+use crate::client::Client;
 use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant, Stream};
 use crate::error::Error;
+use crate::inspect::Inspector;
 use crate::link::pending::Pending;
 use crate::routes::Routes;
 use bytes::BytesMut;
@@ -13,7 +15,7 @@ use hapax_core::ErrorCode;
 use hapax_wire::client::init::{Identity, InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{Hello, ToClient, Welcome};
 use hapax_wire::founding::{FoundingId, VERSION_OF_FOUNDINGS};
-use hapax_wire::version::format_of;
+use hapax_wire::version::{VERSION_OF_INSPECTION, format_of};
 use hapax_wire::{ClusterId, Decoder, Frame, Message, MessageFault, Versions, limits};
 use parking_lot::RwLock;
 use std::sync::{Arc, OnceLock};
@@ -43,12 +45,7 @@ pub(crate) async fn dial(
 ) -> Result<Link, Error> {
     let cluster = origin.read().cluster;
     let (mut opened, welcome) = open(env, config, addr, cluster, deadline).await?;
-    let identity = match opened.ask(&welcome, InitRequest::Identify, deadline).await {
-        Ok(Some(InitReply::Identity(identity))) => identity,
-        Ok(Some(InitReply::Report(_))) => return Err(stranger()),
-        Ok(None) => Identity { founding: Some(FoundingId::FIRST), unavailable: None },
-        Err(error) => return Err(error.made_definite()),
-    };
+    let identity = opened.identify(&welcome, deadline).await?;
     origin.write().admit(&welcome, &identity, routes.table().as_deref())?;
     let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
     let call_slots = CallSlots::new(in_flight, config.max_in_flight);
@@ -84,6 +81,27 @@ pub(crate) async fn ask_init(
     Ok((welcome, reply))
 }
 
+impl Inspector {
+    /// Connects to a node of the client's cluster.
+    ///
+    /// # Errors
+    /// As for [`dial`]; `version` if the node answers no questions.
+    pub(crate) async fn dial(client: &Client, addr: &str, deadline: Instant) -> Result<Self, Error> {
+        let inner = client.inner();
+        let (env, mut origin) = (inner.env.clone(), inner.pool.origin());
+        let deadline = deadline.min(env::after(env.now(), inner.config.connect_timeout));
+        let (mut opened, welcome) = open(&env, &inner.config, addr, origin.cluster, deadline).await?;
+        if welcome.version < VERSION_OF_INSPECTION {
+            let why = format!("node {addr} runs an earlier version, which has no such reports");
+            return Err(Error::definite(ErrorCode::Version, why));
+        }
+        let identity = opened.identify(&welcome, deadline).await?;
+        origin.admit(&welcome, &identity, inner.routes.table().as_deref())?;
+        let Opened { stream, decoder } = opened;
+        Ok(Self { stream: Box::new(stream), decoder, env, timeout: client.timeout(), id: 0 })
+    }
+}
+
 async fn open(
     env: &Env,
     config: &ClientConfig,
@@ -109,6 +127,16 @@ async fn open(
 }
 
 impl Opened {
+    /// Asks which founding the node belongs to, and whether it serves.
+    async fn identify(&mut self, welcome: &Welcome, deadline: Instant) -> Result<Identity, Error> {
+        match self.ask(welcome, InitRequest::Identify, deadline).await {
+            Ok(Some(InitReply::Identity(identity))) => Ok(identity),
+            Ok(Some(InitReply::Report(_))) => Err(stranger()),
+            Ok(None) => Ok(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
+            Err(error) => Err(error.made_definite()),
+        }
+    }
+
     /// Sends a request before the connection carries anything else; `None` if the node's version does not know it.
     async fn ask(
         &mut self,

@@ -77,7 +77,11 @@ fn sort(shared: &Shared, message: ToClient, answers: &mut Vec<(u64, Result<ToCli
         ToClient::MapIs(map) => answers.push((map.id, Ok(ToClient::MapIs(map)))),
         ToClient::AdminAnswer(answer) => answers.push((answer.id, Ok(ToClient::AdminAnswer(answer)))),
         // The arrival of a pong is all that matters.
-        ToClient::Pong(_) | ToClient::Welcome(_) | ToClient::InitAnswer(_) | ToClient::Error(_) => {}
+        ToClient::Pong(_)
+        | ToClient::Welcome(_)
+        | ToClient::InitAnswer(_)
+        | ToClient::InspectAnswer(_)
+        | ToClient::Error(_) => {}
     }
 }
 

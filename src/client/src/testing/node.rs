@@ -84,7 +84,9 @@ impl Calls {
             }),
             ToServer::Ping(ping) => ToClient::Pong(wire::Pong { nonce: ping.nonce }),
             ToServer::StatusAsk(ask) => ToClient::Status(wire::Status { id: ask.id, status: status() }),
-            ToServer::MapAsk(wire::MapAsk { id, .. }) | ToServer::AdminAsk(wire::AdminAsk { id, .. }) => {
+            ToServer::MapAsk(wire::MapAsk { id, .. })
+            | ToServer::AdminAsk(wire::AdminAsk { id, .. })
+            | ToServer::InspectAsk(wire::InspectAsk { id, .. }) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "the test kit has no cluster");
                 let answer = Answer { reply: Reply::Error(refusal), witness: None };
                 ToClient::Answer(wire::Answer { id, answer })

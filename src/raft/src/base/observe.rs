@@ -1,7 +1,9 @@
 //! Events that a node reports to its metrics.
 
 use crate::base::served::Served;
-use hapax_core::{Address, Money};
+use futures_util::future::BoxFuture;
+use hapax_core::{Address, Blob, ErrorCode, Money, Refusal};
+use std::sync::Arc;
 
 /// Receives events on the hot path: implementations never wait for I/O.
 pub trait Observer: Send + Sync + 'static {
@@ -18,6 +20,10 @@ pub trait Observer: Send + Sync + 'static {
     fn event(&self, shard: u32, event: &hapax_core::Event, first: bool);
     /// Something that an operator should know happened in a shard's group.
     fn anomaly(&self, shard: u32, what: Anomaly);
+    /// Answers a question of another node's observer. It is called in a task of its own, and only for members of the cluster.
+    fn report(self: Arc<Self>, _question: Blob) -> BoxFuture<'static, Result<Blob, Refusal>> {
+        Box::pin(std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "the node keeps no reports"))))
+    }
 }
 
 /// Things that should not happen, by their stable names.

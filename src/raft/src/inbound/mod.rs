@@ -3,6 +3,7 @@
 pub mod acceptor;
 pub mod append_worker;
 mod heartbeats;
+pub mod questions;
 pub mod replies;
 pub mod service;
 pub mod snapshot_in;

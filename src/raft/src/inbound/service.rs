@@ -9,6 +9,7 @@ use crate::cluster::founding::exchange;
 use crate::cluster::peer_state::PeerState;
 use crate::cluster::{join, moved_nodes, status};
 use crate::inbound::append_worker::AppendWorkers;
+use crate::inbound::questions::Questions;
 use crate::inbound::replies::{Replies, WRITE_TIMEOUT, write_replies};
 use crate::inbound::{heartbeats, snapshot_in};
 use crate::router::Router;
@@ -61,6 +62,7 @@ pub async fn serve_control(
         Forwarders { open: Arc::clone(&open), callers: HashMap::new(), prune_at: PRUNE_MESSAGES_MIN };
     let requests = async {
         let (mut guest, mut workers) = (Guest::new(hello), AppendWorkers::new(replies.clone()));
+        let questions = Questions::default();
         let security = &peer_state.me().security;
         let (mut changes, mut access) = (security.changes(), security.access());
         loop {
@@ -74,7 +76,8 @@ pub async fn serve_control(
                 frame = timeout(INBOUND_IDLE_TIMEOUT, next_frame(&mut read, &mut decoder)) => frame,
             };
             let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)?? else { return Ok(()) };
-            take_request(peer_state, &frame, &mut guest, &replies, &mut workers, &mut forwarded).await;
+            take_request(peer_state, &frame, &mut guest, &replies, &mut workers, &mut forwarded, &questions)
+                .await;
         }
     };
     let result = tokio::select! {
@@ -163,6 +166,7 @@ async fn take_request(
     replies: &Replies,
     workers: &mut AppendWorkers,
     forwarded: &mut Forwarders,
+    questions: &Questions,
 ) {
     let PeerFrame { rpc, body } = match PeerFrame::take(frame) {
         Ok(request) => request,
@@ -264,6 +268,7 @@ async fn take_request(
             replies.send(rpc, newer_map(peer_state, Some(&map.now()), guest.node, &ask));
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
+        PeerBody::TelemetryAsk(ask) => questions.take(replicas.context(), guest.node, rpc, ask, replies),
         other => {
             tracing::debug!(peer = %guest.node, kind = other.kind(), "a peer sent an unexpected message");
             let refusal = Refusal::definite(ErrorCode::Invalid, "not a request of this connection");

@@ -13,6 +13,7 @@ mod cancel;
 mod error;
 mod hello;
 pub mod init;
+mod inspect;
 mod map;
 mod ping;
 mod status;
@@ -26,6 +27,7 @@ pub use cancel::Cancel;
 pub use error::Error;
 pub use hello::Hello;
 pub use init::{InitAnswer, InitAsk};
+pub use inspect::{InspectAnswer, InspectAsk};
 pub use map::{CHANGES, MapAsk, MapIs};
 pub use ping::{Ping, Pong};
 pub use status::{Status, StatusAsk};
@@ -55,12 +57,26 @@ pub enum ToServer {
     AdminAsk(AdminAsk),
     /// Asks about the founding of the cluster, or orders it.
     InitAsk(InitAsk),
+    /// A question about the whole cluster.
+    InspectAsk(InspectAsk),
     /// Checks whether the connection is alive.
     Ping(Ping),
     /// The client closes the connection.
     Error(Error),
 }
-message_set!(ToServer { Hello, Calls, Cancel, TableAsk, StatusAsk, MapAsk, AdminAsk, InitAsk, Ping, Error });
+message_set!(ToServer {
+    Hello,
+    Calls,
+    Cancel,
+    TableAsk,
+    StatusAsk,
+    MapAsk,
+    AdminAsk,
+    InitAsk,
+    InspectAsk,
+    Ping,
+    Error
+});
 
 /// The messages that a client may receive from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,9 +95,22 @@ pub enum ToClient {
     AdminAnswer(AdminAnswer),
     /// The reply to a request about the founding.
     InitAnswer(InitAnswer),
+    /// The report for a question about the whole cluster.
+    InspectAnswer(InspectAnswer),
     /// The reply to a ping.
     Pong(Pong),
     /// The node closes the connection.
     Error(Error),
 }
-message_set!(ToClient { Welcome, Answer, Table, Status, MapIs, AdminAnswer, InitAnswer, Pong, Error });
+message_set!(ToClient {
+    Welcome,
+    Answer,
+    Table,
+    Status,
+    MapIs,
+    AdminAnswer,
+    InitAnswer,
+    InspectAnswer,
+    Pong,
+    Error
+});

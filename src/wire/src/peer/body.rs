@@ -7,7 +7,7 @@ use super::{
     DigestsAsk, FollowsAsk, FollowsReply, Forward, ForwardCancel, ForwardReplies, FoundingAsk, FoundingReply,
     Health, HealthAsk, JoinAsk, Load, LoadAsk, MapAsk, MapReply, MeetAsk, MeetReply, PeerStatus,
     PeerStatusAsk, Refused, RosterAsk, RosterReply, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen,
-    SnapshotReply, Transfer, TransferReply, Vote, VoteReply,
+    SnapshotReply, TelemetryAsk, TelemetryReply, Transfer, TransferReply, Vote, VoteReply,
 };
 use crate::codec::{BodyReader, BodyWriter};
 use crate::fault::{EncodeFault, MessageFault, field_at_fault};
@@ -240,6 +240,10 @@ bodies! {
     FoundingAsk,
     /// The cluster that the peer belongs to.
     FoundingReply,
+    /// A question to the node's telemetry.
+    TelemetryAsk,
+    /// Its report.
+    TelemetryReply,
     /// The request cannot be served.
     Refused,
 }

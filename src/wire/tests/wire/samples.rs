@@ -19,8 +19,9 @@ use hapax_core::{
 };
 use hapax_wire::client::admin::{AdminAnswer, AdminAsk, AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_wire::client::{
-    Answer, Call, Calls, Cancel, Error, Hello, Limits, MapAsk, MapIs, NodeEntry, Ping, Pong, ReplicaRef,
-    ShardEntry, ShardTable, Status, StatusAsk, Table, TableAsk, ToClient, ToServer, Welcome,
+    Answer, Call, Calls, Cancel, Error, Hello, InspectAnswer, InspectAsk, Limits, MapAsk, MapIs, NodeEntry,
+    Ping, Pong, ReplicaRef, ShardEntry, ShardTable, Status, StatusAsk, Table, TableAsk, ToClient, ToServer,
+    Welcome,
 };
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, Site, Standing};
@@ -34,7 +35,9 @@ use hapax_wire::peer::{
     Setting, ShardDigests, ShardTime, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply,
     Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
-use hapax_wire::peer::{ContentAsk, ContentReply, NodeSite, SitesAsk, SitesReply};
+use hapax_wire::peer::{
+    ContentAsk, ContentReply, NodeSite, SitesAsk, SitesReply, TelemetryAsk, TelemetryReply,
+};
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Message, Versions};
 
@@ -112,6 +115,7 @@ fn to_server() -> Vec<(&'static str, ToServer)> {
         ("map_ask", ToServer::MapAsk(MapAsk { id: 11, changes: changes() })),
         ("admin_ask", ToServer::AdminAsk(AdminAsk { id: 12, request: AdminRequest::Export(3) })),
         ("init_ask", ToServer::InitAsk(founding::ask())),
+        ("inspect_ask", ToServer::InspectAsk(InspectAsk { id: 14, question: r#"{"ask":"top"}"#.into() })),
         ("ping", ToServer::Ping(Ping { nonce: 10 })),
     ]
 }
@@ -124,6 +128,7 @@ fn to_client() -> Vec<(&'static str, ToClient)> {
         ("map_is", ToClient::MapIs(MapIs { id: 11, map: map().to_bytes().unwrap().into() })),
         ("admin_answer", ToClient::AdminAnswer(AdminAnswer { id: 12, reply: inventory() })),
         ("init_answer", ToClient::InitAnswer(founding::answer())),
+        ("inspect_answer", ToClient::InspectAnswer(InspectAnswer { id: 14, report: "{}".into() })),
         ("pong", ToClient::Pong(Pong { nonce: 10 })),
         ("error", ToClient::Error(Error { refusal: refusal() })),
     ]
@@ -201,6 +206,8 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("refused", Refused { refusal: refusal() }.into()),
         ("content_ask", content_ask().into()),
         ("content_reply", ContentReply { through: Some("m".into()), index: 902, digest: [7; 16] }.into()),
+        ("telemetry_ask", TelemetryAsk { question: r#"{"ask":"labels"}"#.into() }.into()),
+        ("telemetry_reply", TelemetryReply { report: "{}".into() }.into()),
         ("sites_ask", SitesAsk { own: node_site() }.into()),
         ("sites_reply", SitesReply { sites: vec![node_site()] }.into()),
     ]
