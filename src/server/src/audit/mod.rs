@@ -9,6 +9,7 @@ mod audited_calls;
 pub mod chain;
 mod file;
 mod init;
+mod inspection;
 mod line_format;
 mod rate_limit;
 #[cfg(test)]

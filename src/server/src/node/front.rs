@@ -5,8 +5,9 @@
 
 use super::health::NodeHealth;
 use crate::ingress::monitor::Health as _;
-use crate::service::{MapChange, NodeService, Service};
-use hapax_core::{Answer, ErrorCode, Refusal};
+use crate::service::{MapChange, NodeService, Service, Watches, questions};
+use crate::telemetry::report::Question;
+use hapax_core::{Answer, Blob, ErrorCode, Refusal};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::base::config::NodeConfig;
@@ -166,6 +167,17 @@ impl Service for Front {
             Some(audit) => audit.init_step(&request, caller, self.carry_out(&request)).await,
             None => self.carry_out(&request).await,
         }
+    }
+
+    async fn inspect(
+        &self,
+        question: &Question,
+        watches: &mut Watches,
+        caller: &Caller,
+    ) -> Result<Blob, Refusal> {
+        let (node, inspection) = self.health.inspection().ok_or_else(|| self.not_yet())?;
+        let audit = self.health.audit().map(Arc::as_ref);
+        questions::answer((&node, &inspection, audit), question, watches, caller).await
     }
 
     async fn admin(

@@ -6,7 +6,11 @@ use crate::ingress::http::Backend;
 use crate::ingress::monitor::Health;
 use crate::security::SecurityDir;
 use crate::service::{NodeService, Service};
+use crate::telemetry::inspect::Inspection;
 use crate::telemetry::metrics::{Families, Kind};
+use crate::telemetry::report::Question;
+use futures_util::future::BoxFuture;
+use hapax_core::Blob;
 use hapax_raft::cluster::founding::advice::advice;
 use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::{Node, Readiness};
@@ -38,6 +42,7 @@ pub(super) struct NodeHealth {
     is_open: bool,
     audit: OnceLock<Arc<Audit>>,
     peer_state: OnceLock<Weak<PeerState>>,
+    inspection: OnceLock<Weak<Inspection>>,
 }
 
 impl NodeHealth {
@@ -57,6 +62,7 @@ impl NodeHealth {
             is_open: config.security.open,
             audit: OnceLock::new(),
             peer_state: OnceLock::new(),
+            inspection: OnceLock::new(),
         })
     }
 
@@ -79,6 +85,16 @@ impl NodeHealth {
     /// That state, once the peer port is open.
     pub(super) fn peer_state(&self) -> Option<Arc<PeerState>> {
         self.peer_state.get()?.upgrade()
+    }
+
+    /// Sets the node's telemetry and its view of the cluster.
+    pub(super) fn set_inspection(&self, inspection: &Arc<Inspection>) {
+        self.inspection.get_or_init(|| Arc::downgrade(inspection));
+    }
+
+    /// The node and that view, while the node runs.
+    pub(super) fn inspection(&self) -> Option<(Arc<Node>, Arc<Inspection>)> {
+        Some((self.node()?, self.inspection.get()?.upgrade()?))
     }
 
     /// What is wrong with the node although it may be ready.
@@ -158,6 +174,19 @@ impl Health for NodeHealth {
         differing.map(note).collect()
     }
 
+    fn has_page(&self) -> bool {
+        true
+    }
+
+    fn state(&self) -> BoxFuture<'_, Result<Blob, String>> {
+        Box::pin(async {
+            let starting =
+                || self.not_ready().into_iter().next().unwrap_or_else(|| "it is starting".to_owned());
+            let (_, inspection) = self.inspection().ok_or_else(starting)?;
+            inspection.answer(&Question::State, 0, &|_| false).await.map_err(|refusal| refusal.text)
+        })
+    }
+
     fn levels(&self) -> Families {
         let node = self.node();
         let mut families =
@@ -168,6 +197,9 @@ impl Health for NodeHealth {
             "Is 1 if security.open allows anyone who can reach a port to do everything.",
             f64::from(u8::from(self.is_open)),
         );
+        if let Some((node, inspection)) = self.inspection() {
+            inspection.hub().scrape(&node, &mut families);
+        }
         if let Some(security) = &self.security {
             security.levels(&mut families);
         }

@@ -13,6 +13,8 @@ use crate::ingress::monitor::{self, HttpLimits};
 use crate::ingress::native::{Port, Settings};
 use crate::security::SecurityDir;
 use crate::telemetry::anomaly::{Finding, Settings as AnomalySettings, Watch};
+use crate::telemetry::hub::{self, Hub};
+use crate::telemetry::inspect::Inspection;
 use crate::telemetry::metrics::Metrics;
 use anyhow::{Context as _, bail};
 use hapax_host::net::TcpListener;
@@ -46,6 +48,7 @@ pub struct Running {
     port: Port<Front>,
     api: http::Port,
     audit: Option<Arc<Audit>>,
+    inspection: Arc<Inspection>,
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -83,7 +86,7 @@ impl Running {
             return opened.map(|_| None);
         };
         if storage.was_damaged {
-            Observer::anomaly(metrics.as_ref(), u32::MAX, Anomaly::RecordsDamaged);
+            hub::note_anomaly(&metrics, u32::MAX, Anomaly::RecordsDamaged);
         }
         // The data directory is locked by this process now.
         let audit = Audit::open(&config, &world.env, Arc::clone(&world.disk))?;
@@ -99,11 +102,14 @@ impl Running {
         let settings = settings(&config, &world, storage.node(), &security);
         let port = Port::start(ports.client, settings, Arc::clone(&service), Arc::clone(&metrics));
         let joined = join((&config, &own), &world, ports.peer, &storage, &metrics, &health, &stop).await;
-        let Ok(Some(node)) = joined else {
+        let Ok(Some((node, hub))) = joined else {
             http.abort();
             storage.close().await?;
             return joined.map(|_| None);
         };
+        let observing = hub.start(&node);
+        let inspection = Arc::new(Inspection::new(hub));
+        health.set_inspection(&inspection);
         health.running(Arc::clone(&node));
         service.open(Arc::clone(&node));
         let watch = hapax_host::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
@@ -114,13 +120,14 @@ impl Running {
         tracing::info!(node = %storage.node(), clients = config.node.client_listen, "serving");
         let refused = hapax_host::task::spawn(stop_once_refused(Arc::clone(node.context()), stop));
         let mut tasks = vec![http, watch, replacing, refused];
+        tasks.extend(observing);
         if let Some(audit) = &audit {
             let mut digests = vec![("config_sha256", crate::text::sha256(config.to_toml().as_bytes()))];
             digests.extend(certificates.iter().flat_map(|it| it.digests()));
             audit.changed(Change::Started, &digests);
             tasks.extend(certificates.map(|it| hapax_host::task::spawn(it.watch(Arc::clone(audit)))));
         }
-        Ok(Some(Self { config, health, storage, node, port, api, audit, tasks }))
+        Ok(Some(Self { config, health, storage, node, port, api, audit, inspection, tasks }))
     }
 
     /// The node, for code that runs it inside its own process.
@@ -134,7 +141,7 @@ impl Running {
     /// # Errors
     /// What could not be flushed.
     pub async fn stop(self) -> anyhow::Result<()> {
-        let Self { config, health, storage, node, port, mut api, audit, tasks } = self;
+        let Self { config, health, storage, node, port, mut api, audit, inspection, tasks } = self;
         let deadline = Instant::now() + Duration::from_millis(config.timing.shutdown_ms);
         tracing::info!("stopping");
         health.stopping(Arc::clone(&node));
@@ -161,7 +168,13 @@ impl Running {
         for task in tasks {
             task.abort();
         }
-        match tokio::time::timeout(STORAGE_CLOSE_TIMEOUT, storage.close()).await {
+        let closing = async {
+            // While the data directory is still locked.
+            inspection.hub().close().await;
+            storage.close().await
+        };
+        let closing = tokio::time::timeout(STORAGE_CLOSE_TIMEOUT, closing);
+        match tokio::join!(closing, inspection.hub().flush_spans()).0 {
             Ok(closed) => closed?,
             Err(_) => {
                 bail!("the data directory could not be flushed within {} s", STORAGE_CLOSE_TIMEOUT.as_secs())
@@ -215,7 +228,7 @@ async fn join(
     metrics: &Arc<Metrics>,
     health: &NodeHealth,
     stop: &StopFlag,
-) -> anyhow::Result<Option<Arc<Node>>> {
+) -> anyhow::Result<Option<(Arc<Node>, Arc<Hub>)>> {
     let disk = world.disk.as_ref();
     // Must happen before anything is written to the log, and before a peer is accepted.
     let recalled = formation::recall(raft_config, disk, storage.dir.path(), &storage.log);
@@ -235,14 +248,16 @@ async fn join(
         acceptor.stop();
         return checked.map(|_| None);
     };
-    let observer: Arc<dyn Observer> = Arc::<Metrics>::clone(metrics);
+    let hub = Hub::open(config, &world.env, &world.disk, Arc::clone(metrics));
+    let observer: Arc<dyn Observer> = Arc::<Hub>::clone(&hub);
     let stored = Stored {
         log: storage.log.clone(),
         records: storage.records.clone(),
         disk: Arc::clone(&world.disk),
         dir: storage.dir.path(),
     };
-    Ok(Some(Node::start(raft_config.clone(), world.env.clone(), map, stored, acceptor, observer)?))
+    let node = Node::start(raft_config.clone(), world.env.clone(), map, stored, acceptor, observer)?;
+    Ok(Some((node, hub)))
 }
 
 async fn form(

@@ -1,10 +1,13 @@
 //! The one interface that the ports call.
 
 pub(crate) mod node_service;
+pub(crate) mod questions;
 
 pub(crate) use node_service::NodeService;
+pub use questions::Watches;
 
-use hapax_core::{Answer, ErrorCode, Refusal, Reply};
+use crate::telemetry::report::Question;
+use hapax_core::{Answer, Blob, ErrorCode, Refusal, Reply};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::ShardTable;
@@ -44,6 +47,19 @@ pub trait Service: Send + Sync + 'static {
         Self: Sized,
     {
         std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no founding")))
+    }
+    /// Answers a question about the whole cluster, as JSON. The caller is already authorised; the watches are those of its
+    /// connection.
+    fn inspect(
+        &self,
+        _: &Question,
+        _: &mut Watches,
+        _: &Caller,
+    ) -> impl Future<Output = Result<Blob, Refusal>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no reports")))
     }
     /// Carries out a step of a backup or a recovery. The caller is already authorised; `export` is that of its
     /// connection.

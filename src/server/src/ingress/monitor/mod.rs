@@ -1,9 +1,10 @@
-//! Metrics and health over HTTP: `/metrics`, `/healthz`, `/readyz`, and nothing else.
+//! Metrics and health over HTTP: `/metrics`, `/healthz`, `/readyz`; on a node also its page, and nothing else.
 //!
 //! Contract: it is served from the start of the process, so that a node that waits for others can report that.
 //! Connections are limited in number and duration, whatever the client does. On a node with security, every client can
 //! see whether it is ready, but only monitors see the reasons and the metrics.
 
+mod page;
 mod serve;
 #[cfg(test)]
 mod tests;
@@ -16,7 +17,8 @@ use axum::extract::{Extension, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use hapax_core::{ErrorCode, Refusal};
+use futures_util::future::BoxFuture;
+use hapax_core::{Blob, ErrorCode, Refusal};
 use hapax_host::net::TcpListener;
 use hapax_raft::base::security::Security;
 use prometheus::IntGauge;
@@ -33,6 +35,14 @@ pub trait Health: Send + Sync + 'static {
     fn notes(&self) -> Vec<String>;
     /// Gauges that are read on request.
     fn levels(&self) -> Families;
+    /// Whether the process has a page.
+    fn has_page(&self) -> bool {
+        false
+    }
+    /// The state of the cluster as JSON without keys, or why there is none.
+    fn state(&self) -> BoxFuture<'_, Result<Blob, String>> {
+        Box::pin(std::future::ready(Err("this process has no page".to_owned())))
+    }
 }
 
 /// The counters of a process.
@@ -78,12 +88,17 @@ pub async fn serve<H: Health, F: Figures>(
     stop: impl Future<Output = ()> + Send + 'static,
 ) {
     let open = metrics.connections("http");
-    let router = Router::new()
+    let mut router = Router::new()
         .route("/metrics", get(show_metrics::<H>))
         .route("/healthz", get(|| async { "ok\n" }))
-        .route("/readyz", get(show_ready::<H>))
-        .with_state(Shared { metrics, health });
-    serve::serve(listener, limits, security, (router, open), stop).await;
+        .route("/readyz", get(show_ready::<H>));
+    let mut guarded: &[&str] = &["/metrics"];
+    if health.has_page() {
+        router = router.route("/", get(page::show_page)).route(page::STATE_PATH, get(page::show_state::<H>));
+        guarded = &["/metrics", page::STATE_PATH];
+    }
+    let routes = serve::Routes { router: router.with_state(Shared { metrics, health }), guarded };
+    serve::serve(listener, limits, security, (routes, open), stop).await;
 }
 
 struct Shared<H> {

@@ -33,6 +33,14 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 #[derive(Clone)]
 pub(super) struct Sender(pub(super) Result<Principal, Refusal>);
 
+/// What the port serves.
+#[derive(Clone)]
+pub(super) struct Routes {
+    pub(super) router: Router,
+    /// The paths that refuse whoever is no monitor.
+    pub(super) guarded: &'static [&'static str],
+}
+
 /// The bearer token of a request.
 pub(crate) fn token<B>(request: &Request<B>) -> Option<&[u8]> {
     let value = request.headers().get(header::AUTHORIZATION)?.as_bytes();
@@ -45,7 +53,7 @@ pub(super) async fn serve(
     listener: TcpListener,
     limits: HttpLimits,
     security: Arc<Security>,
-    (router, open): (Router, IntGauge),
+    (routes, open): (Routes, IntGauge),
     stop: impl Future<Output = ()> + Send,
 ) {
     let mut slots = MonitorSlots::new(limits.connections);
@@ -64,11 +72,11 @@ pub(super) async fn serve(
             }
         };
         let (slot, needed) = slots.take().await;
-        let (security, router, open) = (Arc::clone(&security), router.clone(), open.clone());
+        let (security, routes, open) = (Arc::clone(&security), routes.clone(), open.clone());
         hapax_host::task::spawn(async move {
             open.inc();
             tokio::select! {
-                _ = timeout(limits.connection, connection((stream, from), security, router)) => {}
+                _ = timeout(limits.connection, connection((stream, from), security, routes)) => {}
                 Ok(()) = needed => {}
             }
             open.dec();
@@ -77,18 +85,18 @@ pub(super) async fn serve(
     }
 }
 
-async fn connection((stream, from): (TcpStream, SocketAddr), security: Arc<Security>, router: Router) {
+async fn connection((stream, from): (TcpStream, SocketAddr), security: Arc<Security>, routes: Routes) {
     let stream = match security.tls() {
         Some(tls) => tls.accept(Port::Http, stream).await,
         None => Ok(stream.into()),
     };
     let Ok(stream) = stream else { return };
     let peer = stream.peer().map(Arc::new);
-    let router = TowerToHyperService::new(router);
+    let (router, guarded) = (TowerToHyperService::new(routes.router), routes.guarded);
     let service = service_fn(move |request: Request<Incoming>| {
         use hyper::service::Service as _;
         let mut request = request.map(Body::new);
-        let sender = sender(&security, (from, peer.as_ref()), &request);
+        let sender = sender(&security, (from, peer.as_ref()), &request, guarded);
         request.extensions_mut().insert(sender);
         router.call(request)
     });
@@ -101,12 +109,13 @@ fn sender<B>(
     security: &Security,
     (from, peer): (SocketAddr, Option<&Arc<Peer>>),
     request: &Request<B>,
+    guarded: &[&str],
 ) -> Sender {
     let checked = identify(security, (Some(from), peer), token(request))
         .and_then(|caller| security.access().check_monitor(&caller.principal).map(|()| caller.principal));
     // The other paths have an answer for everyone.
     if let Err(refusal) = &checked
-        && request.uri().path() == "/metrics"
+        && guarded.contains(&request.uri().path())
     {
         let (client, certificate) =
             (peer.map_or("", |peer| &peer.identity.name), peer.map(|peer| peer.digest));

@@ -73,6 +73,7 @@ async fn each_path_and_nothing_else() {
     assert!(metrics.contains("version=0.0.4") && metrics.contains("\nhapax_waiters 7\n"), "{metrics}");
     assert!(ask(rig.addr, "GET /healthz").await.ends_with("\r\n\r\nok\n"));
     assert!(ask(rig.addr, "GET /").await.starts_with("HTTP/1.1 404"));
+    assert!(ask(rig.addr, "GET /state.json").await.starts_with("HTTP/1.1 404"));
     assert!(ask(rig.addr, "GET /metrics/x").await.starts_with("HTTP/1.1 404"));
     assert!(ask(rig.addr, "POST /metrics").await.starts_with("HTTP/1.1 405"));
 }

@@ -4,7 +4,8 @@ use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
 use crate::security::{Identified, OVER_RATE};
-use crate::service::Service;
+use crate::service::{Service, Watches};
+use crate::telemetry::inspect;
 use hapax_core::{Answer, ErrorCode, Refusal};
 use hapax_host::arrivals::Arrival;
 use hapax_host::net::TcpStream;
@@ -15,7 +16,7 @@ use hapax_raft::base::security::{Denied, Security, Stream};
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
-use hapax_wire::client::{CHANGES, Calls, MapAsk, ToServer};
+use hapax_wire::client::{CHANGES, Calls, InspectAsk, MapAsk, ToServer};
 use hapax_wire::founding::VERSION_OF_FOUNDINGS;
 use hapax_wire::map::Change;
 use hapax_wire::{Decoder, limits};
@@ -74,6 +75,7 @@ pub(super) async fn run<S: Service>(
         outbox: Arc::clone(&outbox),
         half_sent,
         export: Arc::default(),
+        watches: Arc::default(),
         map_asks: Arc::new(Semaphore::new(MAP_REQUESTS_MAX)),
     };
     let write = writer::run(writing, &outbox, shared.service.as_ref(), version);
@@ -214,6 +216,8 @@ struct Reader<'a, S> {
     half_sent: Option<Used>,
     /// The export in progress; locked while a step of a backup or a recovery runs.
     export: Arc<Mutex<Option<Export>>>,
+    /// Locked while a question about the cluster is being answered.
+    watches: Arc<Mutex<Watches>>,
     map_asks: Arc<Semaphore>,
 }
 
@@ -278,6 +282,7 @@ impl<S: Service> Reader<'_, S> {
         let counted = match &message {
             ToServer::StatusAsk(ask) => Some(ask.id),
             ToServer::MapAsk(ask) => Some(ask.id),
+            ToServer::InspectAsk(ask) => Some(ask.id),
             // The next part of an export waits for the rate: a refusal would end the export.
             ToServer::AdminAsk(ask) if !matches!(ask.request, AdminRequest::NextPart) => Some(ask.id),
             // Calls are counted one by one. A client needs the table and pings to make any.
@@ -328,6 +333,7 @@ impl<S: Service> Reader<'_, S> {
             }
             ToServer::AdminAsk(ask) => self.take_admin(&ask),
             ToServer::InitAsk(ask) => self.take_init(ask),
+            ToServer::InspectAsk(ask) => self.take_question(&ask),
             ToServer::Ping(ping) => self.outbox.put(Item::Pong(ping.nonce)),
             ToServer::Hello(_) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "a second hello");
@@ -416,6 +422,32 @@ impl<S: Service> Reader<'_, S> {
             drop(turn);
             outbox.put(match reply {
                 Ok(reply) => Item::Init(id, reply),
+                Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
+            });
+        });
+    }
+
+    fn take_question(&self, &InspectAsk { id, ref question }: &InspectAsk) {
+        let question = match inspect::parse(question.as_slice()) {
+            Ok(question) => question,
+            Err(refusal) => return self.refuse(id, refusal),
+        };
+        // Checked for each question: a role that is withdrawn ends a watch.
+        let access = self.shared.settings.security.access();
+        if let Err(refusal) = inspect::check(&access, self.caller.principal(), &question) {
+            return self.deny(id, refusal);
+        }
+        let Ok(mut watches) = Arc::clone(&self.watches).try_lock_owned() else {
+            let why = "the previous question is still being answered";
+            return self.refuse(id, Refusal::definite(ErrorCode::Overloaded, why));
+        };
+        let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
+        let outbox = Arc::clone(&self.outbox);
+        hapax_host::task::spawn(async move {
+            let report = service.inspect(&question, &mut watches, &caller).await;
+            drop(watches);
+            outbox.put(match report {
+                Ok(report) => Item::Report(id, report),
                 Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });

@@ -30,6 +30,8 @@ pub(super) enum Item {
     Admin(u64, AdminReply),
     /// The reply to a request about the founding.
     Init(u64, InitReply),
+    /// The report for a question about the whole cluster.
+    Report(u64, Blob),
     /// The reply to a ping.
     Pong(u64),
 }
@@ -234,6 +236,7 @@ fn weight(item: &Item) -> usize {
             Item::Table(_) | Item::Status(..) | Item::Map(..) => 64 * 1024,
             Item::Admin(..) | Item::Init(_, InitReply::Report(_)) => PART_BYTES,
             Item::Init(_, InitReply::Identity(_)) => 0,
+            Item::Report(_, report) => report.len(),
             Item::Pong(_) => 0,
         }
 }

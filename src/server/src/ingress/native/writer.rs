@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use hapax_core::Reply;
 use hapax_raft::transport::connection::write_out;
 use hapax_wire::Message as _;
-use hapax_wire::client::{AdminAnswer, Answer, InitAnswer, MapIs, Pong, Status, Table};
+use hapax_wire::client::{AdminAnswer, Answer, InitAnswer, InspectAnswer, MapIs, Pong, Status, Table};
 use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
@@ -84,6 +84,7 @@ fn encode<S: Service>(item: Item, service: &S, version: u16, buffer: &mut BytesM
         Item::Map(id, map) => (MapIs { id, map }).put(buffer),
         Item::Admin(id, reply) => (AdminAnswer { id, reply }).put(buffer),
         Item::Init(id, reply) => (InitAnswer { id, reply }).put(buffer),
+        Item::Report(id, report) => (InspectAnswer { id, report }).put(buffer),
         Item::Pong(nonce) => (Pong { nonce }).put(buffer),
     };
     if let Err(fault) = put {

@@ -1,0 +1,63 @@
+//! Reads a client's question, and decides whether the client may ask it. Pure.
+
+use crate::telemetry::hub::parts;
+use crate::telemetry::report::Question;
+use hapax_core::{Access, Key, Operation, Principal, Refusal, Tenant};
+
+/// The records that an operator's question is about; `None` stands for all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// `explain` or `watch`.
+    pub verb: &'static str,
+    /// The tenant; a watch includes those below it.
+    pub tenant: Option<Tenant>,
+    /// The operation.
+    pub operation: Option<Operation>,
+    /// The key.
+    pub key: Option<Key>,
+}
+
+/// Reads a question, and checks the names in it.
+///
+/// # Errors
+/// `invalid`, with the field.
+pub fn parse(json: &[u8]) -> Result<Question, Refusal> {
+    let question = parts::parse(json)?;
+    target(&question)?;
+    Ok(question)
+}
+
+/// What a question is about; `None` if it shows no single answers.
+///
+/// # Errors
+/// `invalid`, with the field.
+pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
+    let (verb, tenant, operation, key_hex) = match question {
+        Question::State | Question::Top | Question::Anomalies { .. } => return Ok(None),
+        Question::Explain { pair, key_hex } => {
+            ("explain", Some(&pair.tenant), Some(&pair.operation), Some(key_hex))
+        }
+        Question::Watch(it) => ("watch", it.tenant.as_ref(), it.operation.as_ref(), it.key_hex.as_ref()),
+    };
+    Ok(Some(Target {
+        verb,
+        tenant: tenant.map(Tenant::new).transpose()?,
+        operation: operation.map(Operation::new).transpose()?,
+        key: key_hex.map(|hex| parts::key(hex)).transpose()?,
+    }))
+}
+
+/// Whether a client may ask: single answers need the role operator for all that they may show, the rest the role monitor.
+///
+/// # Errors
+/// `forbidden` or `unauthenticated`.
+pub fn check(access: &Access, client: &Principal, question: &Question) -> Result<(), Refusal> {
+    let Some(Target { tenant, operation, .. }) = target(question)? else {
+        return access.check_monitor(client);
+    };
+    access.check_operator(
+        client,
+        tenant.as_ref().map(Tenant::as_str),
+        operation.as_ref().map(Operation::as_str),
+    )
+}
