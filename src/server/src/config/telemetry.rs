@@ -4,7 +4,7 @@ use super::check::Errors;
 use hapax_core::{Operation, Tenant};
 use serde::{Deserialize, Serialize};
 
-/// Which tenants and operations get labels in the metrics.
+/// What the metrics show, and which tenants and operations get labels.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MetricsSection {
@@ -18,22 +18,34 @@ pub struct MetricsSection {
     pub round_ms: u64,
     /// A call that takes longer than this to serve counts as slow, in milliseconds: 1 to 60000.
     pub slow_ms: u64,
+    /// Whether each replica shows its term, log indexes, log time, queue, waiters and memory. With hundreds of shards,
+    /// `false` makes a scrape much smaller; leadership, lag, moves, records and claims in doubt are always shown.
+    pub shard_details: bool,
 }
 
 impl Default for MetricsSection {
     fn default() -> Self {
-        Self { pairs: 100, named: Vec::new(), round_ms: 600_000, slow_ms: 50 }
+        Self { pairs: 100, named: Vec::new(), round_ms: 600_000, slow_ms: 50, shard_details: true }
     }
 }
 
 impl MetricsSection {
+    /// The highest value of `pairs`.
+    pub const PAIRS_MAX: u32 = 500;
+
+    /// The number of pairs that get labels.
+    #[must_use]
+    pub fn places(&self) -> usize {
+        self.pairs.min(Self::PAIRS_MAX) as usize
+    }
+
     /// The valid entries of `named`.
     pub fn named_pairs(&self) -> impl Iterator<Item = (Tenant, Operation)> + '_ {
         self.named.iter().filter_map(|text| pair(text))
     }
 
     pub(super) fn check(&self, errors: &mut Errors) {
-        errors.between("metrics.pairs", self.pairs, 0, 500);
+        errors.between("metrics.pairs", self.pairs, 0, Self::PAIRS_MAX);
         errors.between("metrics.round_ms", self.round_ms, 100, 86_400_000);
         errors.between("metrics.slow_ms", self.slow_ms, 1, 60_000);
         let fits = u32::try_from(self.named.len()).is_ok_and(|named| named <= self.pairs);

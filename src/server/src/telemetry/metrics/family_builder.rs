@@ -3,6 +3,7 @@
 //! The values are maintained elsewhere (in a replica, a log, an engine) and read as a whole; copying them to registered
 //! metrics would only create stale duplicates.
 
+use super::gauges::is_shard_detail;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 
 /// The type of a metric.
@@ -16,7 +17,10 @@ pub enum Kind {
 
 /// Metric families under construction.
 #[derive(Default)]
-pub struct Families(Vec<MetricFamily>);
+pub struct Families {
+    families: Vec<MetricFamily>,
+    omits_shard_details: bool,
+}
 
 impl Families {
     /// An empty set.
@@ -38,10 +42,7 @@ impl Families {
         help: &str,
         samples: impl Iterator<Item = (Vec<(&'a str, String)>, f64)>,
     ) {
-        let metrics: Vec<Metric> = samples.map(|(labels, value)| sample(kind, &labels, value)).collect();
-        if metrics.is_empty() {
-            return;
-        }
+        let metrics: Vec<Metric> = samples.map(|(labels, value)| sample(kind, labels, value)).collect();
         let kind = match kind {
             Kind::Counter => MetricType::COUNTER,
             Kind::Gauge => MetricType::GAUGE,
@@ -52,46 +53,76 @@ impl Families {
     /// Adds a histogram: upper bounds with the count of each bucket (not cumulative), the count above the last bound,
     /// and the sum of all values.
     pub fn histogram(&mut self, name: &str, help: &str, buckets: &[(f64, u64)], above: u64, sum: f64) {
-        let mut cumulative = 0;
-        let buckets = buckets.iter().map(|&(bound, count)| {
-            cumulative += count;
-            let mut bucket = Bucket::default();
-            bucket.set_upper_bound(bound);
-            bucket.set_cumulative_count(cumulative);
-            bucket
-        });
-        let buckets = buckets.collect();
-        let mut histogram = Histogram::default();
-        histogram.set_bucket(buckets);
-        histogram.set_sample_count(cumulative + above);
-        histogram.set_sample_sum(sum);
-        let mut metric = Metric::default();
-        metric.set_histogram(histogram);
-        self.push(name, help, MetricType::HISTOGRAM, vec![metric]);
+        self.push(name, help, MetricType::HISTOGRAM, vec![distribution(Vec::new(), buckets, above, sum)]);
     }
 
-    pub(super) fn into_families(self) -> Vec<MetricFamily> {
-        self.0
+    /// Adds a family of histograms, each with its labels and the figures of [`Families::histogram`].
+    pub fn histograms<'a>(
+        &mut self,
+        name: &str,
+        help: &str,
+        histograms: impl Iterator<Item = (Vec<(&'a str, String)>, (Vec<(f64, u64)>, u64, f64))>,
+    ) {
+        let metrics =
+            histograms.map(|(labels, (buckets, above, sum))| distribution(labels, &buckets, above, sum));
+        self.push(name, help, MetricType::HISTOGRAM, metrics.collect());
+    }
+
+    /// Leaves out the details of each replica, whether they are added before or after this call.
+    pub fn omit_shard_details(&mut self) {
+        self.omits_shard_details = true;
+    }
+
+    pub(super) fn into_families(mut self) -> Vec<MetricFamily> {
+        if self.omits_shard_details {
+            self.families.retain(|family| !is_shard_detail(family.name()));
+        }
+        self.families
     }
 
     fn push(&mut self, name: &str, help: &str, kind: MetricType, metrics: Vec<Metric>) {
+        if metrics.is_empty() {
+            return;
+        }
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());
         family.set_field_type(kind);
         family.set_metric(metrics);
-        self.0.push(family);
+        self.families.push(family);
     }
 }
 
-fn sample(kind: Kind, labels: &[(&str, String)], value: f64) -> Metric {
-    let pairs = labels.iter().map(|(name, value)| {
+fn with_labels(labels: Vec<(&str, String)>) -> Metric {
+    let pairs = labels.into_iter().map(|(name, value)| {
         let mut pair = LabelPair::default();
-        pair.set_name((*name).to_owned());
-        pair.set_value(value.clone());
+        pair.set_name(name.to_owned());
+        pair.set_value(value);
         pair
     });
-    let mut metric = Metric::from_label(pairs.collect());
+    Metric::from_label(pairs.collect())
+}
+
+fn distribution(labels: Vec<(&str, String)>, buckets: &[(f64, u64)], above: u64, sum: f64) -> Metric {
+    let mut cumulative = 0;
+    let buckets = buckets.iter().map(|&(bound, count)| {
+        cumulative += count;
+        let mut bucket = Bucket::default();
+        bucket.set_upper_bound(bound);
+        bucket.set_cumulative_count(cumulative);
+        bucket
+    });
+    let mut histogram = Histogram::default();
+    histogram.set_bucket(buckets.collect());
+    histogram.set_sample_count(cumulative + above);
+    histogram.set_sample_sum(sum);
+    let mut metric = with_labels(labels);
+    metric.set_histogram(histogram);
+    metric
+}
+
+fn sample(kind: Kind, labels: Vec<(&str, String)>, value: f64) -> Metric {
+    let mut metric = with_labels(labels);
     match kind {
         Kind::Counter => {
             let mut counter = Counter::default();

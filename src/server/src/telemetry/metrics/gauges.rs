@@ -1,5 +1,6 @@
 //! A node's gauges: its replicas, its log, its record store.
 
+use super::runtime::of_runtime;
 use super::{Families, Kind};
 use hapax_core::shard_name;
 use hapax_raft::cluster::status::{GroupStats, group_stats, missing_replicas};
@@ -25,6 +26,7 @@ pub fn of_node(node: &Node) -> Families {
     of_founding(&mut families, &context.founding);
     of_protocol(&mut families, &groups);
     of_log(&mut families, &node.context().log.stats());
+    of_runtime(&mut families);
     let troubles = float(stopped.len() as u64);
     families.single(
         Kind::Gauge,
@@ -183,6 +185,12 @@ const SHARD_FIGURES: [Figure; 12] = [
         float(it.records.filter_bytes as u64)
     }),
 ];
+
+/// Whether a family has series for each replica, and is not about leadership, lag, missing replicas or claims in doubt.
+pub(super) fn is_shard_detail(name: &str) -> bool {
+    let is_figure = SHARD_FIGURES.iter().any(|figure| figure.0 == name);
+    (is_figure && name != "hapax_shard_replication_lag_entries") || name == "hapax_records_batches_total"
+}
 
 fn of_shards(families: &mut Families, groups: &[GroupStats]) {
     for (name, help, figure) in SHARD_FIGURES {

@@ -1,13 +1,15 @@
 //! A node's metrics, in the Prometheus text format.
 //!
 //! Contract: counters are updated on the hot path without a lock or an allocation; gauges are read on request. Labels
-//! have few values: verbs, replies, error codes, events, shards, currencies (at most 32, the rest is `other`), never a
-//! tenant, an operation or a key. Every value called prevented is an estimate.
+//! have few values: verbs, replies, error codes, events, shards, currencies (at most 32, the rest is `other`). Tenants and
+//! operations are labels only in [`super::traffic`] and for alarms, and keys never. Every value called prevented is an
+//! estimate.
 
 mod events;
 mod family_builder;
 mod gauges;
 mod operations;
+mod runtime;
 #[cfg(test)]
 mod tests;
 
@@ -78,6 +80,9 @@ impl Metrics {
         .with_label_values(&[version])
         .set(1.0);
         register(&registry, Gauge::new("hapax_up", "Is 1 while the process runs.")?)?.set(1.0);
+        // It leaves out what it may not read in /proc.
+        #[cfg(target_os = "linux")]
+        registry.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
         let connections = Opts::new(
             "hapax_connections",
             "Shows the open connections by kind: client (the client port), api (the HTTP API) or http \

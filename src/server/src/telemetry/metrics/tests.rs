@@ -128,3 +128,15 @@ fn every_job_that_an_alert_needs_is_scraped() {
         assert!(scraped.contains(&format!("job_name: {job}\n")), "{job} is not scraped");
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_process_and_the_runtime_are_shown() {
+    let mut levels = Families::new();
+    runtime::of_runtime(&mut levels);
+    let text = metrics().render(levels).unwrap();
+    assert_eq!(value(&text, "hapax_runtime_workers"), 2.0);
+    assert!(text.contains("# TYPE hapax_runtime_busy_seconds_total counter"));
+    assert!(value(&text, "process_resident_memory_bytes") > 0.0);
+    assert!(value(&text, "process_threads") >= 3.0);
+}

@@ -1,0 +1,160 @@
+//! What one answer means for the counts, and for the service levels.
+
+use super::histogram::bucket_of;
+use hapax_core::facts::ClaimEnd;
+use hapax_core::{ErrorCode, Money, Refusal, Reply};
+use hapax_raft::base::served::{Served, Timing};
+use hapax_raft::shard::serve::scheduler::refusals;
+
+/// The reply to a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClaimReply {
+    Granted,
+    InFlight,
+    Mismatch,
+    Ended,
+    InDoubt,
+    Replayed,
+    Spent,
+    TooOld,
+    Error,
+}
+
+impl ClaimReply {
+    /// The stable names, in the order of the discriminants.
+    pub(super) const NAMES: [&str; 9] =
+        ["granted", "in_flight", "mismatch", "ended", "in_doubt", "replayed", "spent", "too_old", "error"];
+
+    fn of(reply: &Reply) -> Option<Self> {
+        Some(match reply {
+            Reply::Granted(_) => Self::Granted,
+            Reply::InFlight(_) => Self::InFlight,
+            Reply::Mismatch(_) => Self::Mismatch,
+            Reply::Ended(_) => Self::Ended,
+            Reply::InDoubt(_) => Self::InDoubt,
+            Reply::Replayed(_) => Self::Replayed,
+            Reply::Spent(_) => Self::Spent,
+            Reply::TooOld => Self::TooOld,
+            Reply::Error(_) => Self::Error,
+            _ => return None,
+        })
+    }
+
+    /// Whether it is in the numerator of the hit rate.
+    pub(super) fn is_hit(self) -> bool {
+        matches!(self, Self::Replayed | Self::InFlight | Self::InDoubt | Self::Spent)
+    }
+
+    /// Whether it is in the denominator of the hit rate.
+    pub(super) fn is_hit_or_miss(self) -> bool {
+        !matches!(self, Self::Error | Self::Ended | Self::TooOld)
+    }
+}
+
+/// A service level. A call is bad for one at most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Level {
+    /// An error that leaves open whether the call took effect.
+    Indefinite,
+    /// The cluster could not serve the call, which had no effect.
+    Definite,
+    /// The call was served, but took longer than `metrics.slow_ms`.
+    Slow,
+}
+
+impl Level {
+    /// The stable names, in the order of the discriminants.
+    pub(super) const NAMES: [&str; 3] = ["indefinite", "definite", "slow"];
+}
+
+/// How the cluster did on a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Grade {
+    Good,
+    Bad(Level),
+    /// It was refused through the caller's own fault, and counts in no level.
+    CallersFault,
+}
+
+impl Grade {
+    fn of_refusal(refusal: &Refusal, timing: &Timing) -> Self {
+        match refusal.code {
+            _ if !refusal.definite => Self::Bad(Level::Indefinite),
+            // The caller chose to wait for another run for as long as its deadline, or left.
+            ErrorCode::Deadline if timing.held_us > 0 || *refusal == refusals::gave_up() => {
+                Self::CallersFault
+            }
+            ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::Deadline => {
+                Self::Bad(Level::Definite)
+            }
+            _ => Self::CallersFault,
+        }
+    }
+}
+
+/// The time to serve a call, without the time held.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Latency {
+    pub(super) us: u64,
+    pub(super) bucket: usize,
+}
+
+/// An answer that counts.
+pub(super) struct Call<'a> {
+    /// [`hapax_core::Address::pair_bytes`].
+    pub(super) pair: &'a [u8],
+    /// The reply, if the call is a claim.
+    pub(super) claim: Option<ClaimReply>,
+    /// The reply that the mode `enforce` would have given instead of a grant.
+    pub(super) shadow_of: Option<ClaimReply>,
+    pub(super) end: Option<ClaimEnd>,
+    /// The value at stake, if the call was granted.
+    pub(super) granted_value: Option<Money>,
+    pub(super) stopped_duplicate: bool,
+    pub(super) is_error: bool,
+    pub(super) grade: Grade,
+    /// `None` for an error whose time was not measured: as 0 it would make a failing node look fast.
+    pub(super) latency: Option<Latency>,
+    pub(super) timing: &'a Timing,
+}
+
+impl<'a> Call<'a> {
+    /// `None` if the answer counts nowhere.
+    pub(super) fn of(served: &'a Served<'_>, slow_us: u64) -> Option<Self> {
+        let address = served.address.filter(|address| !address.is_reserved())?;
+        let (reply, timing) = (&served.answer.reply, &served.timing);
+        let us = timing.serve_us();
+        let grade = match reply {
+            // The client sends the call again, and only that answer counts.
+            Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader => return None,
+            Reply::Error(refusal) => Grade::of_refusal(refusal, timing),
+            _ if us > slow_us => Grade::Bad(Level::Slow),
+            _ => Grade::Good,
+        };
+        let is_error = matches!(reply, Reply::Error(_));
+        let granted = if let Reply::Granted(granted) = reply { Some(granted) } else { None };
+        Some(Self {
+            pair: address.pair_bytes(),
+            claim: ClaimReply::of(reply).filter(|_| !is_error || served.verb == "claim"),
+            shadow_of: granted.and_then(|granted| ClaimReply::of(granted.shadow_of.as_deref()?)),
+            end: served.facts.end,
+            granted_value: granted.filter(|it| !it.token.is_none()).and_then(|_| served.claim?.value),
+            stopped_duplicate: served.stopped_duplicate,
+            is_error,
+            grade,
+            latency: (!is_error || us > 0).then(|| Latency { us, bucket: bucket_of(us) }),
+            timing,
+        })
+    }
+
+    /// Whether it counts towards a label. A caller cannot get labels for names that it may not use.
+    pub(super) fn has_weight(&self) -> bool {
+        self.claim.is_some() && self.grade != Grade::CallersFault
+    }
+}
+
+/// The operation's name in [`hapax_core::Address::pair_bytes`], without the cost of checking that it is text.
+pub(super) fn operation_in(pair: &[u8]) -> &[u8] {
+    let tenant_bytes = pair.first_chunk().map_or(0, |length| usize::from(u16::from_be_bytes(*length)));
+    pair.get(2 + tenant_bytes + 1..).unwrap_or_default()
+}

@@ -1,0 +1,102 @@
+//! Currencies: those of ISO 4217 with their decimal places, and a bounded number of other codes.
+
+use hapax_core::Money;
+use serde::{Deserialize, Serialize};
+
+/// The codes outside ISO 4217 that are counted under their own names.
+const UNLISTED_MAX: usize = 32;
+
+/// The codes of ISO 4217 that have minor units, by their decimal places. It includes recently withdrawn ones.
+const LISTED: [(u8, &str); 4] = [
+    (0, "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF"),
+    (
+        2,
+        "AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BGN BMD BND BOB BOV BRL BSD BTN BWP BYN BZD CAD \
+         CDF CHE CHF CHW CNY COP COU CRC CUC CUP CVE CZK DKK DOP DZD EGP ERN ETB EUR FJD FKP GBP GEL GHS GIP \
+         GMD GTQ GYD HKD HNL HRK HTG HUF IDR ILS INR IRR JMD KES KGS KHR KPW KYD KZT LAK LBP LKR LRD LSL MAD \
+         MDL MGA MKD MMK MNT MOP MRU MUR MVR MWK MXN MXV MYR MZN NAD NGN NIO NOK NPR NZD PAB PEN PGK PHP PKR \
+         PLN QAR RON RSD RUB SAR SBD SCR SDG SEK SGD SHP SLE SLL SOS SRD SSP STN SVC SYP SZL THB TJS TMT TOP \
+         TRY TTD TWD TZS UAH USD USN UYU UZS VED VES WST XCD XCG YER ZAR ZMW ZWG ZWL",
+    ),
+    (3, "BHD IQD JOD KWD LYD OMR TND"),
+    (4, "CLF UYW"),
+];
+
+/// What amounts are counted under.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub(super) enum Currency {
+    /// Three capital letters.
+    Code([u8; 3]),
+    /// The codes that are not listed and found no room.
+    Other,
+}
+
+impl Currency {
+    fn of(code: &str) -> Self {
+        code.as_bytes().try_into().map_or(Self::Other, Self::Code)
+    }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Self::Code(code) => str::from_utf8(code).unwrap_or_default(),
+            Self::Other => crate::telemetry::report::OTHER,
+        }
+    }
+
+    /// Its decimal places, if it is listed.
+    pub(super) fn decimals(self) -> Option<u8> {
+        listed().find(|(currency, _)| *currency == self).map(|(_, decimals)| decimals)
+    }
+}
+
+impl From<String> for Currency {
+    fn from(name: String) -> Self {
+        Self::of(&name)
+    }
+}
+
+impl From<Currency> for String {
+    fn from(currency: Currency) -> Self {
+        currency.name().to_owned()
+    }
+}
+
+/// The listed currencies, with their decimal places.
+pub(super) fn listed() -> impl Iterator<Item = (Currency, u8)> {
+    LISTED.iter().flat_map(|(decimals, codes)| codes.split(' ').map(|code| (Currency::of(code), *decimals)))
+}
+
+/// The codes that a node counts under their own names: all listed ones, and the first few others.
+pub(super) struct Currencies {
+    known: foldhash::HashSet<[u8; 3]>,
+    room: usize,
+}
+
+impl Default for Currencies {
+    fn default() -> Self {
+        let codes = listed().filter_map(|(currency, _)| currency.name().as_bytes().try_into().ok());
+        Self { known: codes.collect(), room: UNLISTED_MAX }
+    }
+}
+
+impl Currencies {
+    /// What a value is counted under.
+    pub(super) fn of(&mut self, value: &Money) -> Currency {
+        self.admit(Currency::of(value.currency()))
+    }
+
+    /// The same currency, if there is room for it.
+    pub(super) fn admit(&mut self, currency: Currency) -> Currency {
+        if let Currency::Code(code) = currency
+            && !self.known.contains(&code)
+        {
+            if self.room == 0 {
+                return Currency::Other;
+            }
+            self.room -= 1;
+            self.known.insert(code);
+        }
+        currency
+    }
+}

@@ -1,0 +1,106 @@
+//! The last 24 hours: claims, duplicates stopped, money protected and calls left unclear.
+//!
+//! Contract: while a node runs, figures age by the steady clock, so a jump of the wall clock loses none. They leave the
+//! window a quarter of an hour at a time.
+
+use super::call::{Call, Grade, Level};
+use super::currency::{Currencies, Currency};
+use crate::telemetry::report::{Amount, Day};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const SLOT_MS: u64 = 15 * 60_000;
+/// The slots of a day, of which the last is in progress.
+const SLOTS: u64 = 96;
+
+/// The figures of some time.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Figures {
+    claims: u64,
+    duplicates_stopped: u64,
+    unclear_calls: u64,
+    protected: BTreeMap<Currency, u128>,
+}
+
+impl Figures {
+    pub(super) fn count(&mut self, call: &Call<'_>) {
+        self.claims += u64::from(call.claim.is_some());
+        self.duplicates_stopped += u64::from(call.stopped_duplicate);
+        self.unclear_calls += u64::from(call.grade == Grade::Bad(Level::Indefinite));
+    }
+
+    pub(super) fn protect(&mut self, currency: Currency, minor_units: u128) {
+        let sum = self.protected.entry(currency).or_default();
+        *sum = sum.saturating_add(minor_units);
+    }
+
+    fn add(&mut self, other: &Self, mut admit: impl FnMut(Currency) -> Currency) {
+        self.claims = self.claims.saturating_add(other.claims);
+        self.duplicates_stopped = self.duplicates_stopped.saturating_add(other.duplicates_stopped);
+        self.unclear_calls = self.unclear_calls.saturating_add(other.unclear_calls);
+        for (currency, minor_units) in &other.protected {
+            self.protect(admit(*currency), *minor_units);
+        }
+    }
+}
+
+/// The figures of the last day. Times that it is given are those since the node's start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct LastDay {
+    /// The time from when counting began until the node's start.
+    earlier_ms: u64,
+    /// By the number of the slot since counting began.
+    slots: BTreeMap<u64, Figures>,
+}
+
+impl LastDay {
+    /// The figures of the slot in progress.
+    pub(super) fn at(&mut self, elapsed_ms: u64) -> &mut Figures {
+        let first = self.first_slot(elapsed_ms);
+        while let Some(oldest) = self.slots.first_entry().filter(|oldest| *oldest.key() < first) {
+            oldest.remove();
+        }
+        self.slots.entry(self.age_ms(elapsed_ms) / SLOT_MS).or_default()
+    }
+
+    pub(super) fn report(&self, elapsed_ms: u64, wall_ms: u64) -> Day {
+        let first = self.first_slot(elapsed_ms);
+        let mut sum = Figures::default();
+        self.slots.range(first..).for_each(|(_, figures)| sum.add(figures, |currency| currency));
+        let amount = |(currency, minor_units): (Currency, u128)| Amount {
+            currency: currency.into(),
+            minor_units,
+            decimals: currency.decimals(),
+        };
+        Day {
+            since_ms: wall_ms.saturating_sub(self.age_ms(elapsed_ms) - first * SLOT_MS),
+            claims: sum.claims,
+            duplicates_stopped: sum.duplicates_stopped,
+            protected: sum.protected.into_iter().map(amount).collect(),
+            unclear_calls: sum.unclear_calls,
+        }
+    }
+
+    /// The day as a node that started right now would have it.
+    pub(super) fn save(&self, elapsed_ms: u64) -> Self {
+        Self { earlier_ms: self.age_ms(elapsed_ms), slots: self.slots.clone() }
+    }
+
+    /// Continues a day that was saved `ago_ms` ago. What was counted since the start is kept.
+    pub(super) fn restore(&mut self, saved: Self, ago_ms: u64, elapsed_ms: u64, currencies: &mut Currencies) {
+        let earlier_ms = saved.earlier_ms.saturating_add(ago_ms).saturating_sub(elapsed_ms);
+        let own = std::mem::replace(self, Self { earlier_ms, slots: BTreeMap::new() });
+        for (slot, figures) in saved.slots.range(self.first_slot(elapsed_ms)..) {
+            self.slots.entry(*slot).or_default().add(figures, |currency| currencies.admit(currency));
+        }
+        own.slots.values().for_each(|figures| self.at(elapsed_ms).add(figures, |currency| currency));
+    }
+
+    fn age_ms(&self, elapsed_ms: u64) -> u64 {
+        self.earlier_ms.saturating_add(elapsed_ms)
+    }
+
+    fn first_slot(&self, elapsed_ms: u64) -> u64 {
+        (self.age_ms(elapsed_ms) / SLOT_MS).saturating_sub(SLOTS - 1)
+    }
+}

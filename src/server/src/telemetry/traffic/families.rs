@@ -1,0 +1,143 @@
+//! The counters as metric families.
+
+use super::call::{ClaimReply, Level};
+use super::histogram::{Histogram, LONG_BOUNDS, SHORT_BOUNDS};
+use super::rows::{Counts, OperationCounts, PairCounts, Row, others_of};
+use crate::telemetry::metrics::{Families, Kind};
+use crate::telemetry::report::{Doubts, OTHER, Pair};
+use hapax_core::facts::How;
+use hapax_raft::base::served::Stage;
+use std::collections::{BTreeMap, BTreeSet};
+
+type Labels = Vec<(&'static str, String)>;
+type PairRows = [Row<Pair, PairCounts>];
+type OperationRows = [Row<String, OperationCounts>];
+
+/// Adds all families; `doubts` are those of the shards that this node leads.
+pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
+    of_claims(&counts.pairs, families);
+    of_money(&counts.pairs, families);
+    of_doubts(&counts.pairs, doubts, families);
+    of_levels(&counts.operations, families);
+    of_durations(counts, families);
+}
+
+fn of_claims(rows: &PairRows, families: &mut Families) {
+    let claims = rows.iter().flat_map(|row| by(&row.label, "reply", ClaimReply::NAMES, row.counts.claims));
+    let help = "Counts the claims that this node answered, by reply. A claim that is sent on to the leader \
+                counts there.";
+    families.labelled(Kind::Counter, "hapax_claims_total", help, claims);
+    let shadows = rows.iter().filter_map(|row| Some((row, row.counts.shadows.as_ref()?.shown())));
+    // The first reply is the grant, which has no shadow.
+    let shadows =
+        shadows.flat_map(|(row, counts)| by(&row.label, "reply", ClaimReply::NAMES, counts).skip(1));
+    let help = "Counts the claims that were granted only because their policy's mode is observe, by the reply \
+                that enforce would have given.";
+    families.labelled(Kind::Counter, "hapax_shadow_claims_total", help, shadows);
+    let ends = rows.iter().flat_map(|row| by(&row.label, "how", How::ALL.map(How::name), row.counts.ends));
+    families.labelled(Kind::Counter, "hapax_claim_ends_total", "Counts how granted claims ended.", ends);
+    let stopped = rows.iter().map(|row| (of_pair(&row.label, None), row.counts.duplicates_stopped as f64));
+    let help = "Counts the logical calls that were kept from running an operation again; each once, however \
+                often it is sent to the same leader.";
+    families.labelled(Kind::Counter, "hapax_duplicates_stopped_total", help, stopped);
+}
+
+fn of_money(rows: &PairRows, families: &mut Families) {
+    let amounts = rows.iter().flat_map(|row| {
+        row.counts.protected.iter().map(|(currency, amount)| {
+            (of_pair(&row.label, Some(("currency", currency.name()))), amount.shown() as f64)
+        })
+    });
+    let help = "Counts the value of the keys whose second run was stopped, each key once, in minor units of the \
+                currency. A new series is 0 at its first scrape.";
+    families.labelled(Kind::Counter, "hapax_protected_value_minor_units_total", help, amounts);
+    let currencies: BTreeSet<_> = rows.iter().flat_map(|row| row.counts.protected.keys()).collect();
+    let units = currencies.into_iter().filter_map(|currency| {
+        Some((vec![("currency", currency.name().to_owned())], 10u32.pow(currency.decimals()?.into()).into()))
+    });
+    let help = "Shows the minor units in one unit of a currency of ISO 4217: 100 for EUR, 1 for JPY. Divide \
+                amounts by it.";
+    families.labelled(Kind::Gauge, "hapax_currency_minor_units", help, units);
+}
+
+fn of_doubts(rows: &PairRows, doubts: &[Doubts], families: &mut Families) {
+    let labels: BTreeSet<&Pair> =
+        rows.iter().filter(|row| row.is_counting()).map(|row| &*row.label).collect();
+    let rest = others_of(OTHER);
+    // The number of claims, and since when the oldest is in doubt.
+    let mut sums = BTreeMap::from([(&rest, (0, u64::MAX))]);
+    for doubts in doubts.iter().filter(|doubts| doubts.claims > 0) {
+        let label = labels.get(&doubts.pair).or_else(|| labels.get(&others_of(&doubts.pair.operation)));
+        let (claims, since_ms) = sums.entry(label.copied().unwrap_or(&rest)).or_insert((0, u64::MAX));
+        (*claims, *since_ms) = (doubts.claims.saturating_add(*claims), doubts.oldest_since_ms.min(*since_ms));
+    }
+    let claims = sums.iter().map(|(label, (claims, _))| (of_pair(label, None), *claims as f64));
+    let help = "Shows how many claims are in doubt in the shards that this node leads. Only OTHER has a series \
+                while it has none.";
+    families.labelled(Kind::Gauge, "hapax_in_doubt_claims", help, claims);
+    let oldest = sums.iter().filter(|(_, (claims, _))| *claims > 0);
+    let oldest = oldest.map(|(label, (_, since_ms))| (of_pair(label, None), *since_ms as f64 / 1000.0));
+    let help = "Shows since when the oldest of those claims is in doubt, in seconds since 1970. There is no \
+                series without such a claim.";
+    families.labelled(Kind::Gauge, "hapax_in_doubt_oldest_timestamp_seconds", help, oldest);
+}
+
+fn of_levels(rows: &OperationRows, families: &mut Families) {
+    let calls = rows.iter().map(|row| (of_operation(&row.label, None), row.counts.calls as f64));
+    let help = "Counts the calls on a key that the service levels judge: all but those refused through the \
+                caller's own fault.";
+    families.labelled(Kind::Counter, "hapax_slo_calls_total", help, calls);
+    let bad = rows.iter().flat_map(|row| {
+        let levels = Level::NAMES.into_iter().zip(row.counts.bad_calls);
+        levels.map(|(level, calls)| (of_operation(&row.label, Some(("level", level))), calls as f64))
+    });
+    let help = "Counts the calls that missed a service level: indefinite is an error that leaves open whether \
+                the call took effect; definite is unavailable, overloaded or deadline without an effect; slow \
+                is served in more than metrics.slow_ms, without the time held.";
+    families.labelled(Kind::Counter, "hapax_slo_bad_calls_total", help, bad);
+}
+
+fn of_durations(counts: &Counts, families: &mut Families) {
+    let short = |histogram: &Histogram| histogram.in_seconds(SHORT_BOUNDS);
+    let long = |histogram: &Histogram| histogram.in_seconds(LONG_BOUNDS);
+    let served = counts.operations.iter().flat_map(|row| {
+        let paths = [("read", &row.counts.reads), ("write", &row.counts.writes)];
+        paths.map(|(path, histogram)| (of_operation(&row.label, Some(("path", path))), short(histogram)))
+    });
+    let help = "Measures the time from a call's arrival to its answer, without the time held for another \
+                caller's run, in seconds. A write goes through the log.";
+    families.histograms("hapax_serve_duration_seconds", help, served);
+    let help = "Measures how long calls were held for another caller's run, in seconds.";
+    families.histograms("hapax_held_duration_seconds", help, [(Vec::new(), long(&counts.held))].into_iter());
+    let stages = Stage::ALL.into_iter().zip(&counts.stages);
+    let stages =
+        stages.map(|(stage, histogram)| (vec![("stage", stage.name().to_owned())], short(histogram)));
+    let help = "Measures the time that calls spent in each stage that they passed, in seconds.";
+    families.histograms("hapax_stage_duration_seconds", help, stages);
+    let runs = counts.operations.iter().map(|row| (of_operation(&row.label, None), long(&row.counts.runs)));
+    let help = "Measures the time from a grant until its holder ended the claim, in seconds.";
+    families.histograms("hapax_run_duration_seconds", help, runs);
+}
+
+/// One sample of a pair for each value of a further label.
+fn by<const N: usize>(
+    pair: &Pair,
+    label: &'static str,
+    values: [&'static str; N],
+    counts: [u64; N],
+) -> impl Iterator<Item = (Labels, f64)> {
+    let samples = values.into_iter().zip(counts);
+    samples.map(move |(value, count)| (of_pair(pair, Some((label, value))), count as f64))
+}
+
+fn of_pair(pair: &Pair, further: Option<(&'static str, &str)>) -> Labels {
+    owned([("tenant", pair.tenant.as_str()), ("operation", &pair.operation)].into_iter().chain(further))
+}
+
+fn of_operation(operation: &str, further: Option<(&'static str, &str)>) -> Labels {
+    owned([("operation", operation)].into_iter().chain(further))
+}
+
+fn owned<'a>(labels: impl Iterator<Item = (&'static str, &'a str)>) -> Labels {
+    labels.map(|(name, value)| (name, value.to_owned())).collect()
+}
