@@ -11,10 +11,10 @@ use crate::client::Inner;
 use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::fork;
-use crate::link::{Link, Purpose};
+use crate::link::{Call, Link, Purpose};
 use crate::routes::Addr;
 use hapax_core::request::{ClaimAsk, GetAsk};
-use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, limits};
+use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, limits};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -48,21 +48,16 @@ pub(crate) struct Until {
 }
 
 impl Inner {
-    /// Sends `request` until it is answered. `in_doubt` is whether a copy was left without a definite answer, before
+    /// Sends `call` until it is answered. `in_doubt` is whether a copy was left without a definite answer, before
     /// and after this call.
-    pub(crate) async fn call(
-        &self,
-        request: Request,
-        until: Until,
-        in_doubt: &mut bool,
-    ) -> Result<Answer, Error> {
+    pub(crate) async fn call(&self, call: Call, until: Until, in_doubt: &mut bool) -> Result<Answer, Error> {
         self.counts.calls.fetch_add(1, Ordering::Relaxed);
-        let _forgets = self.cache.watch(&request.ask, &self.env);
+        let _forgets = self.cache.watch(&call.request.ask, &self.env);
         if self.routes.shards() == 0 {
             self.learn_first(until.deadline).await.map_err(|error| error.weakened(*in_doubt))?;
         }
-        let shard = request.ask.shard(self.routes.shards());
-        let mut request = Arc::new(request);
+        let shard = call.request.ask.shard(self.routes.shards());
+        let mut call = Arc::new(call);
         let mut pause = Backoff::new(self.config.retry_backoff);
         let (mut hops, mut tries, mut avoid) = (0, 0, None);
         // The error of an earlier copy is more useful than "no time left for another".
@@ -71,9 +66,9 @@ impl Inner {
             if !self.home.is_here() {
                 return Err(fork::other_process());
             }
-            set_wait(&mut request, until, self.env.now());
+            set_wait(&mut call, until, self.env.now());
             let generation = self.routes.generation();
-            let error = match self.attempt(&request, shard, (tries + hops, avoid.as_ref()), until).await {
+            let error = match self.attempt(&call, shard, (tries + hops, avoid.as_ref()), until).await {
                 Attempt::Replied(answer) => return Ok(answer),
                 Attempt::Refused(error) => return Err(error.weakened(*in_doubt)),
                 Attempt::Late => {
@@ -116,14 +111,14 @@ impl Inner {
 
     async fn attempt(
         &self,
-        request: &Arc<Request>,
+        call: &Arc<Call>,
         shard: u32,
         (tries, avoid): (usize, Option<&Addr>),
         until: Until,
     ) -> Attempt {
         // Stale reads are spread over the replicas; a replica that cannot answer one redirects it to the leader.
         let turn = usize::try_from(self.counts.calls.load(Ordering::Relaxed)).unwrap_or(0);
-        let picked = match &request.ask {
+        let picked = match &call.request.ask {
             Ask::Get(GetAsk { stale: true, .. }) if tries == 0 => self.routes.any_replica(shard, turn, avoid),
             _ => self.routes.pick(shard, tries, avoid),
         };
@@ -144,7 +139,7 @@ impl Inner {
         let node_wait =
             until.wait.map_or(Duration::ZERO, |wait| wait.saturating_duration_since(now).min(NODE_WAIT_MAX));
         let deadline = until.deadline.min(now + self.config.attempt_timeout + node_wait);
-        match link.call(request, deadline).await {
+        match link.call(call, deadline).await {
             Ok(Answer { reply: Reply::Error(refusal), .. }) => self.sort(shard, &addr, refusal),
             Ok(answer) => Attempt::Replied(answer),
             // The client's own limit: the caller has more calls in flight than a connection allows. A call with a copy
@@ -152,7 +147,7 @@ impl Inner {
             Err(error)
                 if error.code() == ErrorCode::Overloaded
                     && tries == 0
-                    && Purpose::of(&request.ask) != Purpose::Holder =>
+                    && Purpose::of(&call.request.ask) != Purpose::Holder =>
             {
                 Attempt::Refused(error)
             }
@@ -212,11 +207,11 @@ impl Inner {
 const NODE_WAIT_MAX: Duration = Duration::from_millis(limits::WAIT_MS);
 
 /// Puts the remaining wait into the next copy; nothing else of a call ever changes.
-fn set_wait(request: &mut Arc<Request>, until: Until, now: Instant) {
+fn set_wait(call: &mut Arc<Call>, until: Until, now: Instant) {
     let Some(wait) = until.wait else { return };
     let left = wait.saturating_duration_since(now).min(NODE_WAIT_MAX);
     let left_ms = u64::try_from(left.as_millis()).unwrap_or(limits::WAIT_MS);
-    match &mut Arc::make_mut(request).ask {
+    match &mut Arc::make_mut(call).request.ask {
         Ask::Claim(ClaimAsk { wait_ms, .. }) | Ask::Get(GetAsk { wait_ms, .. }) => *wait_ms = left_ms,
         _ => {}
     }

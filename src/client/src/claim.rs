@@ -107,7 +107,8 @@ impl ClaimRequest {
         self
     }
 
-    /// The caller's trace parent.
+    /// The caller's trace parent, which the record keeps. If it is a valid W3C `traceparent`, the claim is part of that
+    /// trace.
     #[must_use]
     pub fn trace(mut self, trace: Trace) -> Self {
         self.trace = Some(trace);

@@ -8,9 +8,10 @@ use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::execute::Slots;
 use crate::fork::Home;
-use crate::link::{Origin, ask_init};
+use crate::link::{Call, Origin, ask_init};
 use crate::pool::Pool;
 use crate::routes::{Addr, Routes};
+use crate::trace::TraceSource;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use hapax_core::{Address, Answer, ErrorCode, LogTime, Request};
 use hapax_wire::ClusterId;
@@ -44,6 +45,7 @@ pub struct Client {
     timeout: Duration,
     not_after: Option<LogTime>,
     shows_release_reasons: bool,
+    pub(crate) trace: TraceSource,
 }
 
 pub(crate) struct Inner {
@@ -164,7 +166,7 @@ impl Client {
         let env = env.protected(&config)?;
         let (timeout, origin) = (config.timeout, Origin::new(config.cluster, reads_stopped));
         let made = Arc::new(Inner::new(env, config, origin, Home::here()));
-        Ok(Self { timeout, not_after: None, shows_release_reasons: false, made })
+        Ok(Self { timeout, not_after: None, shows_release_reasons: false, trace: TraceSource::Current, made })
     }
 
     /// The client's state in this process.
@@ -217,7 +219,7 @@ impl Client {
             _ => 0,
         });
         let until = self.until(self.inner().env.now(), wait.min(NODE_WAIT_MAX));
-        self.inner().call(request, until, &mut false).await.map(|answer| self.shown(answer))
+        self.inner().call(self.traced(request), until, &mut false).await.map(|answer| self.shown(answer))
     }
 
     /// The latest known shard table.
@@ -357,8 +359,13 @@ impl Client {
         Until { deadline: env::after(wait.unwrap_or(now), self.timeout), wait }
     }
 
-    pub(crate) fn request(&self, ask: hapax_core::Ask) -> Request {
-        Request { not_after: self.not_after, ask }
+    pub(crate) fn request(&self, ask: hapax_core::Ask) -> Call {
+        self.traced(Request { not_after: self.not_after, ask })
+    }
+
+    fn traced(&self, request: Request) -> Call {
+        let text = if let hapax_core::Ask::Claim(claim) = &request.ask { claim.trace.as_ref() } else { None };
+        Call { trace: self.trace.parent(text), request }
     }
 }
 

@@ -44,6 +44,7 @@
 //! | errors | [`Error`]: definite or indefinite |
 //! | limits and timeouts | [`ClientConfig`] |
 //! | axum, hyper and tower services | `layer`, with the cargo feature `tower` |
+//! | distributed traces | [`Client::with_trace`], or the cargo feature `otel` |
 //! | custom clocks, randomness and sockets | [`mod@env`] |
 //!
 //! # Features
@@ -94,6 +95,7 @@ mod routes;
 mod security;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod trace;
 mod verbs;
 
 pub use claim::ClaimRequest;
@@ -113,7 +115,7 @@ pub use reply::{
 pub use hapax_core::{
     Address, Answer, Ask, Basis, Blob, ErrorCode, FieldDigest, Fields, Fingerprint, Invalid, Key, Label,
     LogTime, Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Reason, Refusal,
-    Reply, Request, StateKind, Tenant, Token, Trace, View, Witness,
+    Reply, Request, StateKind, Tenant, Token, Trace, TraceParent, View, Witness,
 };
 pub use hapax_core::{command, limits, reply as replies, request, view};
 pub use hapax_wire::client::{ShardTable, admin};

@@ -9,11 +9,11 @@ use super::ending::{ExecuteError, Executed};
 use super::guard::Running;
 use super::payload::Payload;
 use super::{Ending, Execute};
+use crate::trace::in_callers_span;
 use hapax_core::Address;
 use std::future::Future;
 use std::sync::Arc;
 use tokio::sync::oneshot;
-use tracing::Instrument as _;
 
 /// Runs granted work to completion in a task of its own and waits for its result.
 pub(super) async fn run<T, E>(
@@ -29,7 +29,7 @@ where
     let holding = Arc::clone(running.holding());
     let env = execute.client.env().clone();
     let (sender, result) = oneshot::channel();
-    let task = env.start(to_the_end(execute, running, work, payload, sender).in_current_span());
+    let task = env.start(in_callers_span(to_the_end(execute, running, work, payload, sender)));
     if let Ok(executed) = result.await {
         return executed;
     }

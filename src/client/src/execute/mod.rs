@@ -126,7 +126,8 @@ impl Execute {
         self
     }
 
-    /// The caller's trace parent.
+    /// The caller's trace parent, which the record keeps. If it is a valid W3C `traceparent`, every call of this execution
+    /// is part of that trace.
     pub fn trace(mut self, trace: Trace) -> Self {
         self.claim = self.claim.trace(trace);
         self
@@ -160,7 +161,7 @@ impl Execute {
     /// Runs `work` unless it has run before, with results as JSON.
     ///
     /// Once the claim is granted, the work runs in a task of its own: it is completed even if this future is
-    /// dropped. That task has the caller's tracing span, but not its task-locals.
+    /// dropped. That task has the caller's tracing span and OpenTelemetry context, but not its task-locals.
     ///
     /// # Errors
     /// See [`ExecuteError`].
@@ -239,8 +240,9 @@ impl Execute {
 
     /// Claims until the claim is granted with enough of its lease left to begin, or definitely not granted.
     pub(crate) async fn acquire(mut self) -> Result<Acquired, Error> {
+        // Other tasks renew and end the claim, so its trace is decided here.
+        let claimant = self.client.bound().with_trace(self.client.trace.parent(self.claim.trace.as_ref()));
         // A limit on log time applies to the claim only: a verb that ends or extends it is valid whenever it arrives.
-        let claimant = self.client.bound();
         self.client = claimant.at_any_time();
         let env = self.client.env().clone();
         let slot = self.client.inner().executions.take(&self.claim.address)?;

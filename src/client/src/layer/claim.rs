@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::execute::{Acquired, Ending, Execute, OwnClaim, stored};
 use crate::fingerprint::Print;
 use crate::reply::ClaimReply;
-use hapax_core::{Address, StateKind, Trace};
+use hapax_core::{Address, StateKind, Trace, TraceParent};
 use std::convert::Infallible;
 use std::future::ready;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const LOOKUP_BACKOFF: Duration = Duration::from_millis(10);
 pub(super) struct Claim {
     pub(super) address: Address,
     pub(super) print: Print,
-    pub(super) trace: Option<Trace>,
+    pub(super) trace: Option<TraceParent>,
     pub(super) redirect: Redirect,
 }
 
@@ -46,15 +46,15 @@ impl Claim {
     /// # Errors
     /// Only while nothing is known about the key.
     pub(super) async fn decide(&self, client: &Client) -> Result<Decision, Error> {
-        let client = client.within(CALL_TIMEOUT);
         let mut execute = client.execute(self.address.clone(), self.print.clone()).lease(LEASE_TIMEOUT);
-        if let Some(trace) = &self.trace {
-            execute = execute.trace(trace.clone());
+        // As text too: a node that takes no traces with calls still keeps this one in the record.
+        if let Some(trace) = self.trace.and_then(|parent| Trace::new(parent.to_string()).ok()) {
+            execute = execute.trace(trace);
         }
         Ok(match acquire(&execute).await? {
-            Acquired::Ours(claim) => self.granted(&client, claim).await,
+            Acquired::Ours(claim) => self.granted(client, claim).await,
             Acquired::Not(replied) if matches!(replied.reply, ClaimReply::Mismatch(_)) => {
-                let decided = self.mismatched(&client, &execute, replied.reply).await;
+                let decided = self.mismatched(client, &execute, replied.reply).await;
                 decided.unwrap_or_else(Decision::Undecided)
             }
             Acquired::Not(replied) => Decision::Answer(replied.reply),

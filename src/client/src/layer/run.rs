@@ -2,12 +2,12 @@
 
 use super::answer::{self, Call, Read};
 use super::body::Body;
-use super::claim::CALL_TIMEOUT;
 use super::memory::Share;
 use super::problem::Problem;
 use super::redirect::Redirect;
 use super::report::{Handled, Reporter};
 use super::{Settings, grpc};
+use crate::client::Client;
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
 use http::{HeaderValue, Request, Response, StatusCode};
@@ -21,6 +21,8 @@ pub(super) struct Pending {
     /// Memory reserved for the response.
     pub(super) share: Share,
     pub(super) redirect: Redirect,
+    /// The client for this request's calls.
+    pub(super) client: Client,
 }
 
 /// The response for the client once the claim is closed.
@@ -34,7 +36,7 @@ pub(super) struct Ran<E> {
 pub(super) async fn run<F, E>(
     execution: Execution,
     inner: impl FnOnce(Request<Body>) -> F,
-    Pending { mut request, share, redirect }: Pending,
+    Pending { mut request, share, redirect, client }: Pending,
     settings: &Settings,
     mut report: Reporter,
     give: oneshot::Sender<Ran<E>>,
@@ -65,7 +67,7 @@ where
     let (answer, ending) = match answered {
         Some(Ok(Read { mut answer, ending, redirect: metadata })) => {
             if let Some(metadata) = metadata.filter(|_| !is_shadow)
-                && let Err(error) = redirect.store(&settings.client.within(CALL_TIMEOUT), metadata).await
+                && let Err(error) = redirect.store(&client, metadata).await
             {
                 tracing::warn!(%error, "a redirect was not stored: a retry of its request may be a mismatch");
             }

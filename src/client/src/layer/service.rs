@@ -10,12 +10,13 @@ use super::redirect::{Redirect, look_up};
 use super::report::{Handled, Reporter};
 use super::run::{Pending, Ran, run};
 use super::{CallerOf, Settings, Watch, grpc, method, outcome, replay};
+use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::execute::{Executed, OwnClaim, stored};
 use bytes::Bytes;
 use hapax_core::limits::RESULT_BYTES;
-use hapax_core::{Address, Invalid, StateKind, Trace};
+use hapax_core::{Address, Invalid, StateKind, TraceParent};
 use http::header::{ACCEPT_ENCODING, EXPECT, ORIGIN};
 use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode};
@@ -67,7 +68,7 @@ impl<S> Idempotency<S> {
     /// The refusal for the client if the cluster does not answer.
     pub async fn has_key_of(&self, request: &Parts) -> Result<bool, Problem> {
         let Ok(Some(address)) = self.shared.address_of(request) else { return Ok(false) };
-        let view = look_up(&self.shared.settings.client.within(CALL_TIMEOUT), &address).await;
+        let view = look_up(&self.shared.client_for(trace_of(&request.headers)), &address).await;
         let view = view.map_err(|error| Problem::not_claimed(&error))?;
         Ok(!matches!(view.state, StateKind::Absent | StateKind::Open))
     }
@@ -123,6 +124,12 @@ impl Shared {
 
     pub(super) fn watch(&self) -> Option<&Watch> {
         self.settings.watch.as_ref()
+    }
+
+    /// The client for the calls of one request. Without a `traceparent` they belong to the current span, if any.
+    fn client_for(&self, header: Option<TraceParent>) -> Client {
+        let client = &self.settings.client;
+        client.within(CALL_TIMEOUT).with_trace(header.or_else(|| client.trace.parent(None)))
     }
 
     async fn answer<F, E>(
@@ -216,10 +223,11 @@ impl Shared {
     {
         let Keyed { claim, body, share } = keyed;
         let request = Request::from_parts(parts, body.into());
-        match claim.decide(&self.settings.client).await {
+        let client = self.client_for(claim.trace);
+        match claim.decide(&client).await {
             Ok(Decision::Run(own)) => {
-                self.run_claimed(own, inner, Pending { request, share, redirect: claim.redirect }, report)
-                    .await
+                let pending = Pending { request, share, redirect: claim.redirect, client };
+                self.run_claimed(own, inner, pending, report).await
             }
             Ok(Decision::Answer(reply)) => {
                 report.handled(Handled::by_reply(&reply));
@@ -282,13 +290,11 @@ impl Shared {
     }
 }
 
-/// The `traceparent` of a request, if it has one in the form of W3C Trace Context.
-fn trace_of(headers: &HeaderMap) -> Option<Trace> {
-    let text = headers.get("traceparent")?.to_str().ok()?;
-    let is_hex = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    // Later versions may add fields.
-    let is_parent = is_hex && text.split('-').take(4).map(str::len).eq([2, 32, 16, 2]);
-    Trace::new(text).ok().filter(|_| is_parent)
+/// The `traceparent` of a request, if it has exactly one and that is valid.
+fn trace_of(headers: &HeaderMap) -> Option<TraceParent> {
+    let mut values = headers.get_all("traceparent").iter();
+    let (Some(only), None) = (values.next(), values.next()) else { return None };
+    TraceParent::parse(only.to_str().ok()?)
 }
 
 /// Runs a request unprotected. Removes the outcome header, which is for this layer alone.

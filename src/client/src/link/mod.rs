@@ -26,21 +26,28 @@ use crate::env::{self, Env, Instant, Task};
 use crate::error::Error;
 use crate::routes::Routes;
 use call_slots::CallSlots;
-use hapax_core::{Answer, ErrorCode, Reply, Request};
+use hapax_core::{Answer, ErrorCode, Reply, Request, TraceParent};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
 use hapax_wire::map::{Change, Map};
 use hapax_wire::status::NodeStatus;
-use hapax_wire::version::VERSION_OF_MAPS;
+use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_TRACES};
 use pending::{Pending, Waiting};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+/// A request, and the trace that it belongs to.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub(crate) request: Request,
+    pub(crate) trace: Option<TraceParent>,
+}
+
 /// An entry of the writer's queue.
 #[derive(Debug)]
 enum Outgoing {
-    Call { id: u64, deadline: Instant, request: Arc<Request> },
+    Call { id: u64, deadline: Instant, call: Arc<Call>, takes_trace: bool },
     Cancel { id: u64 },
     TableAsk { id: u64 },
     StatusAsk { id: u64 },
@@ -91,13 +98,14 @@ impl Link {
     ///
     /// # Errors
     /// Definite if the call was not passed to the socket, indefinite otherwise.
-    pub(crate) async fn call(&self, request: &Arc<Request>, deadline: Instant) -> Result<Answer, Error> {
-        if request.ask.format() > self.format {
+    pub(crate) async fn call(&self, call: &Arc<Call>, deadline: Instant) -> Result<Answer, Error> {
+        if call.request.ask.format() > self.format {
             let text = "the node runs an older version that does not support this call";
             return Err(Error::definite(ErrorCode::Version, text));
         }
-        let make = |id| Outgoing::Call { id, deadline, request: Arc::clone(request) };
-        match self.ask(Purpose::of(&request.ask), make, deadline).await? {
+        let takes_trace = self.version >= VERSION_OF_TRACES;
+        let make = |id| Outgoing::Call { id, deadline, call: Arc::clone(call), takes_trace };
+        match self.ask(Purpose::of(&call.request.ask), make, deadline).await? {
             ToClient::Answer(answer) => Ok(answer.answer),
             _ => Err(unexpected()),
         }

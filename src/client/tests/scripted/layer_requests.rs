@@ -332,3 +332,20 @@ async fn a_well_formed_traceparent_is_the_trace_of_the_claim() {
     }
     assert_eq!(*traces.lock(), [Some(PARENT.to_owned()), None, None]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn every_call_for_a_redirected_request_carries_its_traceparent() {
+    const PARENT: &str = "00-0123456789abcdef00000000000000ff-00000000000000a1-01";
+    let mut model = Model::new();
+    let script = move |seen: &Seen| Act::Reply(model.apply(&seen.request));
+    let moved = |_| ready((StatusCode::TEMPORARY_REDIRECT, [("location", "/new")]).into_response());
+    let shop = Shop::over(script, identity, moved).await;
+    for _first_and_retry in 0..2 {
+        assert_eq!(post(&shop, "/", &[("traceparent", PARENT)], "").await.status, 307);
+    }
+    let calls = shop.world.calls();
+    assert!(calls.iter().any(|seen| matches!(seen.request.ask, Ask::Get(_))), "the redirect was looked up");
+    for seen in calls {
+        assert_eq!(seen.trace.map(|parent| parent.to_string()).as_deref(), Some(PARENT), "{seen:?}");
+    }
+}

@@ -22,6 +22,7 @@ mod release_946a75a;
 mod routing;
 #[cfg(feature = "testing")]
 mod testing;
+mod traces;
 mod traffic;
 mod trust;
 mod verbs;

@@ -6,7 +6,7 @@
 use bytes::BytesMut;
 use hapax_client::env::{Clock, Connecting, Entropy, Env, Network, Stream};
 use hapax_client::{Client, ClientConfig, ClusterId, Error};
-use hapax_core::{Answer, ErrorCode, LeaderHint, LogTime, Refusal, Reply, Request, Witness};
+use hapax_core::{Answer, ErrorCode, LeaderHint, LogTime, Refusal, Reply, Request, TraceParent, Witness};
 use hapax_wire::client as wire;
 use hapax_wire::client::init::{Identity, InitReply};
 use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable, ToClient, ToServer};
@@ -35,6 +35,7 @@ pub(crate) struct Seen {
     pub(crate) deadline_ms: u32,
     pub(crate) at: Instant,
     pub(crate) request: Request,
+    pub(crate) trace: Option<TraceParent>,
 }
 
 /// What a node does about a call.
@@ -91,6 +92,8 @@ pub(crate) struct World {
     pub(crate) mute: Mutex<bool>,
     /// How long a connection takes to be made.
     pub(crate) slow_connect: Mutex<Duration>,
+    /// The protocol version of new connections.
+    pub(crate) version: Mutex<u16>,
     /// Sent to every connection of a node.
     push: tokio::sync::broadcast::Sender<ShardTable>,
 }
@@ -117,6 +120,7 @@ impl World {
             deaf: watch::Sender::new(false),
             mute: Mutex::default(),
             slow_connect: Mutex::default(),
+            version: Mutex::new(hapax_wire::version::VERSION),
             push: tokio::sync::broadcast::channel(16).0,
         };
         Arc::new(world)
@@ -311,7 +315,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
             world.note(Event::Hello { cluster: hello.cluster });
             match world.refuse.lock().clone() {
                 Some(refusal) => tell(ToClient::Error(refusal.into())),
-                None => tell(ToClient::Welcome(welcome(node))),
+                None => tell(ToClient::Welcome(welcome(node, *world.version.lock()))),
             }
         }
         ToServer::TableAsk(ask) => {
@@ -334,13 +338,13 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
             Some(refusal) => tell(ToClient::Error(refusal.into())),
             None => return false,
         },
-        ToServer::MapAsk(_) | ToServer::Error(_) => {}
+        ToServer::MapAsk(_) | ToServer::InspectAsk(_) | ToServer::Error(_) => {}
         ToServer::Calls(calls) => {
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");
             world.note(Event::Frame { calls: calls.calls.len() });
             for call in calls.calls {
-                let wire::Call { id, deadline_ms, request, .. } = call;
-                let seen = Seen { node, conn, id, deadline_ms, at: Instant::now(), request };
+                let wire::Call { id, deadline_ms, request, trace } = call;
+                let seen = Seen { node, conn, id, deadline_ms, at: Instant::now(), request, trace };
                 world.note(Event::Call(Box::new(seen.clone())));
                 if !perform(world.act(&seen), id, say) {
                     return false;
@@ -398,9 +402,9 @@ fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
     frame
 }
 
-fn welcome(node: usize) -> wire::Welcome {
+fn welcome(node: usize, version: u16) -> wire::Welcome {
     wire::Welcome {
-        version: hapax_wire::version::VERSION,
+        version,
         cluster: CLUSTER,
         node: node as u64 + 1,
         node_name: format!("n{node}"),
