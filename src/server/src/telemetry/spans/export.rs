@@ -1,0 +1,129 @@
+//! Sends the queued spans to the receiver.
+//!
+//! Contract: one request at a time, each with a time limit and sent once. The address is the configured one, whatever
+//! the `OTEL_*` variables say. Losses are logged at most once a minute.
+
+use super::queue::{Counts, Queue};
+use hapax_host::env::Env;
+use opentelemetry::{InstrumentationScope, KeyValue};
+use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _};
+use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::resource::EnvResourceDetector;
+use opentelemetry_sdk::trace::{SpanData, SpanExporter as _};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The pause after the queue was emptied.
+const EXPORT_INTERVAL: Duration = Duration::from_millis(500);
+/// The time limit of one request.
+const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The least time between two log lines about losses.
+const LOSS_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// The most spans in one request.
+const BATCH_SPANS: u64 = 512;
+
+/// The way from the queue to the receiver.
+pub(super) struct Exporter {
+    url: String,
+    /// The client, or why there is none.
+    client: Result<SpanExporter, String>,
+    scope: InstrumentationScope,
+    env: Env,
+    queue: Arc<Mutex<Queue>>,
+    /// Locked while a request is under way. It holds the last error that is not logged yet.
+    sending: tokio::sync::Mutex<Option<String>>,
+}
+
+impl Exporter {
+    pub(super) fn new(url: String, node: &str, env: &Env, queue: Arc<Mutex<Queue>>) -> Self {
+        let client = client(&url, node);
+        if let Err(error) = &client {
+            tracing::error!(error, "no spans can be sent: unset OTEL_EXPORTER_OTLP_COMPRESSION, and restart");
+        }
+        let scope = InstrumentationScope::builder("hapax").build();
+        Self { url, client, scope, env: env.clone(), queue, sending: tokio::sync::Mutex::default() }
+    }
+
+    /// Sends until the task is aborted.
+    pub(super) async fn run(self: Arc<Self>) {
+        let (mut logged, mut quiet_until) = (Counts::default(), Instant::now());
+        loop {
+            if !self.send_batch().await {
+                sleep(EXPORT_INTERVAL).await;
+            }
+            let counts = self.queue.lock().counts;
+            if Instant::now() >= quiet_until && self.log_losses(logged, counts).await {
+                (logged, quiet_until) = (counts, Instant::now() + LOSS_LOG_INTERVAL);
+            }
+        }
+    }
+
+    /// Sends until the queue is empty.
+    pub(super) async fn send_queued(&self) {
+        while self.send_batch().await {}
+    }
+
+    /// Sends the oldest spans, after the request that is under way. Returns whether more are waiting.
+    async fn send_batch(&self) -> bool {
+        let mut last_error = self.sending.lock().await;
+        let (calls, has_more) = {
+            let mut queue = self.queue.lock();
+            (queue.pop(BATCH_SPANS), !queue.is_empty())
+        };
+        if calls.is_empty() {
+            return false;
+        }
+        let random = || self.env.random_u64();
+        let spans: Vec<_> = calls.iter().flat_map(|call| call.spans(&self.scope, &random)).collect();
+        let count = spans.len() as u64;
+        let sent = self.send(spans).await;
+        let counts = &mut self.queue.lock().counts;
+        match sent {
+            Ok(()) => counts.exported += count,
+            Err(error) => {
+                counts.unsent += count;
+                counts.failures += 1;
+                *last_error = Some(error);
+            }
+        }
+        has_more
+    }
+
+    async fn send(&self, spans: Vec<SpanData>) -> Result<(), String> {
+        let client = self.client.as_ref().map_err(String::clone)?;
+        match timeout(EXPORT_TIMEOUT, client.export(spans)).await {
+            Ok(Ok(())) => Ok(()),
+            // The library reports a status other than 2xx as a network error, too.
+            Ok(Err(_)) => Err("the receiver cannot be reached, or refused the request".to_owned()),
+            Err(_) => Err("the receiver did not answer in time".to_owned()),
+        }
+    }
+
+    /// Logs what was lost between two readings, and returns whether anything was.
+    async fn log_losses(&self, before: Counts, now: Counts) -> bool {
+        let (rate, queue) = (now.over_rate - before.over_rate, now.over_queue - before.over_queue);
+        let export = now.unsent - before.unsent;
+        if rate + queue + export == 0 {
+            return false;
+        }
+        let error = self.sending.lock().await.take();
+        tracing::warn!(rate, queue, export, error, endpoint = self.url, "spans were dropped");
+        true
+    }
+}
+
+/// The library takes headers and compression from the environment, and so does the resource its further attributes.
+fn client(url: &str, node: &str) -> Result<SpanExporter, String> {
+    let builder = SpanExporter::builder().with_http().with_protocol(Protocol::HttpBinary).with_endpoint(url);
+    // The library's own limit leaves out the answer's body, so the one in `send` comes first.
+    let mut client = builder.with_timeout(EXPORT_TIMEOUT * 2).build().map_err(|error| error.to_string())?;
+    let resource = Resource::builder_empty()
+        .with_service_name("hapax")
+        .with_attribute(KeyValue::new("service.instance.id", node.to_owned()))
+        .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
+        .with_detector(Box::new(EnvResourceDetector::new()));
+    client.set_resource(&resource.build());
+    Ok(client)
+}
