@@ -1,5 +1,5 @@
 # Severity `page` needs a person at once, and `ticket` can wait for the morning. `runbook` names the page to follow, from the root
-# of the repository.
+# of the repository. One outage can raise several alerts: have Alertmanager group them by `job` and `severity`.
 groups:
   - name: hapax-alerts
     rules:
@@ -14,11 +14,11 @@ groups:
 
       # A shard whose nodes are all down has no series left, so no other alert covers it.
       - alert: HapaxMajorityDown
-        expr: count by (job) (up{job="hapax"} == 0) > 0.5 * count by (job) (up{job="hapax"})
+        expr: count by (job) (up{job="hapax"} == 0) >= 0.5 * count by (job) (up{job="hapax"})
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} nodes do not answer, more than half: keys are refused"
+          summary: "{{ $value }} nodes do not answer, half or more: keys are refused"
           action: "Start them again: a majority of each shard's replicas is enough."
           runbook: docs/runbooks/shard-without-leader.md
 
@@ -92,20 +92,36 @@ groups:
           action: "Check its disk. The cluster replaces these replicas after a minute. Never copy a directory over this one."
           runbook: docs/runbooks/replica-quarantined.md
 
+      # The windows bridge an election, in which no node reports a shard's claims. The second part is for nodes of a version
+      # that reports no tenants.
       - alert: HapaxClaimsInDoubt
-        expr: hapax:claims_in_doubt > 0 and hapax:claims_in_doubt_oldest_age_seconds > 300
+        expr: >
+          (
+            max_over_time(hapax:in_doubt_claims:sum[1m]) > 0
+            and max_over_time(hapax:in_doubt_oldest_age_seconds:max[1m]) > 300
+          ) or (
+            hapax:claims_in_doubt > 0 and hapax:claims_in_doubt_oldest_age_seconds > 300
+            unless on (job) max_over_time(hapax:in_doubt_claims:sum[1m]) > 0
+          )
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} claims may have happened, and wait to be resolved"
-          action: "`hapax list --state in_doubt --tenant TENANT` (with all tenants below it), find out what happened, `hapax resolve`."
+          summary: >-
+            {{ $value }} claims{{ with $labels.tenant }} of {{ . }} {{ $labels.operation }}{{ end }}
+            may have happened, and wait to be resolved
+          action: >-
+            {{ if eq $labels.tenant "OTHER" }}OTHER stands for the tenants without a label: `hapax list --all --state in_doubt` names them.
+            {{- else if $labels.tenant }}Run `hapax list {{ $labels.operation }} --tenant {{ $labels.tenant }} --state in_doubt`.
+            {{- else }}Run `hapax list --state in_doubt --tenant TENANT` for each tenant.{{ end }}
+            Find out what happened, then `hapax resolve`.
           runbook: docs/runbooks/claim-in-doubt.md
 
+      # One page for all tenants, since one outage leaves claims of many in doubt.
       - alert: HapaxClaimInDoubtForLong
-        expr: hapax:claims_in_doubt_oldest_age_seconds > 3600
+        expr: max_over_time(hapax:claims_in_doubt_oldest_age_seconds[1m]) > 3600
         labels: {severity: page}
         annotations:
           summary: "a claim is in doubt for {{ $value | humanizeDuration }}"
-          action: "Its caller gets no result until it is resolved: find out what happened, then `hapax resolve`."
+          action: "Its caller gets no result. Run `hapax list --all --state in_doubt --older 1h`, find out what happened, then `hapax resolve`."
           runbook: docs/runbooks/claim-in-doubt.md
 
       - alert: HapaxSyncSlow
@@ -159,8 +175,53 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of all operations end with an error"
-          action: "See hapax_errors_total by code."
+          action: "See `hapax top --by errors`, and hapax_errors_total by code."
           runbook: docs/runbooks/error-rate-high.md
+
+      # 2 % of the budget for 30 days went in an hour, or 5 % in six hours. The short windows end the alert soon after its cause.
+      # An outage that has its own page raises no second one, until its errors have left the short windows.
+      - alert: HapaxBudgetBurn
+        expr: >
+          (
+            (
+              hapax:slo_bad:ratio_rate1h > on (level) group_left () 14.4 * hapax:slo_budget:ratio
+              and hapax:slo_bad:ratio_rate5m > on (level) group_left () 14.4 * hapax:slo_budget:ratio
+              and hapax:slo_bad_calls:increase1h >= 10
+            ) or (
+              hapax:slo_bad:ratio_rate6h > on (level) group_left () 6 * hapax:slo_budget:ratio
+              and hapax:slo_bad:ratio_rate30m > on (level) group_left () 6 * hapax:slo_budget:ratio
+              and hapax:slo_bad_calls:increase6h >= 10
+            )
+          )
+          unless on (job) ALERTS{alertname="HapaxErrors"}
+          unless on (job) max_over_time(
+            ALERTS{alertname=~"Hapax(MajorityDown|ShardWithoutLeader|NoNodeTakesClaims|Errors)", alertstate="firing"}[30m]
+          )
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            {{ $value | humanizePercentage }} of the calls of {{ $labels.operation }} are bad ({{ $labels.level }}):
+            its budget for 30 days lasts 5 days at most
+          action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+          runbook: docs/runbooks/budget-burn.md
+
+      - alert: HapaxBudgetLeak
+        expr: >
+          (
+            hapax:slo_bad:ratio_rate3d > on (level) group_left () hapax:slo_budget:ratio
+            and hapax:slo_bad:ratio_rate6h > on (level) group_left () hapax:slo_budget:ratio
+            and hapax:slo_bad_calls:increase3d >= 10
+          )
+          unless on (job, operation, level) ALERTS{alertname="HapaxBudgetBurn"}
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: >-
+            {{ $value | humanizePercentage }} of the calls of {{ $labels.operation }} were bad ({{ $labels.level }}) in three days:
+            more than its budget
+          action: "Find out when they happen, and what else happens then: elections, slow syncs or peaks of load."
+          runbook: docs/runbooks/budget-leak.md
 
       - alert: HapaxReplicationLag
         expr: hapax_shard_replication_lag_entries > 10000
@@ -171,6 +232,20 @@ groups:
           action: "It is down or slow; until it has caught up, the shard tolerates one failure fewer."
           runbook: docs/runbooks/replication-lag.md
 
+      # Several nodes raise the same alarm about a tenant; one about a node keeps its instance. The nodes have already waited
+      # for the condition to last. Claims in doubt have their own alerts.
+      - alert: HapaxAnomaly
+        expr: >
+          max by (job, kind, tenant, operation) (hapax_anomaly{tenant!="", kind!="in_doubt"}) == 1
+          or hapax_anomaly{tenant="", kind!="in_doubt"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: >-
+            the anomaly {{ $labels.kind }} is active
+            {{ with $labels.tenant }}for {{ . }} {{ $labels.operation }}{{ else }}on {{ $labels.instance }}{{ end }}
+          action: "`hapax anomalies` shows the evidence and the next step, and the real name of a tenant OTHER."
+          runbook: docs/runbooks/anomaly.md
+
       - alert: HapaxUnlikeItsHistory
         expr: hapax_anomaly_active == 1
         for: 1m
@@ -180,8 +255,11 @@ groups:
           action: "mismatch: a client reuses keys. takeover: workers die or leases are too short. fenced: holders outlive their leases."
           runbook: docs/runbooks/anomaly-active.md
 
+      # Here and below, the second part covers what a process counts before its first scrape: increase() does not see that.
       - alert: HapaxShouldNotHappen
-        expr: increase(hapax_node_anomalies_total[15m]) > 0
+        expr: >
+          increase(hapax_node_anomalies_total[15m]) > 0
+          or hapax_node_anomalies_total > 0 and on (job, instance) time() - process_start_time_seconds < 900
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.what }} on {{ $labels.instance }}"
@@ -189,7 +267,10 @@ groups:
           runbook: docs/runbooks/internal-fault.md
 
       - alert: HapaxConflictWithResolve
-        expr: increase(hapax_events_total{event=~"conflict_with_resolve|complete_after_resolve"}[15m]) > 0
+        expr: >
+          increase(hapax_events_total{event=~"conflict_with_resolve|complete_after_resolve"}[15m]) > 0
+          or hapax_events_total{event=~"conflict_with_resolve|complete_after_resolve"} > 0
+            and on (job, instance) time() - process_start_time_seconds < 900
         labels: {severity: page}
         annotations:
           summary: "a holder completed a claim that a person had already resolved"

@@ -1,4 +1,5 @@
 # Scrapes the three nodes of deploy/three-node, and a gateway. Check with: promtool check config prometheus.yml
+# Start Prometheus with --storage.tsdb.retention.time=30d or more: the budgets of the service levels cover 30 days.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

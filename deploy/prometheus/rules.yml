@@ -47,6 +47,13 @@ groups:
 
   - name: hapax-state
     rules:
+      # Each leader reports the claims of its own shards, so these series move between the nodes.
+      - record: hapax:in_doubt_claims:sum
+        expr: sum by (job, tenant, operation) (hapax_in_doubt_claims)
+      - record: hapax:in_doubt_oldest_age_seconds:max
+        expr: >
+          max by (job, tenant, operation)
+            (time() - (hapax_in_doubt_oldest_timestamp_seconds and hapax_in_doubt_claims > 0))
       # Only a shard's leader reports these, so take the maximum over the nodes.
       - record: hapax:claims_in_doubt
         expr: sum by (job) (max by (job, shard) (hapax_claims_in_doubt))
@@ -68,3 +75,66 @@ groups:
           sum by (job) (rate(hapax_proposed_commands_total[5m]))
           /
           (sum by (job) (rate(hapax_proposed_entries_total[5m])) > 0)
+
+  - name: hapax-claims
+    rules:
+      # The hit rate: the share of claims that were stopped as duplicates. Unlike hapax:hit:ratio5m, it includes those whose
+      # first run has not ended.
+      - record: hapax:claims_hit:ratio_rate5m
+        expr: >
+          sum by (job, operation) (rate(hapax_claims_total{reply=~"replayed|in_flight|in_doubt|spent"}[5m]))
+          /
+          (sum by (job, operation) (rate(hapax_claims_total{reply!~"error|ended|too_old"}[5m])) > 0)
+
+  - name: hapax-service-levels
+    rules:
+      # The share of an operation's calls that may be bad in 30 days. The alerts and the dashboards follow these numbers.
+      - {record: "hapax:slo_budget:ratio", expr: vector(0.0001), labels: {level: indefinite}}
+      - {record: "hapax:slo_budget:ratio", expr: vector(0.001), labels: {level: definite}}
+      - {record: "hapax:slo_budget:ratio", expr: vector(0.01), labels: {level: slow}}
+      - record: hapax:slo_bad:ratio_rate5m
+        expr: >
+          sum by (job, operation, level) (rate(hapax_slo_bad_calls_total[5m]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (rate(hapax_slo_calls_total[5m])) > 0)
+      - record: hapax:slo_bad:ratio_rate30m
+        expr: >
+          sum by (job, operation, level) (rate(hapax_slo_bad_calls_total[30m]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (rate(hapax_slo_calls_total[30m])) > 0)
+      - record: hapax:slo_bad:ratio_rate1h
+        expr: >
+          sum by (job, operation, level) (rate(hapax_slo_bad_calls_total[1h]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (rate(hapax_slo_calls_total[1h])) > 0)
+      - record: hapax:slo_bad_calls:increase1h
+        expr: sum by (job, operation, level) (increase(hapax_slo_bad_calls_total[1h]))
+
+  # These read hours or days of samples, so they run less often. Keep the interval below the 5 minutes after which Prometheus
+  # ignores a sample.
+  - name: hapax-service-levels-long
+    interval: 2m
+    rules:
+      - record: hapax:slo_bad:ratio_rate6h
+        expr: >
+          sum by (job, operation, level) (rate(hapax_slo_bad_calls_total[6h]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (rate(hapax_slo_calls_total[6h])) > 0)
+      - record: hapax:slo_bad:ratio_rate3d
+        expr: >
+          sum by (job, operation, level) (rate(hapax_slo_bad_calls_total[3d]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (rate(hapax_slo_calls_total[3d])) > 0)
+      - record: hapax:slo_bad_calls:increase6h
+        expr: sum by (job, operation, level) (increase(hapax_slo_bad_calls_total[6h]))
+      - record: hapax:slo_bad_calls:increase3d
+        expr: sum by (job, operation, level) (increase(hapax_slo_bad_calls_total[3d]))
+      # 1 is an untouched budget, and below 0 it is overspent. It covers only as many days as Prometheus keeps.
+      - record: hapax:slo_budget_left:ratio30d
+        expr: >
+          1 -
+          sum by (job, operation, level) (increase(hapax_slo_bad_calls_total[30d]))
+          / ignoring (level) group_left ()
+          (sum by (job, operation) (increase(hapax_slo_calls_total[30d])) > 0)
+          / on (level) group_left ()
+          hapax:slo_budget:ratio

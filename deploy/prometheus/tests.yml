@@ -36,7 +36,7 @@ tests:
           - exp_labels: {severity: page, job: hapax}
             exp_annotations:
               summary: "46.15% of all operations end with an error"
-              action: "See hapax_errors_total by code."
+              action: "See `hapax top --by errors`, and hapax_errors_total by code."
               runbook: docs/runbooks/error-rate-high.md
 
   - name: without traffic there is no ratio and no alert
@@ -66,7 +66,7 @@ tests:
       - series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="granted"}'
         values: "0+60x20"
       - series: 'hapax_prevented_value_minor_units_total{job="hapax", instance="a", currency="EUR"}'
-        values: "0+100x1440"
+        values: "0+100x20"
     promql_expr_test:
       - expr: hapax:concurrent_duplicates:rate5m
         eval_time: 15m
@@ -75,9 +75,9 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: 'hapax:takeover:ratio5m{job="hapax"}', value: 0.1}]
       - expr: hapax:prevented_value_minor_units:increase1d
-        eval_time: 1d
+        eval_time: 20m
         exp_samples:
-          - {labels: 'hapax:prevented_value_minor_units:increase1d{job="hapax", currency="EUR"}', value: 144000}
+          - {labels: 'hapax:prevented_value_minor_units:increase1d{job="hapax", currency="EUR"}', value: 2000}
 
   - name: a shard without a leader on any node alerts, one that changed its leader does not
     interval: 15s
@@ -129,7 +129,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: hapax}
             exp_annotations:
-              summary: "2 nodes do not answer, more than half: keys are refused"
+              summary: "2 nodes do not answer, half or more: keys are refused"
               action: "Start them again: a majority of each shard's replicas is enough."
               runbook: docs/runbooks/shard-without-leader.md
 
@@ -193,7 +193,7 @@ tests:
           - exp_labels: {severity: ticket, job: hapax}
             exp_annotations:
               summary: "3 claims may have happened, and wait to be resolved"
-              action: "`hapax list --state in_doubt --tenant TENANT` (with all tenants below it), find out what happened, `hapax resolve`."
+              action: "Run `hapax list --state in_doubt --tenant TENANT` for each tenant. Find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
       - {alertname: HapaxClaimInDoubtForLong, eval_time: 50m, exp_alerts: []}
       - alertname: HapaxClaimInDoubtForLong
@@ -204,7 +204,7 @@ tests:
           - exp_labels: {severity: page, job: hapax}
             exp_annotations:
               summary: "a claim is in doubt for 1h 2m 0s"
-              action: "Its caller gets no result until it is resolved: find out what happened, then `hapax resolve`."
+              action: "Its caller gets no result. Run `hapax list --all --state in_doubt --older 1h`, find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
 
   - name: slow syncs, damaged logs and stopped replicas
@@ -456,3 +456,345 @@ tests:
               summary: "the cluster is paused: lost and damaged replicas are not replaced"
               action: "Run `hapax cluster set --paused false` when the maintenance is over."
               runbook: docs/runbooks/cluster-paused.md
+
+  - name: the hit rate of an operation covers all nodes and tenants, and survives a restart
+    interval: 1m
+    input_series:
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="acme", operation="pay", reply="granted"}', values: "0+50x10 0+50x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="acme", operation="pay", reply="mismatch"}', values: "0+10x10 0+10x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="acme", operation="pay", reply="replayed"}', values: "0+10x10 0+10x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="OTHER", operation="pay", reply="in_flight"}', values: "0+10x10 0+10x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="acme", operation="pay", reply="in_doubt"}', values: "0+10x10 0+10x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="a", tenant="acme", operation="pay", reply="spent"}', values: "0+10x10 0+10x10"}
+      - {series: 'hapax_claims_total{job="hapax", instance="b", tenant="acme", operation="pay", reply="error"}', values: "0+99x21"}
+      - {series: 'hapax_claims_total{job="hapax", instance="b", tenant="acme", operation="pay", reply="ended"}', values: "0+99x21"}
+      - {series: 'hapax_claims_total{job="hapax", instance="b", tenant="acme", operation="pay", reply="too_old"}', values: "0+99x21"}
+    promql_expr_test:
+      - expr: round(hapax:claims_hit:ratio_rate5m, 0.001)
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay"}', value: 0.4}
+      - expr: round(hapax:claims_hit:ratio_rate5m, 0.001)
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay"}', value: 0.4}
+      - expr: hapax:claims_hit:ratio_rate5m
+        eval_time: 35m
+        exp_samples: []
+
+  - name: the shares of bad calls and the budgets cover all nodes, and survive a restart
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x10 0+1000x10"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+5x10 0+5x10"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+2x10 0+2x10"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="indefinite"}', values: "0x21"}
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="b", operation="pay"}', values: "0+2000x21"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="b", operation="pay", level="slow"}', values: "0+10x21"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="b", operation="pay", level="definite"}', values: "0+4x21"}
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="idle"}', values: "7x21"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="idle", level="slow"}', values: "0x21"}
+    promql_expr_test:
+      - expr: round(1000 * hapax:slo_bad:ratio_rate5m{level="slow"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 5}
+      - expr: round(1000 * hapax:slo_bad:ratio_rate30m{level="slow"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 5}
+      - expr: round(1000 * hapax:slo_bad:ratio_rate1h{level="slow"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 5}
+      - expr: round(1000 * hapax:slo_bad:ratio_rate6h{level="slow"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 5}
+      - expr: round(1000 * hapax:slo_bad:ratio_rate3d{level="slow"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 5}
+      - expr: round(100 * hapax:slo_budget_left:ratio30d)
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="hapax", operation="pay", level="slow"}', value: 50}
+          - {labels: '{job="hapax", operation="pay", level="definite"}', value: -100}
+          - {labels: '{job="hapax", operation="pay", level="indefinite"}', value: 100}
+
+  - name: a fast burn pages without a ticket, and clears when its cause has ended
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x90"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+20x20 400x70"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+9x90"}
+    alert_rule_test:
+      - {alertname: HapaxBudgetBurn, eval_time: 2m, exp_alerts: []}
+      - alertname: HapaxBudgetBurn
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, operation: pay, level: definite}
+            exp_annotations:
+              summary: "2% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
+              action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+              runbook: docs/runbooks/budget-burn.md
+      - {alertname: HapaxBudgetLeak, eval_time: 20m, exp_alerts: []}
+      - {alertname: HapaxBudgetBurn, eval_time: 45m, exp_alerts: []}
+
+  - name: after many good calls, only the hour and the five minutes see a fast burn
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0 300000+1000x90"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0x70 100+100x9 1000x10"}
+    alert_rule_test:
+      - {alertname: HapaxBudgetBurn, eval_time: 75m, exp_alerts: []}
+      - alertname: HapaxBudgetBurn
+        eval_time: 82m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, operation: pay, level: definite}
+            exp_annotations:
+              summary: "1.667% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
+              action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+              runbook: docs/runbooks/budget-burn.md
+      - {alertname: HapaxBudgetBurn, eval_time: 86m, exp_alerts: []}
+
+  - name: a slow burn pages, and each level has its own budget
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+10000x60"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="indefinite"}', values: "0+8x30 240x30"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+50x60"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+500x60"}
+    alert_rule_test:
+      - alertname: HapaxBudgetBurn
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, operation: pay, level: indefinite}
+            exp_annotations:
+              summary: "0.08% of the calls of pay are bad (indefinite): its budget for 30 days lasts 5 days at most"
+              action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+              runbook: docs/runbooks/budget-burn.md
+      - {alertname: HapaxBudgetBurn, eval_time: 45m, exp_alerts: []}
+
+  - name: nine bad calls of a rare operation raise nothing, and ten do
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="refund"}', values: "0+1x9 9x30 10x10"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="refund", level="definite"}', values: "0+1x9 9x30 10x10"}
+    alert_rule_test:
+      - {alertname: HapaxBudgetBurn, eval_time: 12m, exp_alerts: []}
+      - {alertname: HapaxBudgetLeak, eval_time: 39m, exp_alerts: []}
+      - alertname: HapaxBudgetBurn
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, operation: refund, level: definite}
+            exp_annotations:
+              summary: "100% of the calls of refund are bad (definite): its budget for 30 days lasts 5 days at most"
+              action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+              runbook: docs/runbooks/budget-burn.md
+
+  - name: an outage pages once, and bad calls that continue after it page again
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x60"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+500x60"}
+      - {series: 'hapax_shard_leader{job="hapax", instance="a", shard="1"}', values: "0x10 1x50"}
+    alert_rule_test:
+      - {alertname: HapaxBudgetBurn, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxBudgetBurn, eval_time: 39m, exp_alerts: []}
+      - alertname: HapaxBudgetBurn
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, operation: pay, level: definite}
+            exp_annotations:
+              summary: "50% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
+              action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
+              runbook: docs/runbooks/budget-burn.md
+
+  - name: errors that raise HapaxErrors raise no second page
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x10 10000x40"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+500x10 5000x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="error"}', values: "0+500x10 5000x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="granted"}', values: "0+500x10 5000x40"}
+    alert_rule_test:
+      - alertname: HapaxErrors
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "50% of all operations end with an error"
+              action: "See `hapax top --by errors`, and hapax_errors_total by code."
+              runbook: docs/runbooks/error-rate-high.md
+      - {alertname: HapaxBudgetBurn, eval_time: 5m, exp_alerts: []}
+      - {alertname: HapaxBudgetBurn, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxBudgetBurn, eval_time: 20m, exp_alerts: []}
+      - {alertname: HapaxBudgetBurn, eval_time: 48m, exp_alerts: []}
+
+  - name: a leak is a ticket, and clears when six hours are within the budget
+    interval: 1m
+    input_series:
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x440"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+40x100 4000x340"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0x440"}
+      - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="refund"}', values: "0+1000x440"}
+      - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="refund", level="slow"}', values: "0+9x440"}
+    alert_rule_test:
+      - {alertname: HapaxBudgetLeak, eval_time: 10m, exp_alerts: []}
+      - alertname: HapaxBudgetLeak
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, operation: pay, level: slow}
+            exp_annotations:
+              summary: "4% of the calls of pay were bad (slow) in three days: more than its budget"
+              action: "Find out when they happen, and what else happens then: elections, slow syncs or peaks of load."
+              runbook: docs/runbooks/budget-leak.md
+      - {alertname: HapaxBudgetBurn, eval_time: 60m, exp_alerts: []}
+      - {alertname: HapaxBudgetLeak, eval_time: 390m, exp_alerts: []}
+
+  - name: half of the nodes are no majority, but one of three is no outage
+    interval: 15s
+    input_series:
+      - {series: 'up{job="hapax", instance="a"}', values: "1x40"}
+      - {series: 'up{job="hapax", instance="b"}', values: "1x40"}
+      - {series: 'up{job="hapax", instance="c"}', values: "0x40"}
+      - {series: 'up{job="hapax", instance="d"}', values: "_x12 0x12 1x15"}
+    alert_rule_test:
+      - {alertname: HapaxMajorityDown, eval_time: 2m, exp_alerts: []}
+      - alertname: HapaxMajorityDown
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "2 nodes do not answer, half or more: keys are refused"
+              action: "Start them again: a majority of each shard's replicas is enough."
+              runbook: docs/runbooks/shard-without-leader.md
+      - {alertname: HapaxMajorityDown, eval_time: 8m, exp_alerts: []}
+
+  - name: claims in doubt name their tenant, stay one alert over an election, and clear
+    interval: 30s
+    input_series:
+      - {series: 'hapax_in_doubt_claims{job="hapax", instance="a", tenant="acme", operation="pay"}', values: "0 2x19 stale"}
+      - {series: 'hapax_in_doubt_oldest_timestamp_seconds{job="hapax", instance="a", tenant="acme", operation="pay"}', values: "0 30x19 stale"}
+      - {series: 'hapax_in_doubt_claims{job="hapax", instance="b", tenant="acme", operation="pay"}', values: "_x22 2x17 0x20"}
+      - {series: 'hapax_in_doubt_oldest_timestamp_seconds{job="hapax", instance="b", tenant="acme", operation="pay"}', values: "_x22 30x17 0x20"}
+      - {series: 'hapax_in_doubt_claims{job="hapax", instance="b", tenant="OTHER", operation="pay"}', values: "0 1x39 stale"}
+      - {series: 'hapax_in_doubt_oldest_timestamp_seconds{job="hapax", instance="b", tenant="OTHER", operation="pay"}', values: "0 30x39 stale"}
+      - {series: 'hapax_in_doubt_claims{job="hapax", instance="b", tenant="calm", operation="pay"}', values: "0x60"}
+      - {series: 'hapax_in_doubt_oldest_timestamp_seconds{job="hapax", instance="b", tenant="calm", operation="pay"}', values: "0x60"}
+      - {series: 'hapax_claims_in_doubt{job="hapax", instance="b", shard="1"}', values: "0 3x39 0x20"}
+      - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="b", shard="1"}', values: "0 0+30x39 0x20"}
+    alert_rule_test:
+      - {alertname: HapaxClaimsInDoubt, eval_time: 5m, exp_alerts: []}
+      - alertname: HapaxClaimsInDoubt
+        eval_time: 10m45s
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, tenant: acme, operation: pay}
+            exp_annotations:
+              summary: "2 claims of acme pay may have happened, and wait to be resolved"
+              action: "Run `hapax list pay --tenant acme --state in_doubt`. Find out what happened, then `hapax resolve`."
+              runbook: docs/runbooks/claim-in-doubt.md
+          - exp_labels: {severity: ticket, job: hapax, tenant: OTHER, operation: pay}
+            exp_annotations:
+              summary: "1 claims of OTHER pay may have happened, and wait to be resolved"
+              action: "OTHER stands for the tenants without a label: `hapax list --all --state in_doubt` names them. Find out what happened, then `hapax resolve`."
+              runbook: docs/runbooks/claim-in-doubt.md
+      - {alertname: HapaxClaimsInDoubt, eval_time: 23m, exp_alerts: []}
+
+  - name: the page for a claim in doubt lasts over an election, and clears
+    interval: 30s
+    input_series:
+      - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="a", shard="1"}', values: "7200x4 stale"}
+      - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="b", shard="1"}', values: "_x6 7200x4 0x10"}
+    alert_rule_test:
+      - alertname: HapaxClaimInDoubtForLong
+        eval_time: 2m45s
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "a claim is in doubt for 2h 0m 0s"
+              action: "Its caller gets no result. Run `hapax list --all --state in_doubt --older 1h`, find out what happened, then `hapax resolve`."
+              runbook: docs/runbooks/claim-in-doubt.md
+      - {alertname: HapaxClaimInDoubtForLong, eval_time: 8m, exp_alerts: []}
+
+  - name: an anomaly is one alert for all nodes, unless it is about a node
+    interval: 1m
+    input_series:
+      - {series: 'hapax_anomaly{job="hapax", instance="a", kind="mismatch", tenant="acme", operation="pay"}', values: "_x2 1x4 0x10"}
+      - {series: 'hapax_anomaly{job="hapax", instance="b", kind="mismatch", tenant="acme", operation="pay"}', values: "_x3 1x5 stale"}
+      - {series: 'hapax_anomaly{job="hapax", instance="a", kind="in_doubt", tenant="acme", operation="pay"}', values: "1x15"}
+      - {series: 'hapax_anomaly{job="hapax", instance="a", kind="hot_key", tenant="acme", operation="pay"}', values: "0x15"}
+      - {series: 'hapax_anomaly{job="hapax", instance="b", kind="clock"}', values: "_x2 1x6 stale"}
+    alert_rule_test:
+      - {alertname: HapaxAnomaly, eval_time: 1m, exp_alerts: []}
+      - alertname: HapaxAnomaly
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, kind: mismatch, tenant: acme, operation: pay}
+            exp_annotations:
+              summary: "the anomaly mismatch is active for acme pay"
+              action: "`hapax anomalies` shows the evidence and the next step, and the real name of a tenant OTHER."
+              runbook: docs/runbooks/anomaly.md
+          - exp_labels: {severity: ticket, job: hapax, kind: clock, instance: b}
+            exp_annotations:
+              summary: "the anomaly clock is active on b"
+              action: "`hapax anomalies` shows the evidence and the next step, and the real name of a tenant OTHER."
+              runbook: docs/runbooks/anomaly.md
+      - {alertname: HapaxAnomaly, eval_time: 11m, exp_alerts: []}
+
+  - name: a replica that stays behind, and a holder that contradicts a resolve
+    interval: 1m
+    input_series:
+      - {series: 'hapax_shard_replication_lag_entries{job="hapax", instance="a", shard="1"}', values: "20000x10 0x20"}
+      - {series: 'hapax_shard_replication_lag_entries{job="hapax", instance="a", shard="2"}', values: "20000x2 0x28"}
+      - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict_with_resolve"}', values: "0x4 1x25"}
+      - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict"}', values: "0+1x30"}
+    alert_rule_test:
+      - {alertname: HapaxReplicationLag, eval_time: 4m, exp_alerts: []}
+      - alertname: HapaxReplicationLag
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, instance: a, shard: "1"}
+            exp_annotations:
+              summary: "a replica of shard 1 lacks 20000 entries"
+              action: "It is down or slow; until it has caught up, the shard tolerates one failure fewer."
+              runbook: docs/runbooks/replication-lag.md
+      - {alertname: HapaxReplicationLag, eval_time: 12m, exp_alerts: []}
+      - {alertname: HapaxConflictWithResolve, eval_time: 4m, exp_alerts: []}
+      - alertname: HapaxConflictWithResolve
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: a, event: conflict_with_resolve}
+            exp_annotations:
+              summary: "a holder completed a claim that a person had already resolved"
+              action: "The resolution may have been wrong: compare it with what the holder says."
+              runbook: docs/runbooks/outcome-after-resolve.md
+      - {alertname: HapaxConflictWithResolve, eval_time: 22m, exp_alerts: []}
+
+  - name: what a node counts before its first scrape alerts too
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="hapax", instance="a"}', values: "_x20 1190x20"}
+      - {series: 'hapax_node_anomalies_total{job="hapax", instance="a", what="quarantined"}', values: "_x20 1x20"}
+      - {series: 'hapax_node_anomalies_total{job="hapax", instance="a", what="jump_held"}', values: "_x20 0x20"}
+      - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict_with_resolve"}', values: "_x20 1x20"}
+    alert_rule_test:
+      - alertname: HapaxShouldNotHappen
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, instance: a, what: quarantined}
+            exp_annotations:
+              summary: "quarantined on a"
+              action: "See the node's log for the shard and the reason."
+              runbook: docs/runbooks/internal-fault.md
+      - alertname: HapaxConflictWithResolve
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: a, event: conflict_with_resolve}
+            exp_annotations:
+              summary: "a holder completed a claim that a person had already resolved"
+              action: "The resolution may have been wrong: compare it with what the holder says."
+              runbook: docs/runbooks/outcome-after-resolve.md
+      - {alertname: HapaxShouldNotHappen, eval_time: 36m, exp_alerts: []}
+      - {alertname: HapaxConflictWithResolve, eval_time: 36m, exp_alerts: []}
