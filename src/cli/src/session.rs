@@ -3,9 +3,12 @@
 use crate::args::{Globals, ms};
 use crate::init::ask_each;
 use crate::render::{Screen, Shown, span};
-use hapax_client::{Client, ClientConfig};
+use anyhow::Context as _;
+use hapax_client::{Client, ClientConfig, Inspector};
 use hapax_core::{Answer, Ask, Nonce, Request};
+use hapax_server::telemetry::report::Question;
 use hapax_wire::client::init::{InitReply, InitRequest};
+use serde::de::DeserializeOwned;
 use std::future::pending;
 use std::time::Duration;
 
@@ -54,6 +57,11 @@ impl Session {
         }
     }
 
+    /// Asks any node for a report of the whole cluster.
+    pub(crate) async fn report<T: DeserializeOwned>(&self, question: &Question) -> anyhow::Result<T> {
+        ask(&mut self.client.inspect().await?, question).await
+    }
+
     /// A nonce for a new logical call.
     pub(crate) fn nonce(&self) -> Result<Nonce, hapax_client::Error> {
         self.client.env().nonce()
@@ -73,6 +81,16 @@ impl Session {
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
+}
+
+/// Asks one node for a report of the whole cluster.
+pub(crate) async fn ask<T: DeserializeOwned>(
+    inspector: &mut Inspector,
+    question: &Question,
+) -> anyhow::Result<T> {
+    let report = inspector.ask(&serde_json::to_vec(question)?).await?;
+    serde_json::from_slice(&report)
+        .context("the node's report cannot be read; use the `hapax` of its version")
 }
 
 /// The configuration of a client with the command's options.

@@ -76,12 +76,15 @@ pub(crate) struct Globals {
 impl Globals {
     /// The options that a pasted command needs to reach the same records from the same shell.
     pub(crate) fn to_repeat(&self) -> String {
-        let implied =
-            |variable, default: &str| std::env::var(variable).unwrap_or_else(|_| default.to_owned());
-        let mut options = Vec::new();
-        if implied(TENANT_VARIABLE, DEFAULT_TENANT) != self.tenant.as_str() {
-            options.push(format!("--tenant {}", self.tenant.as_str()));
+        if implied(TENANT_VARIABLE, DEFAULT_TENANT) == self.tenant.as_str() {
+            return self.to_reach();
         }
+        format!("--tenant {} {}", self.tenant.as_str(), self.to_reach()).trim_end().to_owned()
+    }
+
+    /// The options that a pasted command needs to reach the same cluster from the same shell.
+    pub(crate) fn to_reach(&self) -> String {
+        let mut options = Vec::new();
         if seeds(&implied(CLUSTER_VARIABLE, DEFAULT_CLUSTER)).as_ref() != Ok(&self.cluster) {
             options.push(format!("--cluster {}", paste::word(&self.cluster.0.join(","))));
         }
@@ -95,6 +98,11 @@ impl Globals {
         }
         options.join(" ")
     }
+}
+
+/// The value of an option that is not given.
+fn implied(variable: &str, default: &str) -> String {
+    std::env::var(variable).unwrap_or_else(|_| default.to_owned())
 }
 
 /// The record to act on.

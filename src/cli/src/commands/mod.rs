@@ -3,6 +3,7 @@
 //! Contract: the output of a command and its exit status are stable, because scripts depend on them; see [`crate::exit`] for
 //! the statuses. Answers go to standard output, hints and error messages to standard error.
 
+mod anomalies;
 mod audit;
 mod backup;
 mod cert;
@@ -10,6 +11,7 @@ mod claim;
 mod cluster;
 mod complete;
 mod dev;
+mod explain;
 mod forget;
 mod gateway;
 mod get;
@@ -30,7 +32,9 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod token;
+mod top;
 mod verify_data;
+mod watch;
 
 pub use shard::recover_all;
 
@@ -88,6 +92,10 @@ enum Command {
     Forget(forget::ForgetArgs),
     Run(run::RunArgs),
     Status(status::StatusArgs),
+    Top(top::TopArgs),
+    Anomalies(anomalies::AnomaliesArgs),
+    Explain(explain::ExplainArgs),
+    Watch(watch::WatchArgs),
     Policy(policy::PolicyArgs),
     Cluster(cluster::ClusterArgs),
     Node(node::NodeArgs),
@@ -178,7 +186,11 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Init(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Backup(args) => args.run(globals, screen).await,
-            Command::Status(args) => args.run(globals, screen).await,
+            Command::Status(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Top(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Anomalies(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Explain(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Watch(args) => Box::pin(args.run(globals, screen)).await,
             Command::Policy(args) => args.run(globals, screen).await,
             Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
@@ -236,6 +248,10 @@ async fn verb(
         | Command::Gateway(_)
         | Command::Run(_)
         | Command::Status(_)
+        | Command::Top(_)
+        | Command::Anomalies(_)
+        | Command::Explain(_)
+        | Command::Watch(_)
         | Command::Policy(_)
         | Command::Cluster(_)
         | Command::Node(_)

@@ -124,6 +124,40 @@ fn a_printed_command_parses_back() {
 }
 
 #[test]
+fn a_suggested_explain_parses_back_whatever_the_names_begin_with() {
+    use hapax_server::telemetry::report::{Pair, ShownKey};
+    let commands = crate::render::reports::Commands { options: "--open".to_owned() };
+    for (name, key) in [("pay", "order-991"), ("pay", "-k"), ("-pay", "order-991"), ("-pay", "a\tb")] {
+        let pair = Pair { tenant: name.to_owned(), operation: name.to_owned() };
+        let line = commands.of_pair("explain", &pair, Some(&ShownKey::new(key.as_bytes(), 0))).unwrap();
+        let cli = parse(&line).unwrap_or_else(|error| panic!("{line}: {error}"));
+        let Command::Explain(explain) = &cli.command else { panic!() };
+        let address = explain.target.address(&cli.globals);
+        assert_eq!((Pair::of(&address), address.key(), cli.globals.open), (pair, key.as_bytes(), true));
+    }
+}
+
+#[test]
+fn a_watch() {
+    let filter = |line: &str| {
+        let cli = parse(line).unwrap();
+        let Command::Watch(watch) = &cli.command else { panic!() };
+        let filter = watch.filter(&cli.globals);
+        [filter.tenant, filter.operation, filter.key_hex, filter.reply].map(Option::unwrap_or_default)
+    };
+    assert_eq!(
+        filter("hapax watch pay k --tenant acme --reply in_flight"),
+        ["acme", "pay", "6b", "in_flight"]
+    );
+    assert_eq!(filter("hapax watch --all --tenant acme"), [""; 4]);
+    let unknown = parse("hapax watch --reply refused").unwrap_err();
+    assert!(
+        unknown.exit_code() == 2 && unknown.to_string().contains("granted, in_flight, mismatch"),
+        "{unknown}"
+    );
+}
+
+#[test]
 fn holders_verbs() {
     let Ask::Renew(renew) = ask("hapax renew op k --token 5 --mark").unwrap() else { panic!() };
     assert_eq!((renew.token.as_u64(), renew.seq, renew.mark), (5, 77, true));
@@ -214,6 +248,12 @@ fn wrong_command_lines_are_usage_errors() {
         "hapax claim op k --json-body f --fields a",
         "hapax list op --state doubt",
         "hapax list op --limit 0",
+        "hapax top --by luck",
+        "hapax top --limit 0",
+        "hapax anomalies --past 7",
+        "hapax explain op",
+        "hapax watch --key-hex 00",
+        "hapax watch op k --key-hex 00",
         "hapax run op k",
         "hapax run op k --",
         "hapax dev --nodes 2",
@@ -229,7 +269,20 @@ fn wrong_command_lines_are_usage_errors() {
 
 #[test]
 fn help_teaches_by_example() {
-    for name in ["claim", "complete", "run", "resolve", "dev", "server", "status", "list"] {
+    for name in [
+        "claim",
+        "complete",
+        "run",
+        "resolve",
+        "dev",
+        "server",
+        "status",
+        "list",
+        "top",
+        "anomalies",
+        "explain",
+        "watch",
+    ] {
         let help = parse(&format!("hapax {name} --help")).unwrap_err().to_string();
         assert!(help.contains("Example"), "{name}");
     }

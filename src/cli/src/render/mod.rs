@@ -4,22 +4,29 @@
 //! result that goes to a file or a pipe keeps its bytes.
 
 pub(crate) mod clamped;
+pub(crate) mod figures;
+pub(crate) mod grid;
 mod human;
 mod json;
+pub(crate) mod reports;
+pub(crate) mod sheet;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use hapax_server::text::times::{span, utc};
 pub(crate) use human::Columns;
 use human::{answer as human_answer, error as human_error, rows as human_rows};
-pub(crate) use json::text as json_text;
-use json::{answer as json_answer, error as json_error, page as json_page};
+pub(crate) use json::{answer as json_answer, text as json_text};
+use json::{error as json_error, page as json_page};
 
 use comfy_table::{Table, presets};
 use hapax_core::view::Row;
 use hapax_core::{Answer, ErrorCode};
 use hapax_server::text::printable;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use sheet::Sheet;
 use std::io::{self, IsTerminal as _, Write};
+use std::os::fd::AsFd as _;
 
 /// An error to display, found on either side.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +52,28 @@ impl Screen {
     /// Writes to standard output; it is not an error if the reader has gone.
     pub(crate) fn out(self, text: &[u8]) -> io::Result<()> {
         quiet(io::stdout().lock(), printable::bytes(text).as_bytes())
+    }
+
+    /// Writes a sheet to standard output: in colour if that is a terminal, unless `NO_COLOR` is set.
+    pub(crate) fn sheet(self, sheet: &Sheet) -> io::Result<()> {
+        let is_declined = std::env::var_os("NO_COLOR").is_some_and(|it| !it.is_empty())
+            || std::env::var_os("TERM").is_some_and(|it| it == "dumb");
+        quiet(io::stdout().lock(), sheet.text(io::stdout().is_terminal() && !is_declined).as_bytes())
+    }
+
+    /// Writes paragraphs to standard error, wrapped like a sheet.
+    pub(crate) fn notes(self, notes: &[String]) -> io::Result<()> {
+        let mut sheet = Sheet::default();
+        notes.iter().for_each(|note| sheet.say(note));
+        self.err(&sheet.text(false))
+    }
+
+    /// Whether the reader of standard output has gone.
+    pub(crate) fn is_unread(self) -> bool {
+        let out = io::stdout();
+        let mut polled = [PollFd::new(out.as_fd(), PollFlags::POLLOUT)];
+        let is_closed = |events: PollFlags| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
+        poll(&mut polled, PollTimeout::ZERO).is_ok() && polled[0].revents().is_some_and(is_closed)
     }
 
     /// Clears the terminal.
