@@ -14,11 +14,13 @@ use std::path::PathBuf;
 /// directory was deleted. All nodes stop with this command.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
-Node i serves clients on port base+i, peers on base+10+i, HTTP (metrics, health) on base+20+i,
-the HTTP API on base+30+i.
+Node i serves clients on port base+i, peers on base+10+i, HTTP (status page, metrics, health) on
+base+20+i, the HTTP API on base+30+i.
 
 Examples:
   hapax dev
+  hapax dev --demo
+      with the traffic of a made-up shop, to see the status page and its alarms
   hapax dev --nodes 5 --base-port 9400 --dir /tmp/five
   hapax dev --nodes 5
       while another `hapax dev` runs in the same --dir: adds, removes and replaces nodes, then returns
@@ -45,6 +47,9 @@ pub(super) struct DevArgs {
     /// Use certificates and authentication, as in production
     #[arg(long)]
     secure: bool,
+    /// Add the traffic of a made-up shop, with retries and an occasional trouble, as tenants below demo-shop
+    #[arg(long)]
+    demo: bool,
     /// Start empty: delete the data of earlier runs
     #[arg(long)]
     reset: bool,
@@ -66,6 +71,7 @@ impl DevArgs {
             shards,
             engine: self.engine,
             secure: self.secure,
+            demo: self.demo,
         };
         let say = move |text: &str| {
             // The cluster must keep running if the terminal is closed.
@@ -73,7 +79,7 @@ impl DevArgs {
         };
         match known.filter(|known| self.nodes.is_some() && dev::is_running(&known.dir)) {
             Some(running) => {
-                let is_same = shards == running.shards && (running.secure || !self.secure);
+                let is_same = shards == running.shards && (running.secure || !self.secure) && !self.demo;
                 anyhow::ensure!(is_same, "only --nodes can change while the cluster runs");
                 dev::change(&Plan { nodes, threads: plan.threads, ..running }, globals.timeout, &say).await?;
             }

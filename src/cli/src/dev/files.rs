@@ -38,7 +38,8 @@ struct Marker {
 #[must_use]
 pub(crate) fn plan_in(dir: &Path) -> Option<Plan> {
     let Marker { nodes, shards, engine, base_port, secure, .. } = read(&dir.join(MARKER)).ok()??;
-    let plan = Plan { nodes, dir: dir.to_owned(), base_port, shards, engine, threads: 1, secure };
+    let plan =
+        Plan { nodes, dir: dir.to_owned(), base_port, shards, engine, threads: 1, secure, demo: false };
     // An even number means that the last node is missing.
     Some(Plan { nodes: plan.present().last().map_or(nodes, |last| last | 1), ..plan })
 }
@@ -197,7 +198,7 @@ mod tests {
 
     fn plan(dir: &Path) -> Plan {
         let (dir, engine) = (dir.to_owned(), Engine::Fjall);
-        Plan { nodes: 3, dir, base_port: 7400, shards: 16, engine, threads: 1, secure: false }
+        Plan { nodes: 3, dir, base_port: 7400, shards: 16, engine, threads: 1, secure: false, demo: false }
     }
 
     fn cluster(dir: &Path) -> String {

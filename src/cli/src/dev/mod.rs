@@ -6,6 +6,7 @@
 //! All nodes stop when this process ends, however it ends: each holds one end of a
 //! pipe to it, and stops when the pipe closes. Only directories created by this command are used and emptied.
 
+mod demo;
 mod files;
 mod plan;
 mod ready;
@@ -17,6 +18,7 @@ pub(crate) use plan::Plan;
 
 use crate::init::Init;
 use anyhow::Context as _;
+use demo::Demo;
 use hapax_client::{Client, ClientConfig};
 use hapax_host::env::Env;
 use hapax_tls::{Directory, Tls};
@@ -44,6 +46,7 @@ pub(crate) async fn run(
     let mut interrupts = signal(SignalKind::interrupt())?;
     let mut terms = signal(SignalKind::terminate())?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;
+    let demo = plan.demo.then(|| Demo::new(plan)).transpose()?;
     say(&format!("starting {} nodes in {}", present.len(), plan.dir.display()));
     let mut cluster = Cluster::start(plan, program.clone(), say)?;
     let ready = async {
@@ -52,7 +55,10 @@ pub(crate) async fn run(
             Ok(()) => resize::resize(plan, ask_within, say).await,
             Err(error) => Err(error),
         };
-        say(&ready.map_or_else(|error| format!("{error:#}"), |()| plan.welcome(&program)));
+        say(&ready.as_ref().map_or_else(|error| format!("{error:#}"), |()| plan.welcome(&program)));
+        if let (Ok(()), Some(demo)) = (ready, &demo) {
+            demo.run(plan, say).await;
+        }
         std::future::pending::<()>().await;
     };
     let ended = tokio::select! {
@@ -62,8 +68,14 @@ pub(crate) async fn run(
         _ = terms.recv() => Ok(()),
     };
     say("stopping the nodes");
+    let stop = async {
+        if let Some(demo) = &demo {
+            demo.close().await;
+        }
+        cluster.stop().await;
+    };
     tokio::select! {
-        () = cluster.stop() => {}
+        () = stop => {}
         // A second signal stops immediately: dropping the cluster kills the remaining nodes.
         _ = interrupts.recv() => {}
         _ = terms.recv() => {}

@@ -3,8 +3,9 @@
 use anyhow::bail;
 use hapax_core::PolicyTable;
 use hapax_server::config::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection,
-    LimitsSection, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection, Founding,
+    HttpSection, LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection,
+    StorageSection, TimingSection, TracingSection,
 };
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -32,6 +33,8 @@ pub(crate) struct Plan {
     pub(crate) threads: u16,
     /// Whether TLS and authentication are on.
     pub(crate) secure: bool,
+    /// Whether a made-up shop sends traffic.
+    pub(crate) demo: bool,
 }
 
 /// The ports of one node.
@@ -131,6 +134,9 @@ impl Plan {
             },
             audit: AuditSection::default(),
             log: LogSection::default(),
+            metrics: MetricsSection::default(),
+            explain: ExplainSection::default(),
+            tracing: TracingSection::default(),
             anomaly: AnomalySection::default(),
             policies: PolicyTable::default(),
         }
@@ -164,6 +170,15 @@ impl Plan {
         format!("127.0.0.1:{}", clients.join(","))
     }
 
+    /// The address of the first node's status page.
+    pub(super) fn page(&self) -> String {
+        format!("{}://{}/", self.scheme(), self.ports(1).http)
+    }
+
+    fn scheme(&self) -> &'static str {
+        if self.secure { "https" } else { "http" }
+    }
+
     /// The message shown when the cluster is ready. `program` is the file of this program.
     pub(super) fn welcome(&self, program: &Path) -> String {
         let program = program.display();
@@ -172,7 +187,7 @@ impl Plan {
             _ => format!("  export HAPAX_CLUSTER={}\n", self.cluster_flag()),
         };
         let Ports { http, api, .. } = self.ports(1);
-        let scheme = if self.secure { "https" } else { "http" };
+        let scheme = self.scheme();
         let nodes = match self.base_port {
             7400 if !self.secure => String::new(),
             _ => format!("  export HAPAX_NODES={scheme}://{api}\n"),
@@ -184,8 +199,14 @@ impl Plan {
         } else {
             (String::new(), "curl -s".to_owned())
         };
+        let page = self.page();
+        let browser = if self.secure {
+            format!(" (a browser must trust {user}/ca.crt, and needs a token: see `hapax token`)")
+        } else {
+            String::new()
+        };
         format!(
-            "ready: {} nodes, {} shards\n\ntry in another terminal:\n{cluster}{security}  \
+            "ready: {} nodes, {} shards\n\nthe status page: {page}{browser}\n\ntry in another terminal:\n{cluster}{security}  \
              hapax claim payments.charge order-991\n  \
              echo paid | hapax complete payments.charge order-991 --token TOKEN --result -\n  \
              hapax claim payments.charge order-991\n  \
@@ -209,7 +230,16 @@ mod tests {
 
     fn plan(base_port: u16) -> Plan {
         let dir = PathBuf::from("/tmp/x");
-        Plan { nodes: 3, dir, base_port, shards: 16, engine: Engine::Sled, threads: 2, secure: false }
+        Plan {
+            nodes: 3,
+            dir,
+            base_port,
+            shards: 16,
+            engine: Engine::Sled,
+            threads: 2,
+            secure: false,
+            demo: false,
+        }
     }
 
     #[test]
@@ -255,5 +285,12 @@ mod tests {
         assert!(plan(9400).welcome(Path::new("hapax")).contains("HAPAX_NODES=http://127.0.0.1:9431"));
         let secure = Plan { secure: true, ..plan(7400) };
         assert!(secure.welcome(Path::new("hapax")).contains("HAPAX_NODES=https://127.0.0.1:7431"));
+    }
+
+    #[test]
+    fn the_welcome_names_the_page() {
+        assert!(plan(9400).welcome(Path::new("hapax")).contains("page: http://127.0.0.1:9421/\n"));
+        let secure = Plan { secure: true, ..plan(7400) };
+        assert!(secure.welcome(Path::new("hapax")).contains("page: https://127.0.0.1:7421/ ("));
     }
 }

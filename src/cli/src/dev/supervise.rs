@@ -1,6 +1,6 @@
 //! Starts, restarts and stops the node processes.
 
-use super::Plan;
+use super::{Plan, demo};
 use anyhow::{Context as _, bail};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -85,6 +85,7 @@ struct Node {
     number: u16,
     name: String,
     dir: PathBuf,
+    is_demo: bool,
     child: Child,
     pipe: Option<ChildStdin>,
     since: Instant,
@@ -97,8 +98,10 @@ struct Node {
 impl Node {
     fn start(plan: &Plan, number: u16, program: &Path) -> anyhow::Result<Self> {
         let (name, dir) = (Plan::name(number), plan.node_dir(number));
-        let (child, pipe) = spawn(program, &dir).with_context(|| format!("cannot start {name}"))?;
-        Ok(Self { number, name, dir, child, pipe, since: Instant::now(), failed: 0, restart_at: None })
+        let (child, pipe) =
+            spawn(program, &dir, plan.demo).with_context(|| format!("cannot start {name}"))?;
+        let (is_demo, since) = (plan.demo, Instant::now());
+        Ok(Self { number, name, dir, is_demo, child, pipe, since, failed: 0, restart_at: None })
     }
 
     /// Notices that the process has exited, and restarts it once its delay is over.
@@ -108,7 +111,7 @@ impl Node {
         match self.restart_at {
             Some(at) if now < at => {}
             Some(_) => {
-                (self.child, self.pipe) = spawn(program, &self.dir)?;
+                (self.child, self.pipe) = spawn(program, &self.dir, self.is_demo)?;
                 (self.since, self.restart_at) = (now, None);
             }
             None => {
@@ -130,7 +133,7 @@ impl Node {
 
 /// Starts a node in its own process group, so that Ctrl-C only reaches this process, which then stops its nodes in
 /// order.
-fn spawn(program: &Path, dir: &Path) -> anyhow::Result<(Child, Option<ChildStdin>)> {
+fn spawn(program: &Path, dir: &Path, is_demo: bool) -> anyhow::Result<(Child, Option<ChildStdin>)> {
     let log = File::options().create(true).append(true).open(dir.join("log"))?;
     let mut command = Command::new(program);
     command.arg("server").arg("--config").arg(dir.join("config.toml")).arg("--end-with-stdin");
@@ -139,6 +142,10 @@ fn spawn(program: &Path, dir: &Path) -> anyhow::Result<(Child, Option<ChildStdin
         if name.to_str().is_some_and(|name| name.starts_with("HAPAX_") && name != "HAPAX_LOG_LEVEL") {
             command.env_remove(name);
         }
+    }
+    if is_demo {
+        // Not in the node's file, which outlasts the demo.
+        command.env("HAPAX_ANOMALY_MINUTE_MS", demo::MINUTE_MS.to_string());
     }
     command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).process_group(0).kill_on_drop(true);
     let mut child = command.spawn()?;
