@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct AnswerLine {
     /// The node that answered.
     pub node: String,
-    /// When it was given: in log time, or by the node's clock if it has no witness.
+    /// When it was given: the log time of its entry, or the node's clock if it needed no entry.
     pub at_ms: u64,
     /// When the last of the equal ones was given.
     pub until_ms: u64,
