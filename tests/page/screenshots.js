@@ -8,7 +8,6 @@ import { startDemo } from "./demo.js";
 
 const BYTES_MAX = 200_000;
 const WIDTH = 1120;
-const SCALE = 1.25;
 const DEMO_TIMEOUT_MS = 900_000;
 
 const [program, target] = process.argv.slice(2);
@@ -17,7 +16,7 @@ let browser, demo;
 try {
   demo = await startDemo(program, dir);
   browser = await launch(dir);
-  const tab = await Tab.open(browser, demo.url, { width: WIDTH, height: 1400, deviceScaleFactor: SCALE });
+  const tab = await Tab.open(browser, demo.url, { width: WIDTH, height: 1400 });
   // The alarm of the demo's second cycle: by then the sparklines show the storm of the first.
   await tab.shows(".figure:first-child dt", /in ([5-9]|\d\d)m/, DEMO_TIMEOUT_MS);
   await tab.shows("#alarms summary", /hot key/, DEMO_TIMEOUT_MS);

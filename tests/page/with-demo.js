@@ -22,7 +22,8 @@ export const tests = {
     }
     assert.equal(await tab.page.$eval(":focus", (it) => getComputedStyle(it).outlineStyle), "solid");
     await tab.page.keyboard.press("Enter");
-    assert.match(await tab.text("details[open] .evidence"), /Since.*Examples.*hapax /);
+    assert.match(await tab.text("details[open] .evidence"), /Since.*Examples/);
+    assert.match(await tab.text("details[open] .command code"), /^hapax --tenant demo-shop\/osaka [^`]+$/);
   },
 
   async "axe finds nothing, and the page fits a phone"({ tab }) {

@@ -14,8 +14,8 @@ use tokio::time::sleep;
 
 /// How long results are kept, so that a demo that is left running stays small.
 const RETENTION_MS: u64 = 3_600_000;
-/// The lease of the worker that dies.
-const ABANDONED_LEASE_MS: u64 = 1_000;
+/// The lease of every claim, which a renewal cannot shorten: the worker that dies leaves a claim in doubt this much later.
+const LEASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most claims in doubt that one job resolves.
 const RESOLVED_MAX: usize = 100;
 
@@ -61,7 +61,7 @@ async fn claim(client: &Client, order: &Order) -> Result<Option<(Address, Token)
     let address = address(line.tenant, line.operation, key.as_str())?;
     let body = serde_json::json!({ "order": key, "amount": amount }).to_string();
     let print = fingerprint::json_fields(body.as_bytes(), &[("order", "/order"), ("amount", "/amount")])?;
-    let mut request = ClaimRequest::new(address.clone()).fingerprint(print);
+    let mut request = ClaimRequest::new(address.clone()).fingerprint(print).lease(LEASE_TIMEOUT);
     if let Some(currency) = line.currency {
         request = request.value(Money::new(*amount, currency)?);
     }
@@ -73,7 +73,7 @@ async fn claim(client: &Client, order: &Order) -> Result<Option<(Address, Token)
 
 async fn abandon(client: &Client, order: &Order) -> Result<()> {
     let Some((address, token)) = claim(client, order).await? else { return Ok(()) };
-    let lease_ms = Some(ABANDONED_LEASE_MS);
+    let lease_ms = Some(u64::try_from(LEASE_TIMEOUT.as_millis())?);
     client.renew(RenewAsk { address, token, seq: 1, lease_ms, checkpoint: None, mark: true }).await?;
     Ok(())
 }
