@@ -117,6 +117,9 @@ async fn claim(addr: &str) -> ClaimReply {
 const OF_SECURE_NODES: [&str; 3] =
     ["hapax_audit_failed", "hapax_certificate_expires_seconds", "hapax_security_reload_failed"];
 
+/// It has a sample only while a claim is in doubt.
+const OF_DOUBTS: &str = "hapax_in_doubt_oldest_timestamp_seconds";
+
 /// Every other metric of a node that a rule or an alert reads.
 fn metrics_of_rules() -> std::collections::BTreeSet<String> {
     let rules = concat!(
@@ -125,7 +128,7 @@ fn metrics_of_rules() -> std::collections::BTreeSet<String> {
     );
     let words = rules.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != ':');
     let of_nodes = words.filter(|word| word.starts_with("hapax_") && !word.starts_with("hapax_gateway_"));
-    let of_nodes = of_nodes.filter(|word| !OF_SECURE_NODES.contains(word));
+    let of_nodes = of_nodes.filter(|word| !OF_SECURE_NODES.contains(word) && *word != OF_DOUBTS);
     of_nodes.map(str::to_owned).collect()
 }
 
