@@ -6,8 +6,8 @@ use crate::codec::{BodyReader, BodyWriter, fields};
 use crate::kind;
 use crate::limits::CALLS;
 use bincode::error::{DecodeError, EncodeError};
+use core::net::{IpAddr, Ipv6Addr};
 use hapax_core::{Answer, Principal};
-use std::net::{IpAddr, Ipv6Addr};
 
 /// Operations for the leader; at most 1024.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
