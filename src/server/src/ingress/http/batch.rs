@@ -42,6 +42,7 @@ pub(super) async fn serve(
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
+    let trace = calls::trace_of(request.headers());
     let read = async {
         let body = api.room.read(request).await?;
         Ok((read(&api, body.text()?)?, api.service()?))
@@ -55,7 +56,8 @@ pub(super) async fn serve(
     for call in asked {
         refused.push(call.map(|asked| requests.push(asked.request)).err());
     }
-    let mut answered = calls::answers(&api.as_caller(&*service, caller), requests, 0).await.into_iter();
+    let mut answered =
+        calls::answers(&api.as_caller(&*service, caller, trace), requests, 0).await.into_iter();
     let answers = refused.into_iter().filter_map(|refusal| match refusal {
         Some(refusal) => Some(Answer::refused(refusal)),
         None => answered.next(),

@@ -6,7 +6,8 @@
 use super::strict_json::invalid;
 use crate::security::{Identified, OVER_RATE};
 use crate::service::{Service, payload_bytes};
-use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request};
+use axum::http::HeaderMap;
+use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::base::security::Security;
 use parking_lot::Mutex;
@@ -92,6 +93,15 @@ pub(super) struct Line<'a> {
     pub(super) service: &'a dyn Service,
     pub(super) caller: Identified,
     pub(super) security: &'a Arc<Security>,
+    /// The trace of all its calls.
+    pub(super) trace: Option<TraceParent>,
+}
+
+/// The `traceparent` of a request. One that is invalid or repeated counts as absent.
+pub(super) fn trace_of(headers: &HeaderMap) -> Option<TraceParent> {
+    let mut values = headers.get_all("traceparent").iter();
+    let (Some(only), None) = (values.next(), values.next()) else { return None };
+    TraceParent::parse(only.to_str().ok()?)
 }
 
 impl Line<'_> {
@@ -140,7 +150,7 @@ async fn all(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answe
     let deadline_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).saturating_add(CALL_TIMEOUT_MS);
     let end = Duration::from_millis(deadline_ms.into()) + LATE_ANSWER_TIMEOUT;
     let marks: Vec<bool> = requests.iter().map(|it| matches!(&it.ask, Ask::Renew(ask) if ask.mark)).collect();
-    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request, trace: None };
+    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request, trace: line.trace };
     line.service.submit((0..).zip(requests).map(call).collect(), &waiting.caller);
     let missing = tokio::select! {
         biased;

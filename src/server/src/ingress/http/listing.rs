@@ -43,12 +43,13 @@ pub(super) async fn serve(
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
+    let trace = calls::trace_of(request.headers());
     let query = Query::read(request.uri().query().unwrap_or_default());
     let (query, service) = match query.and_then(|query| Ok((query, api.service()?))) {
         Ok(read) => read,
         Err(refusal) => return api.refuse(&refusal),
     };
-    api.room.respond(match list(&api.as_caller(&*service, caller), query).await {
+    api.room.respond(match list(&api.as_caller(&*service, caller, trace), query).await {
         Ok(page) => status_codes::success(Body::Page(page)),
         Err(answer) => status_codes::render(&answer, false),
     })

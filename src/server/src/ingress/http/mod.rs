@@ -42,7 +42,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
 use connection_slots::Connection;
-use hapax_core::{ErrorCode, Refusal};
+use hapax_core::{ErrorCode, Refusal, TraceParent};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::{Denied, Security};
@@ -79,8 +79,13 @@ impl Api {
     }
 
     /// The node as accessed by one caller.
-    fn as_caller<'a>(&'a self, service: &'a dyn Service, caller: Identified) -> calls::Line<'a> {
-        calls::Line { service, caller, security: &self.security }
+    fn as_caller<'a>(
+        &'a self,
+        service: &'a dyn Service,
+        caller: Identified,
+        trace: Option<TraceParent>,
+    ) -> calls::Line<'a> {
+        calls::Line { service, caller, security: &self.security, trace }
     }
 
     /// Refuses an unauthenticated connection.
@@ -193,6 +198,7 @@ fn router(api: Arc<Api>) -> Router {
 
 /// Handles one call.
 async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) -> Response {
+    let trace = calls::trace_of(request.headers());
     let asked = async {
         let body = api.room.read(request).await?;
         let asked = verb.read(Members::read(body.text()?, "the body")?, &|| api.env.nonce())?;
@@ -200,7 +206,8 @@ async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) ->
     };
     match asked.await {
         Ok((service, asked)) => {
-            let answer = calls::answer(&api.as_caller(&*service, caller), asked.request, asked.wait_ms).await;
+            let answer =
+                calls::answer(&api.as_caller(&*service, caller, trace), asked.request, asked.wait_ms).await;
             api.room.respond(status_codes::render(&answer, false))
         }
         Err(refusal) => api.refuse(&refusal),

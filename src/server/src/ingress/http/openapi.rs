@@ -35,15 +35,16 @@ fn make() -> String {
     for verb in Verb::ALL {
         let (schema, summary) = about(verb);
         let mut operation = operation(verb.name(), summary, &Body::name()).request_body(Some(body(&schema)));
+        operation = operation.parameter(traceparent());
         if verb == Verb::Claim {
             operation = operation.response("201", answered("Run it now.", &Body::name()));
         }
         paths = paths.path(format!("/v1/{}", verb.name()), post(operation));
     }
     let batch = operation("batch", "Several calls in one request.", &Answers::name());
-    let batch = batch.request_body(Some(body(&Batch::name())));
+    let batch = batch.request_body(Some(body(&Batch::name()))).parameter(traceparent());
     let mut records = operation("records", "Lists records over all shards.", &Body::name());
-    for parameter in listing() {
+    for parameter in listing().into_iter().chain([traceparent()]) {
         records = records.parameter(parameter);
     }
     let status = operation("status", "Nodes, shards and leaders, as this node knows them.", &Status::name());
@@ -127,6 +128,18 @@ fn whole_number() -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(Type::Integer)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::Int64)))
+}
+
+/// It has no pattern, because no value is refused.
+fn traceparent() -> Parameter {
+    let description = "The caller's span, as in W3C Trace Context. An invalid or repeated header is ignored.";
+    ParameterBuilder::new()
+        .name("traceparent")
+        .parameter_in(ParameterIn::Header)
+        .required(Required::False)
+        .schema(Some(ObjectBuilder::new().schema_type(Type::String)))
+        .description(Some(description))
+        .build()
 }
 
 fn listing() -> [Parameter; 5] {
