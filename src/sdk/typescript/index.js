@@ -131,8 +131,8 @@ export class Run {
 
   /** @param {Verb} verb @param {Answer} members @param {number} [timeout_ms] */
   #call(verb, members, timeout_ms) {
-    const { tenant, operation, key, key_encoding } = this.#claim;
-    return this.#calls.call(verb, operation, key, { tenant, key_encoding, token: this.token, timeout_ms, ...members });
+    const { tenant, operation, key, key_encoding, traceparent } = this.#claim;
+    return this.#calls.call(verb, operation, key, { tenant, key_encoding, traceparent, token: this.token, timeout_ms, ...members });
   }
 
   /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
@@ -247,7 +247,8 @@ export class Client extends Calls {
     const until = now() + wait_ms;
     // The work may change what it was given, and the calls that follow must still name the same record.
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
-    Object.assign(claim, { request: undefined }, await requestMembers({ ...claim, request }));
+    // Timers make some of them, so the trace is decided here.
+    Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
     const address = addressOf(claim, this._tenant);
     const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark) : this.#acquire(claim, until, mark));
     if (!(run instanceof Run)) return hooks.decode ? { ...run, value: await hooks.decode(run.value) } : run;

@@ -32,13 +32,12 @@ export function secure(directory) {
   };
   Object.assign(agent, { createConnection: connection });
   /**
-   * @param {string} url @param {string | undefined} body @param {AbortSignal} signal
+   * @param {string} url @param {string | undefined} body @param {AbortSignal} signal @param {Record<string, string>} given
    * @returns {Promise<{ status: number, text: string }>}
    */
-  return (url, body, signal) =>
+  return (url, body, signal, given) =>
     new Promise((resolve, reject) => {
-      /** @type {Record<string, string>} */
-      const headers = { "Content-Type": "application/json" };
+      const headers = { ...given };
       const token = read(directory, "token");
       if (token) headers.Authorization = `Bearer ${token.trim()}`;
       const asked = request(url, { method: body === undefined ? "GET" : "POST", headers, agent, signal }, (response) => {

@@ -45,7 +45,7 @@ class AsyncClient:
         self._client = Client(nodes, **options)
 
     async def call(self, verb: str, operation: str, key: str | bytes, **members: Any) -> Answer:
-        return await _apart(self._client.call, verb, operation, key, **members)
+        return await _apart(self._client.call, verb, operation, key, **self._client._traced(members))
 
     @overload
     async def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Any], Awaitable[T]],
@@ -64,7 +64,7 @@ def start(client: Client, kind: type[Run], call: tuple[str, Any, Any], work: Cal
           options: dict[str, Any]) -> Coroutine[Any, Any, Executed[Any]]:
     """Begins `execute` of an operation, a key and a request at once, with the work on the running event loop."""
     check_work(work)
-    attempt = Attempt(client._tenant, *call, options)
+    attempt = Attempt(client._tenant, *call, client._traced(options))
     return on_loop(lambda drive: client._execute(attempt, kind, drive), work)
 
 

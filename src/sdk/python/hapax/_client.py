@@ -24,6 +24,7 @@ from ._request import request_of
 from ._run import Executed, Run, T
 from ._security import check, context, headers
 from ._text import message
+from ._trace import Source, choose, of_opentelemetry
 from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, Spent, Unavailable
 
 _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spent": Spent, "too_old": Spent,
@@ -40,11 +41,12 @@ class Client:
     """Runs work once per key. Threads can share it, and so can forked children."""
 
     def __init__(self, nodes: str | list[str] | None = None, *, tenant: str | None = None, timeout: float = 10.0,
-                 security: str | None = None, open: bool = False) -> None:
+                 security: str | None = None, open: bool = False, traceparent: Source | None = None) -> None:
         """`nodes`: addresses, a list or joined by commas; else those in HAPAX_NODES; else http://127.0.0.1:7431.
         `tenant`: whose keys; else that in HAPAX_TENANT; else "default".
         `timeout`: seconds for one call, beside what it waits for another caller. `security`: for https, the directory with
-        this client's certificate or token; else that in HAPAX_SECURITY_DIR. `open`: talk to other machines without."""
+        this client's certificate or token; else that in HAPAX_SECURITY_DIR. `open`: talk to other machines without.
+        `traceparent`: gives the W3C `traceparent` of the current span; else that of OpenTelemetry, if it is imported."""
         self._security = security or os.environ.get("HAPAX_SECURITY_DIR")
         self._idle: dict[Any, list[Any]] = {}
         nodes = nodes or os.environ.get("HAPAX_NODES") or "http://127.0.0.1:7431"
@@ -55,6 +57,9 @@ class Client:
             check(node, self._security, open)
         self._tenant = tenant or os.environ.get("HAPAX_TENANT") or "default"
         self._timeout, self._preference = timeout, Preference(len(self._nodes))
+        if traceparent is not None and not callable(traceparent):
+            raise TypeError(f"traceparent must be a function without arguments, not {traceparent!r}")
+        self._trace_source = traceparent or of_opentelemetry
 
     def close(self) -> None:
         """Closes the connections that are not in use."""
@@ -90,7 +95,11 @@ class Client:
         check_work(work)
         options = dict(claim, wait_ms=wait_ms, mark=mark, rejected=rejected, retryable=retryable, retention_ms=retention_ms,
                        encode=encode, decode=decode)
-        return self._execute(Attempt(self._tenant, operation, key, request, options), Run, drive)
+        return self._execute(Attempt(self._tenant, operation, key, request, self._traced(options)), Run, drive)
+
+    def _traced(self, members: dict[str, Any]) -> dict[str, Any]:
+        """The members with their trace decided, for calls that other threads make."""
+        return {**members, "traceparent": choose(members, self._trace_source)}
 
     def _execute(self, attempt: Attempt, kind: type[Run], drive: Driver) -> Executed[Any]:
         is_nested, options = attempt.is_nested, attempt.options
@@ -105,7 +114,8 @@ class Client:
     def call(self, verb: str, operation: str, key: str | bytes, *, timeout: float = 0, **members: Any) -> Answer:
         """`claim`, `renew`, `complete`, `release`, `resolve`, `forget` or `get`, with the members of the HTTP API; `key`,
         `request`, `result` and `checkpoint` may be bytes. Raises HapaxError for every answer that means: stop."""
-        body = {"tenant": self._tenant, "operation": operation, "key": key, **members}
+        body = {"tenant": self._tenant, "operation": operation, "key": key, **self._traced(members)}
+        traceparent = body.pop("traceparent")
         if verb == "claim":
             body.setdefault("nonce", str(uuid.uuid4()))
         if verb == "release" and body.get("reason") is not None:
@@ -117,13 +127,14 @@ class Client:
         for name in ("key", "result", "checkpoint"):
             if isinstance(value := body.get(name), BYTES):
                 body[name], body[name + "_encoding"] = base64.b64encode(bytes(value)).decode(), "base64"
-        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, min(body.get("wait_ms") or 0, 60_000) / 1000)
+        hold = min(body.get("wait_ms") or 0, 60_000) / 1000
+        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, hold, traceparent)
 
     def records(self, **query: Any) -> Iterator[Answer]:
         """All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes."""
         query, page = {"tenant": self._tenant, **query}, Answer(next_page="")
         while "next_page" in page:
-            page = self._ask("/v1/records?" + urlencode(query), b"", self._timeout)
+            page = self._ask("/v1/records?" + urlencode(query), b"", self._timeout, traceparent=choose({}, self._trace_source))
             for row in page["rows"]:
                 yield {**row, "key": base64.b64decode(row["key"]) if row["key_encoding"] == "base64" else row["key"]}
             query["page"] = page.get("next_page")
@@ -148,7 +159,7 @@ class Client:
                 if not isinstance(error, LostLease) or left_ms == 0:
                     raise
 
-    def _ask(self, path: str, body: bytes, timeout: float, hold: float = 0.0) -> Answer:
+    def _ask(self, path: str, body: bytes, timeout: float, hold: float = 0.0, traceparent: str | None = None) -> Answer:
         if len(body) > _BODY_BYTES:
             raise HapaxError({"reply": "too_large", "definite": True, "detail": "the request is over 1 MiB"})
         until, pause, why = now() + timeout + hold, 0.0, "there was no time"
@@ -158,7 +169,7 @@ class Client:
             # In the first round each node gets its share of the time, so a silent one cannot use up all of it.
             patience = min(_ANSWER_S, timeout / count) if rounds.is_first_round else _ANSWER_S
             try:
-                status, data = self._exchange(node, path, body, min(left, hold + patience))
+                status, data = self._exchange(node, path, body, min(left, hold + patience), traceparent)
                 answer = json.loads(data) if data.startswith(b"{") else {}
                 if "reply" not in answer:
                     raise ValueError(f"status {status}, and not from a node")
@@ -181,7 +192,7 @@ class Client:
             pause = min(pause * 2 or 0.05, 1.0)
         raise Unavailable({"reply": "unavailable", "detail": f"no node answered in time: {why}"})
 
-    def _exchange(self, node: Any, path: str, body: bytes, within: float) -> tuple[int, bytes]:
+    def _exchange(self, node: Any, path: str, body: bytes, within: float, traceparent: str | None) -> tuple[int, bytes]:
         until, idle = now() + within, self._idle.setdefault((os.getpid(), node), [])
         try:
             used, connection = idle.pop()
@@ -195,8 +206,9 @@ class Client:
                 connection.timeout = min(within, _CONNECT_S)
                 connection.connect()
             connection.sock.settimeout(max(until - now(), 0.001))
+            trace = {"traceparent": traceparent} if traceparent else {}
             connection.request("POST" if body else "GET", node.path + path, body,
-                               {"Content-Type": "application/json", **headers(self._security)})
+                               {"Content-Type": "application/json", **trace, **headers(self._security)})
             response = connection.getresponse()
             answer = response.status, response.read()
         except BaseException:

@@ -115,8 +115,9 @@ class Run:
     def _call(self, verb: str, **members: Any) -> Any:
         if self._process != os.getpid():
             raise LostLease({"reply": "fenced", "detail": "the claim belongs to the parent process"})
-        address = {name: self._claim[name] for name in ("tenant", "operation", "key", "key_encoding") if name in self._claim}
-        return self._client.call(verb, **address, token=str(self.token), **members)
+        names = ("tenant", "operation", "key", "key_encoding", "traceparent")
+        of_claim = {name: self._claim[name] for name in names if name in self._claim}
+        return self._client.call(verb, **of_claim, token=str(self.token), **members)
 
     def _renew(self, timeout: float = 0, **members: Any) -> None:
         if self.token == 0:  # Under the policy modes `observe` and `off` there is no claim.

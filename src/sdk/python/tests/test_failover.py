@@ -28,7 +28,7 @@ class Failover(unittest.TestCase):
         for count, timeout, wait_ms in [(3, 10, 5000), (3, 1, 0), (3, 2, 5000), (5, 10, 0), (7, 10, 5000)]:
             clock = [0.0]
 
-            def exchange(node, path, body, within, clock=clock, count=count, wait_ms=wait_ms):
+            def exchange(node, path, body, within, traceparent, clock=clock, count=count, wait_ms=wait_ms):
                 takes = float("inf") if node.port <= count // 2 else wait_ms / 1000 + 0.1
                 clock[0] += min(takes, within)
                 if takes > within:

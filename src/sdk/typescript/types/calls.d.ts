@@ -8,14 +8,19 @@ export class Calls {
      * `timeout_ms`: for one call, beside what it waits for another caller; 10 s.
      * `security`: for https, the directory with this client's certificate or token; else that in HAPAX_SECURITY_DIR.
      * `open`: talk to other machines without.
-     * @param {{ nodes?: string | string[], tenant?: string, timeout_ms?: number, security?: string, open?: boolean }} [options]
+     * `traceparent`: gives the W3C `traceparent` of the current span.
+     * @param {{
+     *   nodes?: string | string[], tenant?: string, timeout_ms?: number, security?: string, open?: boolean,
+     *   traceparent?: import("./trace.js").Source
+     * }} [options]
      */
-    constructor({ nodes, tenant, timeout_ms, security, open }?: {
+    constructor({ nodes, tenant, timeout_ms, security, open, traceparent }?: {
         nodes?: string | string[];
         tenant?: string;
         timeout_ms?: number;
         security?: string;
         open?: boolean;
+        traceparent?: import("./trace.js").Source;
     });
     /** @internal */
     _nodes: string[];
@@ -28,7 +33,9 @@ export class Calls {
      * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
      * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
      */
-    call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, ...members }?: Answer): Promise<Answer>;
+    call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, traceparent, ...members }?: Answer): Promise<Answer>;
+    /** The `traceparent` of a call that begins now. @internal @param {Answer} members */
+    _traceOf(members: Answer): string | null;
     /**
      * All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes.
      * @param {Record<string, string>} [query] @returns {AsyncGenerator<Answer>}
@@ -36,9 +43,9 @@ export class Calls {
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
     /**
      * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
-     * @param {number} timeout @param {number} [hold]
+     * @param {number} timeout @param {number} [hold] @param {string | null} [traceparent]
      */
-    _ask(path: string, body: string | undefined | ((holdLeft: number) => string), timeout: number, hold?: number): Promise<import("./errors.js").Answer>;
+    _ask(path: string, body: string | undefined | ((holdLeft: number) => string), timeout: number, hold?: number, traceparent?: string | null): Promise<import("./errors.js").Answer>;
     #private;
 }
 export type Answer = import("./errors.js").Answer;

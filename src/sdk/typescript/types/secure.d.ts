@@ -4,7 +4,7 @@
  */
 export function check(node: string, security: string | undefined, open: boolean): void;
 /** @param {string} directory */
-export function secure(directory: string): (url: string, body: string | undefined, signal: AbortSignal) => Promise<{
+export function secure(directory: string): (url: string, body: string | undefined, signal: AbortSignal, given: Record<string, string>) => Promise<{
     status: number;
     text: string;
 }>;
