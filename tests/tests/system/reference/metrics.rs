@@ -1,9 +1,12 @@
 //! `metrics.md`, from what a running node and gateway serve. The tidy tests compare it with the names in the source.
 
 use super::{assert_page, codes, table};
+use crate::charges::{charge, claim};
 use crate::gateway_backends::exchange;
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use axum::Router;
+use hapax_client::request::ReleaseAsk;
+use hapax_client::{ClaimReply, Money};
 use hapax_tests::ports::Ports;
 use hapax_tests::{Gateway, Spec, TestCluster, program, until};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,12 +16,20 @@ use tokio::net::TcpListener;
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Labels whose values depend on the cluster, the build or the traffic.
-const OPEN_LABELS: [&str; 5] = ["shard", "version", "currency", "engine", "kind"];
+const OPEN_LABELS: [&str; 6] = ["shard", "version", "currency", "engine", "tenant", "operation"];
 
 const INTRODUCTION: &str = "# Metrics
 
 What a [node](#node) and a [gateway](#gateway) serve under `/metrics`. [Monitoring](../operating/monitoring.md) says which to watch, and
-the [runbooks](../runbooks/README.md) what to do about an alert. No label holds a tenant, an operation or a key.
+the [runbooks](../runbooks/README.md) what to do about an alert. No label holds a key.
+
+The labels `tenant` and `operation` are bounded, and all nodes use the same ones. Up to `metrics.pairs` pairs of the two have series of their own:
+those in `metrics.named`, and then the busiest. The other tenants count as `OTHER` under their operation; beyond the 64 busiest operations, the
+operation is `OTHER` too. A new series begins at 0, and one that loses its label is shown for ten more minutes, so `increase()` misses nothing.
+Listings and `not_leader` refusals count in no series with these labels.
+
+Up to 512 series of protected value have a tenant or an operation; further amounts count as `OTHER` and `OTHER` under their own currency. A node
+counts the first 32 codes outside ISO 4217 under their names, and the rest as the currency `OTHER`.
 ";
 
 #[derive(Default)]
@@ -48,8 +59,8 @@ fn families(scraped: &str) -> String {
         }
     }
     let rows = families.into_iter().map(|(name, family)| {
-        // These series appear with their first increase.
-        let is_partial = name == "hapax_gateway_would_refuse_total";
+        // These series appear with their first increase, or with a port's first connection.
+        let is_partial = name == "hapax_gateway_would_refuse_total" || name.ends_with("_connections");
         let labels = family.labels.iter().map(|(label, values)| {
             match is_partial || OPEN_LABELS.contains(&label.as_str()) {
                 true => format!("`{label}`"),
@@ -59,6 +70,24 @@ fn families(scraped: &str) -> String {
         [format!("`{name}`"), family.kind, family.help, labels.collect::<Vec<_>>().join("<br>")]
     });
     table(["metric", "type", "meaning", "labels"], rows)
+}
+
+/// The metrics of a node that has all of them: it has certificates, leads, and has a claim with a value in doubt.
+async fn of_node() -> Result<String> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).secure()).await?;
+    let (client, address) = (cluster.client().await?, charge("order-991")?);
+    let reply = client.claim(claim(&address).value(Money::new(1234, *b"EUR")?)).await?.reply;
+    let ClaimReply::Granted(granted) = reply else { bail!("{reply:?}") };
+    client.release_unknown(ReleaseAsk { address, token: granted.token, reason: None }).await?;
+    let late = [
+        "hapax_shard_replicas_missing{",
+        "hapax_claims_in_doubt{",
+        "hapax_in_doubt_oldest_timestamp_seconds{",
+        "hapax_clock_offset_seconds ",
+    ];
+    let scraped = scrape(&late, async || cluster.metrics(0).await).await?;
+    cluster.finish()?;
+    Ok(scraped)
 }
 
 /// The metrics of a gateway that has let a retry through in observe mode.
@@ -105,14 +134,7 @@ async fn scrape(texts: &[&str], metrics: impl AsyncFn() -> Result<String>) -> Re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_has_what_a_node_and_a_gateway_serve() -> Result<()> {
-    // With certificates and as a leader, a node has every metric.
-    let cluster = TestCluster::start(program!(), Spec::nodes(1).secure()).await?;
-    let node = scrape(&["hapax_shard_replicas_missing{", "hapax_claims_in_doubt{"], async || {
-        cluster.metrics(0).await
-    })
-    .await?;
-    cluster.finish()?;
-    let gateway = of_gateway().await?;
+    let (node, gateway) = (of_node().await?, of_gateway().await?);
     assert_page(
         "metrics.md",
         &format!("{INTRODUCTION}\n## Node\n\n{}\n## Gateway\n\n{}", families(&node), families(&gateway)),

@@ -65,11 +65,12 @@ fn the_smallest_of_5000_tenants_is_named_when_it_retries() {
     let mut node = Node::new(100, &[]);
     let crowd = |node: &Node| {
         for n in 0..4999 {
-            node.take(if n < 600 { 200 } else { 1 }, &Answered::granted(&format!("t{n}"), "pay"));
+            node.take(if n < 600 { 100 } else { 1 }, &Answered::granted(&format!("t{n}"), "pay"));
         }
     };
     crowd(&node);
     node.relabel(false);
+    crowd(&node);
     node.take(150, &Answered::claim("smallest", "pay", in_flight()));
     node.pass(5000);
     let (smallest, reports) = (pair("smallest", "pay"), [node.traffic.report(node.now)]);
@@ -78,7 +79,7 @@ fn the_smallest_of_5000_tenants_is_named_when_it_retries() {
     let merged = merge(&reports, &heavy);
     let row = merged.pairs.iter().find(|row| row.pair == smallest).unwrap();
     assert_eq!((row.is_labelled, row.stopped_per_second, row.stopped, row.errors), (false, 30.0, None, None));
-    assert_eq!(merged.claims_per_second, f64::from(600 * 200 + 4399 + 150) / 5.0);
+    assert_eq!(merged.claims_per_second, f64::from(2 * (600 * 100 + 4399) + 150) / 5.0);
 
     // After the next sweep it has figures of its own, and is reported although 600 others are busier.
     node.pass(5000);
