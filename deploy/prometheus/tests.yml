@@ -798,3 +798,18 @@ tests:
               runbook: docs/runbooks/outcome-after-resolve.md
       - {alertname: HapaxShouldNotHappen, eval_time: 36m, exp_alerts: []}
       - {alertname: HapaxConflictWithResolve, eval_time: 36m, exp_alerts: []}
+
+  - name: a certificate pages in its last week, until it is renewed
+    interval: 1m
+    input_series:
+      - {series: 'hapax_certificate_expires_seconds{job="hapax", instance="a", certificate="own"}', values: "86400x4 31536000x4"}
+    alert_rule_test:
+      - alertname: HapaxCertificateEndsSoon
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: a, certificate: own}
+            exp_annotations:
+              summary: "a certificate (own) on a ends in 1d 0h 0m 0s"
+              action: "After its own certificate expires, no peer and no client talks to the node. Renew it now."
+              runbook: docs/runbooks/certificate-expires.md
+      - {alertname: HapaxCertificateEndsSoon, eval_time: 6m, exp_alerts: []}
