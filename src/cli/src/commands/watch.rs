@@ -15,7 +15,7 @@ use hapax_core::{Key, Operation};
 use hapax_server::telemetry::report::{AnswerLine, Missing, Question, WatchFilter, Watched};
 use hapax_server::telemetry::watch::REPLIES;
 use hapax_server::text::values::{self, show_hex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The time between two questions for new answers.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -60,8 +60,8 @@ impl WatchArgs {
         screen.notes(&[format!("watching {}; Ctrl-C ends it", self.scope(globals))])?;
         let mut missing = Vec::new();
         loop {
-            let answered = Instant::now();
-            print(&watched.lines, screen, session.wall_ms())?;
+            let answered_ms = session.wall_ms();
+            print(&watched.lines, screen, answered_ms)?;
             screen.notes(&gaps(&watched, &missing))?;
             missing = watched.missing;
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -90,7 +90,7 @@ impl WatchArgs {
                     Err(_) => tokio::time::sleep(RECONNECT_BACKOFF).await,
                 }
             };
-            let pause = age(args::ms(answered.elapsed()));
+            let pause = age(session.wall_ms().saturating_sub(answered_ms));
             screen.notes(&[format!("connected again after {pause}: answers of that time were missed")])?;
         }
     }

@@ -108,8 +108,8 @@ fn add_troubles(sheet: &mut Sheet, found: &Findings) {
     for report in found.by_name() {
         if let Err(error) = &report.status {
             let what = if is_refusal(error) { "refuses to answer" } else { "does not answer" };
-            sheet.say(format!("{} at {} {what}:", report.name, report.client_addr));
-            sheet.say_at(2, error.to_string());
+            sheet.say(format!("{} at {} {what}: {}", report.name, report.client_addr, error.code().name()));
+            sheet.say_at(2, error.text());
         }
     }
     remarks.iter().for_each(|remark| sheet.say(remark));
