@@ -114,7 +114,7 @@ fn all(given: &[PathBuf], is_check: bool) -> anyhow::Result<Vec<PathBuf>> {
         if let (true, Some(damaged)) = (is_check, inside.iter().find(|path| is_damaged(path))) {
             bail!(
                 "{} has data that did not belong to the log when the node started: a power cut leaves zeros, anything else \
-                 was written by somebody. Look at it, move it away, and check again",
+                 was written by another program. Look at it, move it away, and check again",
                 damaged.display()
             );
         }
