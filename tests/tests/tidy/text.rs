@@ -65,10 +65,13 @@ fn no_test_is_switched_off_and_none_sleeps_a_thread() {
     let sleep = ["thread::", "sleep"].concat();
     // Not a test but what a test runs as a child process, to kill it.
     let child = format!("#[{off} \"other tests run it as a process of its own\"]");
+    // The phase `slow-tests` runs all that have this reason.
+    let slow = format!("#[{off} \"run by .ci/run full\"]");
+    let is_off = |line: &str| line.contains(&off) && line.trim() != child && line.trim() != slow;
     let mut places = Vec::new();
     for source in rust() {
         places.extend(source.places(&[&off_unsaid]));
-        let off = source.code().into_iter().filter(|(_, line)| line.contains(&off) && line.trim() != child);
+        let off = source.code().into_iter().filter(|(_, line)| is_off(line));
         places.extend(off.map(|(number, line)| format!("{}:{number}: {}", source.path, line.trim())));
         // An example measures, and is no test. A lock on a file cannot be waited for with a timeout.
         if !source.path.contains("/examples/") && !source.path.ends_with("records/engine/meta.rs") {

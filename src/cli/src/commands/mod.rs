@@ -230,7 +230,8 @@ async fn verb(
             let listed = args.rows(globals, session).await?;
             let failed: Vec<u32> = listed.failed.iter().map(|(shard, _)| *shard).collect();
             let columns = Columns {
-                tenant: listed.rows.iter().any(|row| row.address.tenant() != globals.tenant.as_str()),
+                tenant: args.all
+                    || listed.rows.iter().any(|row| row.address.tenant() != globals.tenant.as_str()),
                 operation: args.operation.is_none(),
             };
             screen.rows(&listed.rows, listed.more, &failed, columns)?;

@@ -17,6 +17,7 @@ mod late_retries;
 mod model;
 mod omitted;
 mod policies;
+mod protection;
 mod quota_count;
 mod quotas;
 mod reads;

@@ -1,7 +1,7 @@
 //! One node: what outlives it (its disk, its clock), and one process of it.
 
 use crate::clock::TestClock;
-use hapax_core::{Answer, Event, PolicyTable};
+use hapax_core::{Event, PolicyTable};
 use hapax_host::net::TcpListener;
 use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
 use hapax_raft::base::layout::Layout;

@@ -15,7 +15,7 @@ use hapax_core::quota::QuotaLimits;
 use hapax_core::request::RenewAsk;
 use hapax_core::{
     Address, Answer, Ask, Command, ErrorCode, LeaderHint, LogTime, Prepared, Principal, ReadRights, Record,
-    Records, Refusal, Reply, Request, ShardState, Token, apply_batch, prepare_request,
+    Records, Refusal, Reply, Request, ShardState, Token, apply_batch_with, prepare_request,
 };
 use hapax_raft::base::call::{Caller, ReplySink};
 use hapax_raft::base::types::{Applied, Proposal};
@@ -129,6 +129,7 @@ struct Story {
     loads: HashMap<String, (CallId, Address)>,
     entries: BTreeMap<u64, Proposal>,
     round: Option<u64>,
+    is_timed: bool,
     callers: HashMap<String, Arc<Caller>>,
 }
 
@@ -155,6 +156,7 @@ impl Story {
             loads: HashMap::new(),
             entries: BTreeMap::new(),
             round: None,
+            is_timed: false,
             callers: HashMap::new(),
         }
     }
@@ -168,6 +170,11 @@ impl Story {
         let token = self.tokens.get(&address(key)).copied().unwrap_or(Token::NONE);
         let ask = match verb {
             "claim" => claim_for(key, id, wait_ms, Some(5_000)),
+            "charge" => {
+                let Ask::Claim(mut ask) = claim_for(key, id, wait_ms, Some(5_000)) else { unreachable!() };
+                ask.value = Some(hapax_core::Money::new(1234, *b"EUR")?);
+                Ask::Claim(ask)
+            }
             "get" => get(key, wait_ms),
             "complete" => complete(key, token, "done"),
             "complete-large" => complete(key, token, &"x".repeat(60_000)),
@@ -214,8 +221,10 @@ impl Story {
     fn apply(&mut self, proposal: &Proposal) -> Result<AppliedEntry, Failure> {
         let batch = decode_batch(&proposal.0)?;
         let index = self.replica.state.index + 1;
-        let replies =
-            apply_batch(&mut self.replica.state, &batch, index, &mut Map(&mut self.replica.records))?;
+        let (mut facts, mut records) = (Vec::new(), Map(&mut self.replica.records));
+        let replies = apply_batch_with(&mut self.replica.state, &batch, index, &mut records, |step| {
+            facts.push(hapax_core::facts::Facts::of(step.found, step.command, step.reply, step.at.time));
+        })?;
         for (command, reply) in batch.commands.iter().zip(&replies) {
             self.replica.on_disk.remove(&command.address);
             if let Reply::Granted(granted) = reply {
@@ -224,7 +233,7 @@ impl Story {
         }
         Ok(AppliedEntry {
             index,
-            applied: Applied { replies, time: self.replica.state.time, ..Applied::default() },
+            applied: Applied { replies, time: self.replica.state.time, facts, ..Applied::default() },
         })
     }
 
@@ -254,6 +263,7 @@ impl Story {
         for action in actions {
             let name = |id: u64| &self.names[usize::try_from(id).unwrap()];
             let _infallible = match action {
+                Action::Answer(call, ..) if call.is_note() => Ok(()),
                 Action::Answer(call, answer, _) => {
                     let reply = match &answer.reply {
                         Reply::State(view) => format!("state {:?}", view.state).to_lowercase(),
@@ -263,7 +273,8 @@ impl Story {
                         }
                         reply => reply.name().to_owned(),
                     };
-                    writeln!(text, "{}: {reply}", name(call.id))
+                    let times = if self.is_timed { times(&call.stopwatch.timing()) } else { String::new() };
+                    writeln!(text, "{}: {reply}{times}", name(call.id))
                 }
                 Action::LoadRecord(id, address, _) => {
                     let key = String::from_utf8_lossy(address.key()).into_owned();
@@ -284,6 +295,12 @@ impl Story {
         }
         count_equal_lines(&text)
     }
+}
+
+fn times(timing: &hapax_raft::base::served::Timing) -> String {
+    let stages = hapax_raft::base::served::Stage::ALL.map(|stage| (stage.name(), timing.of(stage)));
+    let taken = stages.into_iter().chain([("held", timing.held_us)]).filter(|(_, us)| *us > 0);
+    format!(" ({})", taken.map(|(name, us)| format!("{name} {}ms", us / 1000)).collect::<Vec<_>>().join(", "))
 }
 
 fn count_equal_lines(text: &str) -> String {
@@ -364,6 +381,10 @@ impl Runner for Story {
             }
             "vote" => {
                 self.replica.has_own_vote = false;
+                String::new()
+            }
+            "timed" => {
+                self.is_timed = true;
                 String::new()
             }
             "full" => {

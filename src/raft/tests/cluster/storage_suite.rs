@@ -2,7 +2,7 @@
 //! groups write to at the same time.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test says what went wrong by failing")]
 
-use hapax_core::{Answer, Event, ShardState};
+use hapax_core::{Event, ShardState};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::codec::decode_membership;

@@ -259,7 +259,7 @@ impl Default for LimitsSection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpSection {
-    /// The node serves `/metrics`, `/healthz` and `/readyz` on this address, `ip:port`.
+    /// The node serves its page, `/state.json`, `/metrics`, `/healthz` and `/readyz` on this address, `ip:port`.
     pub listen: String,
     /// The port keeps at most this many connections, 1 to 65536, and closes the oldest one for a new one.
     pub connections: u32,

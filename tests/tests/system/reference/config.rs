@@ -82,7 +82,7 @@ impl Schema {
                 let default = default(&key, &field, values.at(&field.name));
                 rows.push([format!("`{}`", field.name), default, self.meaning(&field, inner)]);
                 let variable = format!("HAPAX_{}", key.replace('.', "_").to_uppercase());
-                let has_variable = !key.starts_with("cluster.nodes.") && key != "audit.tenants";
+                let has_variable = !key.starts_with("cluster.nodes.");
                 assert!(
                     self.variables.is_empty() || self.variables.contains(&variable) == has_variable,
                     "{key}"
@@ -150,7 +150,7 @@ fn the_page_has_every_key_with_its_real_default() {
 
     let page = [
         INTRODUCTION,
-        "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]` and `audit.tenants`: `HAPAX_NODE_DATA_DIR` sets `data_dir`\nin `[node]`.\n",
+        "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]`: `HAPAX_NODE_DATA_DIR` sets `data_dir`\nin `[node]`.\n",
         &with_variables.section("Config", "", node),
         "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. The [guide](../guides/policies.md) \
          explains how to choose them,\nand how to change them in a running cluster.\n",

@@ -57,7 +57,8 @@ pub(super) fn explanation_json(parts: Vec<Named<Lines>>, me: &str) -> Result<Blo
 }
 
 pub(super) fn watched_json(parts: Vec<Named<Watched>>) -> Result<Blob, Refusal> {
-    let (parts, missing) = split(parts);
+    let (mut parts, mut missing) = split(parts);
+    missing.extend(parts.iter_mut().flat_map(|(_, part)| std::mem::take(&mut part.missing)));
     let dropped = parts.iter().map(|(_, part)| part.dropped).sum();
     let mut lines: Vec<_> = parts.into_iter().flat_map(|(_, part)| part.lines).collect();
     lines.sort_by_key(|line| line.at_ms);

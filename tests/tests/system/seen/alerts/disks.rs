@@ -16,9 +16,7 @@ const WRITTEN_BYTES_MAX: u64 = 8 << 20;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by .ci/run full"]
 async fn one_disk_fills_up_and_then_all() -> Result<()> {
-    // With a small reserve, the real disk is not almost full.
-    let spec = Spec::nodes(3).shards(3).faulty().extra("reserve_bytes = 1048576");
-    let cluster = TestCluster::start(program!(), spec).await?;
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(3).faulty()).await?;
     let _load = Load::charges(&cluster);
     let mut prometheus = Prometheus::start(&cluster, None).await?;
     let one = [r#"HapaxDiskAlmostFull{instance="node-3"}"#, r#"HapaxNodeTakesNoClaims{instance="node-3"}"#];

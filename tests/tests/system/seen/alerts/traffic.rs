@@ -48,13 +48,13 @@ impl Charge {
     }
 
     /// Claims it, which must get this reply. Returns the token of a grant.
-    pub(super) async fn claim(&self, reply: &str) -> Result<Value> {
+    async fn claim(&self, reply: &str) -> Result<Value> {
         let body = json!({"request": {"order": self.key}, "value": "12.34EUR"});
         Ok(self.call("claim", body, reply).await?["token"].take())
     }
 
     /// Runs it, and retries it.
-    pub(super) async fn run_and_retry(&self) -> Result<()> {
+    async fn run_and_retry(&self) -> Result<()> {
         let token = self.claim("granted").await?;
         self.call("complete", json!({"token": token, "result": "paid"}), "completed").await?;
         self.claim("replayed").await.map(drop)
@@ -62,7 +62,9 @@ impl Charge {
 
     /// Claims it and sets the mark, as a holder that then stalls for longer than its lease. Returns the token.
     pub(super) async fn leave_in_doubt(&self) -> Result<Value> {
-        let token = self.claim("granted").await?;
+        // A renewal never shortens a lease.
+        let claim = json!({"request": {"order": self.key}, "lease_ms": 5000});
+        let token = self.call("claim", claim, "granted").await?["token"].take();
         let mark = json!({"token": token, "seq": 1, "mark": true, "lease_ms": 1000});
         self.call("renew", mark, "renewed").await?;
         Ok(token)

@@ -43,6 +43,7 @@ impl Holder {
 
 /// The decision on a call: what it needs.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is matched at once, and never stored")]
 pub enum Decision {
     /// Only this reply, once leadership is confirmed.
     Reply(Reply, Facts),
