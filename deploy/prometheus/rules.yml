@@ -1,4 +1,4 @@
-# Common queries, computed once. Sums over nodes are exact: only one node counts each operation and each event.
+# Common queries, computed once. Only one node counts each answer and each event, so they can be added up over nodes.
 groups:
   - name: hapax-operations
     rules:

@@ -306,7 +306,7 @@ fn own_refusal(
     refusal: Refusal,
 ) -> Answer {
     let (answer, context) = (Answer::refused(refusal), router.context());
-    context.observer.served(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
+    context.observer.refused(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
     answer
 }
 

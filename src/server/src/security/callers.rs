@@ -3,6 +3,7 @@
 use hapax_core::{Access, ErrorCode, Principal, Refusal};
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::Security;
+use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_tls::Peer;
 use sha2::{Digest as _, Sha256};
 use std::net::SocketAddr;
@@ -11,9 +12,6 @@ use std::time::Duration;
 
 /// How often open connections are checked again even without changes: certificates also expire.
 const CALLER_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
-
-/// The error for a client that exceeds its rate.
-pub(crate) const OVER_RATE: &str = "this client sends more calls a second than its rate in access.toml";
 
 /// An accepted caller.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +71,7 @@ impl Identified {
     pub(crate) fn count_request(&self, security: &Security) -> Result<(), Refusal> {
         match (security.usage(&self.principal), security.access().rate(&self.principal)) {
             (Some(usage), Some(rate)) if usage.may_call(1, rate, tokio::time::Instant::now()) == 0 => {
-                Err(Refusal::definite(ErrorCode::Overloaded, OVER_RATE))
+                Err(refusals::over_rate())
             }
             _ => Ok(()),
         }

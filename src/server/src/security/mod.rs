@@ -8,7 +8,7 @@ mod callers;
 mod contents;
 mod expiry;
 
-pub(crate) use callers::{Identified, OVER_RATE, identify};
+pub(crate) use callers::{Identified, identify};
 
 use crate::audit::{Audit, Change};
 use crate::config::Config;

@@ -7,7 +7,7 @@ pub(crate) use node_service::NodeService;
 pub use questions::Watches;
 
 use crate::telemetry::report::Question;
-use hapax_core::{Answer, Blob, ErrorCode, Refusal, Reply};
+use hapax_core::{Answer, Ask, Blob, ErrorCode, Refusal, Reply, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::ShardTable;
@@ -27,6 +27,8 @@ pub type MapChange = Pin<Box<dyn Future<Output = Result<Map, Refusal>> + Send>>;
 pub trait Service: Send + Sync + 'static {
     /// Submits calls. Never blocks; each call is answered exactly once through its caller.
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>);
+    /// Reports a call that the port has refused itself, for metrics and explanations.
+    fn refused(&self, _: (&Ask, Option<TraceParent>), _: &Answer, _: &Caller) {}
     /// Cancels a call whose caller no longer waits.
     fn cancel(&self, caller: &Arc<Caller>, id: u64);
     /// The locations of the shards.

@@ -7,7 +7,7 @@ use crate::audit::Entry;
 use crate::audit::{Audit, Care};
 use crate::config::policies::differences;
 use crate::service::{MapChange, Service};
-use hapax_core::{Answer, ErrorCode, Principal, Refusal};
+use hapax_core::{Answer, Ask, ErrorCode, Principal, Refusal, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::backup::recovery;
 use hapax_raft::base::call::{Call, Caller, ReplySink};
@@ -41,6 +41,11 @@ impl NodeService {
     pub(crate) fn new(node: Arc<Node>, audit: Option<Arc<Audit>>) -> Self {
         Self { node, audit }
     }
+}
+
+fn report_refusal(node: &Node, asked: (&Ask, Option<TraceParent>), answer: &Answer, caller: &Caller) {
+    let context = node.context();
+    context.observer.refused(&[caller.served(asked.0.shard(context.shards), asked, answer)]);
 }
 
 impl Service for NodeService {
@@ -92,7 +97,9 @@ impl Service for NodeService {
             for (call, care) in taken {
                 match &written {
                     Err(refusal) if care == Care::First => {
-                        stays.push((call.id, Answer::refused(refusal.clone())))
+                        let answer = Answer::refused(refusal.clone());
+                        report_refusal(&node, (&call.request.ask, call.trace), &answer, &noting);
+                        stays.push((call.id, answer));
                     }
                     _ => runs.push(Call { deadline_ms: call.deadline_ms.saturating_sub(waited_ms), ..call }),
                 }
@@ -105,6 +112,10 @@ impl Service for NodeService {
                 node.submit_judged(runs, &noting, access);
             }
         });
+    }
+
+    fn refused(&self, asked: (&Ask, Option<TraceParent>), answer: &Answer, caller: &Caller) {
+        report_refusal(&self.node, asked, answer, caller);
     }
 
     fn cancel(&self, caller: &Arc<Caller>, id: u64) {

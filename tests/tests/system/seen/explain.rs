@@ -1,10 +1,10 @@
 //! Why a key was refused can be read after the nodes have restarted.
 
-use crate::charges::{charge, complete};
+use crate::charges::{self, charge, complete};
 use anyhow::{Context as _, Result, bail, ensure};
 use hapax_client::{ClaimReply, ClaimRequest, Client, FieldDigest, Fields, fingerprint};
 use hapax_server::telemetry::report::Explanation;
-use hapax_tests::http::post;
+use hapax_tests::http::{metric, post};
 use hapax_tests::{Spec, TestCluster, program, until};
 use serde_json::json;
 use std::time::Duration;
@@ -37,6 +37,35 @@ async fn explained(cluster: &TestCluster, nodes: usize) -> Result<Explanation> {
 fn mismatches(explanation: &Explanation, detail: &str) -> u64 {
     let lines = explanation.lines.iter().filter(|line| line.reply == "mismatch" && line.detail == detail);
     lines.map(|line| line.count).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refusal_by_the_port_is_explained_and_burns_no_budget() -> Result<()> {
+    let spec = Spec::nodes(1).shards(1).extra("[limits]\ncalls_per_connection = 1");
+    let cluster = TestCluster::start(program!(), spec).await?;
+    let client = cluster.client().await?;
+    // The second waits for the first one's run, and so fills the connection.
+    let waiting = charges::claim(&charge("held")?).wait(ANSWER_TIMEOUT);
+    client.claim(waiting.clone()).await?;
+    let refused = async {
+        let is_waiting =
+            async || cluster.metrics(0).await.is_ok_and(|it| metric(&it, "hapax_waiters", &[]) > 0.0);
+        until("a waiter", ANSWER_TIMEOUT, async || is_waiting().await.then_some(()).ok_or_else(String::new))
+            .await?;
+        anyhow::Ok(client.within(Duration::from_secs(1)).claim(charges::claim(&charge(KEY)?)).await)
+    };
+    tokio::select! {
+        answered = client.claim(waiting) => bail!("{answered:?}"),
+        refused = refused => ensure!(refused?.is_err()),
+    }
+
+    let arguments = ["--tenant", "acme", "explain", "payments.charge", KEY, "--json"];
+    let explanation: Explanation = serde_json::from_value(cluster.command().run(&arguments).await?.json()?)?;
+    ensure!(explanation.lines.iter().any(|line| line.reply == "error"), "{explanation:?}");
+    let metrics = cluster.metrics(0).await?;
+    ensure!(metric(&metrics, "hapax_claims_total", &["reply=\"error\""]) >= 1.0);
+    ensure!(metric(&metrics, "hapax_slo_bad_calls_total", &["level=\"definite\""]) < 1.0);
+    cluster.finish()
 }
 
 #[tokio::test(flavor = "multi_thread")]

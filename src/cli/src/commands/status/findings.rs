@@ -19,6 +19,8 @@ pub(super) struct Findings {
     pub(super) own: Nodes,
     /// One node's report of the whole cluster, or why there is none.
     pub(super) state: Result<ClusterState, String>,
+    /// Whether the nodes are too old to have such a report, and so have no alarms either.
+    pub(super) is_older: bool,
 }
 
 impl Findings {
@@ -58,7 +60,8 @@ impl Findings {
             && self.leaderless() == 0
     }
 
-    /// The condition, and why it is not healthy. It is not known if no node reported its status.
+    /// The condition, and why it is not healthy. It is not known if no node reported its status, or only the alarms could
+    /// decide it and are missing.
     pub(super) fn condition(&self) -> (Option<Condition>, Vec<String>) {
         let is_known = self.statuses().next().is_some();
         let (leaderless, in_doubt) = (self.leaderless(), self.in_doubt());
@@ -90,6 +93,12 @@ impl Findings {
             Ok(state) if state.condition == Condition::Down || reasons.is_empty() => {
                 reasons.clone_from(&state.reasons);
                 state.condition
+            }
+            Err(_) if reasons.is_empty() && !self.is_older => {
+                return (
+                    None,
+                    vec!["all shards have a leader, but no node has reported its alarms".to_owned()],
+                );
             }
             _ if reasons.is_empty() => Condition::Healthy,
             _ => Condition::Degraded,

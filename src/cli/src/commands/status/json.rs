@@ -7,7 +7,7 @@ use hapax_wire::status::{ShardRole, ShardStatus};
 use serde_json::{Value, json};
 
 pub(super) fn as_json(found: &Findings) -> Value {
-    let Findings { reports, table, own, state } = found;
+    let Findings { reports, table, own, state, .. } = found;
     let (condition, reasons) = found.condition();
     let shards = table.shards.iter().map(|entry| {
         let of_shard = &found.replicas(entry.shard);

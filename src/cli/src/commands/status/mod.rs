@@ -52,8 +52,13 @@ impl StatusArgs {
                 Nodes::ask(session.client(), &config),
                 session.report(&Question::State)
             );
+            let code = state
+                .as_ref()
+                .err()
+                .and_then(|error| Some(error.downcast_ref::<hapax_client::Error>()?.code()));
+            let is_older = code == Some(hapax_client::ErrorCode::Version);
             let state = state.map_err(|error| format!("{error:#}"));
-            let found = Findings { reports, table: session.client().table(), own, state };
+            let found = Findings { reports, table: session.client().table(), own, state, is_older };
             if screen.json {
                 screen.json(&json::as_json(&found))?;
             } else {

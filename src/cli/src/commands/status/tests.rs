@@ -50,7 +50,13 @@ fn table() -> ShardTable {
 
 /// What nodes answer that cannot report the whole cluster.
 fn found(reports: &[NodeReport], own: Nodes) -> Findings {
-    Findings { reports: reports.to_vec(), table: table().into(), own, state: Err("too old".to_owned()) }
+    Findings {
+        reports: reports.to_vec(),
+        table: table().into(),
+        own,
+        state: Err("too old".to_owned()),
+        is_older: true,
+    }
 }
 
 fn sheet(found: &Findings) -> Sheet {
@@ -235,6 +241,10 @@ fn without_a_report_of_the_cluster_its_figures_are_unknown() {
     );
     assert!(text.contains("a up 1m 1 1 5 - - -"), "{text}");
     assert_eq!(as_json(&found)["state"], json!(null));
+
+    found.is_older = false;
+    assert!(unwrapped(&sheet(&found)).starts_with("unknown: all shards have a leader, but"));
+    assert!(found.is_healthy(), "the exit status stays");
 
     let reasons = vec!["b is silent".to_owned()];
     found.state = Ok(ClusterState {

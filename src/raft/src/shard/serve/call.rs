@@ -68,6 +68,12 @@ impl QueuedCall {
         }
     }
 
+    /// The address among whose calls it has a position; `None` for a listing or a note.
+    #[must_use]
+    pub fn ordered_address(&self) -> Option<&Address> {
+        self.address().filter(|_| !self.is_note())
+    }
+
     /// The first segment of its tenant path; empty for a listing.
     #[must_use]
     pub fn tenant(&self) -> &[u8] {

@@ -4,12 +4,13 @@
 //! granted afterwards.
 
 use super::strict_json::invalid;
-use crate::security::{Identified, OVER_RATE};
+use crate::security::Identified;
 use crate::service::{Service, payload_bytes};
 use axum::http::HeaderMap;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::base::security::Security;
+use hapax_raft::shard::serve::scheduler::refusals;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -26,6 +27,7 @@ pub(super) const ANSWER_BYTES: usize = 8 << 20;
 
 /// Collects the answers to one request. Bounded: each call is answered once, and large answers beyond [`ANSWER_BYTES`]
 /// are omitted.
+#[derive(Default)]
 struct Gathered {
     answers: Vec<Option<Answer>>,
     /// The number of calls without an answer.
@@ -114,6 +116,12 @@ impl Line<'_> {
         }
     }
 
+    fn over_rate(&self, ask: &Ask) -> Answer {
+        let (answer, caller) = (Answer::refused(refusals::over_rate()), self.caller(Sink(Arc::default())));
+        self.service.refused((ask, self.trace), &answer, &caller);
+        answer
+    }
+
     fn caller(&self, sink: Sink) -> Arc<Caller> {
         let principal = self.caller.principal.clone();
         let usage = self.security.usage(&principal);
@@ -133,8 +141,7 @@ impl Line<'_> {
 /// Returns the answers to these calls, in order. Calls on the same address also take effect in order.
 pub(super) async fn answers(line: &Line<'_>, mut requests: Vec<Request>, wait_ms: u64) -> Vec<Answer> {
     let too_many = requests.split_off(line.within_rate(requests.len()));
-    let refused =
-        too_many.iter().map(|_| Answer::refused(Refusal::definite(ErrorCode::Overloaded, OVER_RATE)));
+    let refused: Vec<Answer> = too_many.iter().map(|request| line.over_rate(&request.ask)).collect();
     let mut answers = if requests.is_empty() { Vec::new() } else { all(line, requests, wait_ms).await };
     answers.extend(refused);
     answers

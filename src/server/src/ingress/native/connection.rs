@@ -3,7 +3,7 @@
 use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
-use crate::security::{Identified, OVER_RATE};
+use crate::security::Identified;
 use crate::service::{Service, Watches};
 use crate::telemetry::inspect;
 use hapax_core::{Answer, ErrorCode, Refusal};
@@ -13,6 +13,7 @@ use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller, Origin};
 use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_raft::base::security::{Denied, Security, Stream};
+use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
@@ -291,7 +292,7 @@ impl<S: Service> Reader<'_, S> {
         if let Some(id) = counted
             && self.within_rate(1) == 0
         {
-            self.refuse(id, Refusal::definite(ErrorCode::Overloaded, OVER_RATE));
+            self.refuse(id, refusals::over_rate());
             return Ok(());
         }
         match message {
@@ -380,7 +381,7 @@ impl<S: Service> Reader<'_, S> {
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
                 if Instant::now() >= deadline {
                     drop(export);
-                    let refusal = Refusal::definite(ErrorCode::Overloaded, OVER_RATE);
+                    let refusal = refusals::over_rate();
                     return outbox.put(Item::Answer(id, Answer::refused(refusal)));
                 }
                 tokio::time::sleep(EXPORT_PART_BACKOFF).await;
@@ -481,13 +482,13 @@ impl<S: Service> Reader<'_, S> {
         let number = calls.last().map_or(0, |last| last.frame + 1);
         let allowed = self.within_rate(frame.calls.len());
         for (at, call) in frame.calls.into_iter().enumerate() {
-            if at >= allowed {
-                self.refuse(call.id, Refusal::definite(ErrorCode::Overloaded, OVER_RATE));
-                continue;
-            }
-            if self.outbox.in_flight() + calls.len() >= self.shared.settings.calls_per_connection {
-                let text = "too many calls in flight on this connection";
-                self.refuse(call.id, Refusal::definite(ErrorCode::Overloaded, text));
+            let is_full = self.outbox.in_flight() + calls.len() >= self.shared.settings.calls_per_connection;
+            if at >= allowed || is_full {
+                let refusal =
+                    if at >= allowed { refusals::over_rate() } else { refusals::over_calls_in_flight() };
+                let answer = Answer::refused(refusal.clone());
+                self.shared.service.refused((&call.request.ask, call.trace), &answer, &self.caller);
+                self.refuse(call.id, refusal);
                 continue;
             }
             calls.push(Call {

@@ -138,10 +138,9 @@ impl Hub {
     }
 
     fn save(&self, state: &mut State) {
-        let (answers, protections) =
-            (self.metrics.counts().operations, self.protections.load(Ordering::Acquire));
+        let (answers, changes) = (self.metrics.counts().operations, self.changes.load(Ordering::Acquire));
         let alarms = self.alarms.save();
-        let mark = [answers, protections, self.traffic.labels().version(), xxh3_64(&alarms)];
+        let mark = [answers, changes, self.traffic.labels().version(), xxh3_64(&alarms)];
         self.files.save(state, mark, || (self.traffic.save(self.now()), alarms));
     }
 }

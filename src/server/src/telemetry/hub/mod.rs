@@ -65,8 +65,8 @@ pub struct Hub {
     watchers: Watchers,
     spans: Spans,
     files: files::Files,
-    /// The number of values counted as protected.
-    protections: AtomicU64,
+    /// Rises with each protected value and each refusal: the figures change, though no shard has answered.
+    changes: AtomicU64,
     doubts: doubts::Scanner,
     syncs: Mutex<syncs::Window>,
     /// What the peers last reported of their syncs, ms.
@@ -94,7 +94,7 @@ impl Hub {
             watchers: Watchers::new(name, secret),
             spans: Spans::start(&config.tracing, name, env),
             files: files::Files::new(Arc::clone(disk), dir, reserve_bytes),
-            protections: AtomicU64::new(0),
+            changes: AtomicU64::new(0),
             doubts: doubts::Scanner::default(),
             syncs: Mutex::default(),
             peer_sync_p99_ms: Mutex::default(),
@@ -210,23 +210,34 @@ pub fn note_anomaly(metrics: &Metrics, shard: u32, what: Anomaly) {
     metrics.anomaly(what.name());
 }
 
-impl Observer for Hub {
-    fn served(&self, served: &[Served<'_>]) {
+impl Hub {
+    fn take(&self, served: &[Served<'_>]) {
         let now = self.now();
         self.traffic.take(served, now);
         self.alarms.take(served, now);
         self.journal.take(served, now);
         self.watchers.take(served, now);
         self.spans.take(served, now);
+    }
+}
+
+impl Observer for Hub {
+    fn served(&self, served: &[Served<'_>]) {
+        self.take(served);
         // Last, because this count tells whether there are figures to save.
         for it in served {
             self.metrics.operations.answered(it.verb, &it.answer.reply, it.timing.total_us());
         }
     }
 
+    fn refused(&self, served: &[Served<'_>]) {
+        self.take(served);
+        self.changes.fetch_add(1, Ordering::Release);
+    }
+
     fn protected(&self, address: &Address, value: Money) {
         self.traffic.protected(address, value, self.now());
-        self.protections.fetch_add(1, Ordering::Release);
+        self.changes.fetch_add(1, Ordering::Release);
     }
 
     fn proposed(&self, _shard: u32, commands: usize) {

@@ -77,8 +77,15 @@ pub(super) enum Grade {
 }
 
 impl Grade {
-    fn of_refusal(refusal: &Refusal, timing: &Timing) -> Self {
+    fn of_refusal(refusal: &Refusal, timing: &Timing, slow_us: u64) -> Self {
         match refusal.code {
+            // The caller allowed less time than a good call may take.
+            ErrorCode::Deadline if (1..=slow_us).contains(&timing.serve_us()) => Self::CallersFault,
+            ErrorCode::Overloaded
+                if *refusal == refusals::over_rate() || *refusal == refusals::over_calls_in_flight() =>
+            {
+                Self::CallersFault
+            }
             _ if !refusal.definite => Self::Bad(Level::Indefinite),
             // The caller chose to wait for another run for as long as its deadline, or left.
             ErrorCode::Deadline if timing.held_us > 0 || *refusal == refusals::gave_up() => {
@@ -127,7 +134,7 @@ impl<'a> Call<'a> {
         let grade = match reply {
             // The client sends the call again, and only that answer counts.
             Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader => return None,
-            Reply::Error(refusal) => Grade::of_refusal(refusal, timing),
+            Reply::Error(refusal) => Grade::of_refusal(refusal, timing, slow_us),
             _ if us > slow_us => Grade::Bad(Level::Slow),
             _ => Grade::Good,
         };

@@ -68,7 +68,9 @@ impl Scheduler {
             }
         }
         self.ready.push(lane, id);
-        self.lines.of(&command.address).commands += 1;
+        if let Some(address) = waiting.call.ordered_address() {
+            self.lines.of(address).commands += 1;
+        }
         self.calls.set_stage(id, Stage::Queued);
     }
 
@@ -172,7 +174,7 @@ impl Scheduler {
                 freed.extend(self.take_command(id, &refusals::too_late(&Stage::Queued)));
                 continue;
             }
-            let size = command_of(call).map_or(0, command_bytes_max);
+            let size = command_of(call).map_or(0, command_bytes_max) + self.notes.rewritten_bytes(call);
             let is_full = taken.len() == commands_max || bytes + size > limits::ENTRY_BYTES;
             if is_full && !taken.is_empty() {
                 break;
@@ -201,7 +203,7 @@ impl Scheduler {
 
     /// Refuses a command that left its lane; returns its address.
     fn take_command(&mut self, id: CallId, refusal: &Refusal) -> Option<Address> {
-        let address = self.calls.get(id)?.call.address().cloned();
+        let address = self.calls.get(id)?.call.ordered_address().cloned();
         self.refuse(id, refusal.clone());
         address
     }
@@ -232,7 +234,7 @@ impl Scheduler {
     pub(super) fn keep_lines_of_entries(&mut self) {
         self.ticking.clear();
         for entry in &self.entries {
-            let live = entry.calls.iter().filter_map(|id| self.calls.get(*id)?.call.address());
+            let live = entry.calls.iter().filter_map(|id| self.calls.get(*id)?.call.ordered_address());
             for address in live.chain(&entry.abandoned) {
                 self.lines.of(address).commands += 1;
             }
@@ -284,7 +286,7 @@ impl Scheduler {
             let (reply, facts) = (replies.next(), all_facts.next().unwrap_or_default());
             let Some(waiting) = self.calls.get_mut(id) else { continue };
             waiting.call.stopwatch.lap_applied(applied.took, now.at);
-            freed.extend(waiting.call.address().cloned());
+            freed.extend(waiting.call.ordered_address().cloned());
             match reply {
                 // The key has a holder, and the call may wait for it.
                 Some(Reply::InFlight(_)) if waiting.may_wait(now.at) && self.term.is_some() => {
@@ -292,7 +294,7 @@ impl Scheduler {
                     waiters.push(id);
                 }
                 Some(reply) => {
-                    self.notes.add(&waiting.call, &facts);
+                    self.notes.add(&waiting.call, &reply, &facts);
                     let (shard, time) = (self.shard, applied.time);
                     let witness = Witness { shard, index, position, time, basis: Basis::Applied };
                     self.answer(id, Answer { reply, witness: Some(witness) }, facts);

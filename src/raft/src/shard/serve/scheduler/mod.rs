@@ -380,7 +380,12 @@ impl Scheduler {
         };
         match decide(waiting, &seen, now.stamp(), now.at, now.replica.seeded()) {
             Decision::Reply(reply, facts) => {
-                self.notes.add(&waiting.call, &facts);
+                if self.notes.add(&waiting.call, &reply, &facts)
+                    && let Some(waiting) = self.calls.get_mut(id)
+                {
+                    // A call that has waited is confirmed already, and would leave before its note.
+                    waiting.came_after = self.confirmations.begun();
+                }
                 let witness = self.read_witness(&seen);
                 self.keep_until_confirmed(id, Answer { reply, witness: Some(witness) }, facts, now);
             }
@@ -539,6 +544,7 @@ impl Scheduler {
             return;
         }
         let (mut dequeued, mut unstalled, mut lines) = (Vec::new(), Vec::new(), AddressSet::default());
+        let mut is_any_dequeued = false;
         while let Some(id) = self.calls.next_late(now.at) {
             let Some(waiting) = self.calls.get(id) else { continue };
             if matches!(waiting.stage(), Stage::Holder) && waiting.call.deadline > now.at {
@@ -546,7 +552,8 @@ impl Scheduler {
                 continue;
             }
             let refusal = refusals::too_late(waiting.stage());
-            match (waiting.stage(), waiting.call.address().cloned()) {
+            is_any_dequeued |= matches!(waiting.stage(), Stage::Queued);
+            match (waiting.stage(), waiting.call.ordered_address().cloned()) {
                 (Stage::Queued, Some(address)) => dequeued.push(address),
                 (Stage::Proposed(entry), Some(address)) => {
                     let entry = *entry;
@@ -562,7 +569,7 @@ impl Scheduler {
         }
         let calls = &self.calls;
         self.ticking.retain(|ticking| calls.get(ticking.id).is_some());
-        if !dequeued.is_empty() {
+        if is_any_dequeued {
             let _refused = self.ready.take(|id| calls.get(*id).is_none());
         }
         for address in lines {
@@ -618,6 +625,7 @@ impl Scheduler {
 
     fn answer(&mut self, id: CallId, answer: Answer, facts: Facts) {
         if let Some(waiting) = self.calls.remove(id) {
+            self.notes.end(&waiting.call);
             self.actions.push(Action::Answer(waiting.call, answer, facts));
         }
     }

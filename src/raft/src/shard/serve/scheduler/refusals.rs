@@ -17,6 +17,18 @@ pub fn stopping() -> Refusal {
     Refusal::definite(ErrorCode::Unavailable, "the replica is stopping")
 }
 
+/// The client sends more than its rate allows.
+#[must_use]
+pub fn over_rate() -> Refusal {
+    overloaded("this client sends more calls a second than its rate in access.toml")
+}
+
+/// The client has more calls in flight on one connection than it may.
+#[must_use]
+pub fn over_calls_in_flight() -> Refusal {
+    overloaded("too many calls in flight on this connection")
+}
+
 /// The call's deadline has passed at this stage.
 #[must_use]
 pub fn too_late(stage: &Stage) -> Refusal {

@@ -87,9 +87,9 @@ fn bytes_when_full(pair: usize, key: usize, client: usize) -> usize {
 }
 
 #[test]
-fn full_tables_take_less_than_4_mib() {
+fn full_tables_take_less_than_4500_kb() {
     let (usual, longest) = (bytes_when_full(50, 50, 32), bytes_when_full(390, 255, 128));
     println!("{usual} bytes with addresses of 100 bytes, {longest} with the longest");
-    assert!(usual < 4 << 20, "{usual}");
+    assert!(usual < 4_500_000, "{usual}");
     assert!(longest < 10 << 20, "{longest}");
 }

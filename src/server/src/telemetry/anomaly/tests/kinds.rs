@@ -21,12 +21,17 @@ fn learned() -> Rig {
 
 /// Has the client `culprit` make 30 troubles a minute beside the usual traffic. Checks the alarm and its end.
 #[track_caller]
-fn provoke(kind: AlarmKind, mut trouble: impl FnMut(&mut Rig) -> Address) -> Alarm {
+fn provoke(kind: AlarmKind, trouble: impl FnMut(&mut Rig) -> Address) -> Alarm {
+    provoke_often(kind, 30, trouble)
+}
+
+#[track_caller]
+fn provoke_often(kind: AlarmKind, per_minute: u32, mut trouble: impl FnMut(&mut Rig) -> Address) -> Alarm {
     let (mut rig, mut keys) = (learned(), Vec::new());
     let mut minute = |rig: &mut Rig| {
         usual(rig);
         let innocent = std::mem::replace(&mut rig.client, Principal::new("culprit").unwrap());
-        keys.extend((0..30).map(|_| trouble(rig).key().to_vec()));
+        keys.extend((0..per_minute).map(|_| trouble(rig).key().to_vec()));
         rig.client = innocent;
     };
     let began_ms = rig.now.wall_ms;
@@ -83,12 +88,7 @@ fn mismatches_are_found_also_in_observe_mode() {
 
 #[test]
 fn more_duplicates_are_found() {
-    let alarm = provoke(AlarmKind::Duplicates, |rig| {
-        then_refused(in_flight())(rig);
-        then_refused(in_flight())(rig);
-        then_refused(in_flight())(rig);
-        then_refused(in_flight())(rig)
-    });
+    let alarm = provoke_often(AlarmKind::Duplicates, 120, then_refused(in_flight()));
     assert_eq!(alarm.summary, "36 % duplicates, usually 3 %");
 }
 

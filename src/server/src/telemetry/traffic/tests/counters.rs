@@ -145,6 +145,9 @@ fn service_levels_judge_only_what_the_cluster_is_to_blame_for() {
         [ErrorCode::Unavailable, ErrorCode::Overloaded, ErrorCode::Deadline].map(refused).map(claim);
     let own_fault = [ErrorCode::Invalid, ErrorCode::Forbidden, ErrorCode::Quota].map(refused).map(claim);
     let waited = [claim(refused(ErrorCode::Deadline)).held_us(9), claim(Reply::Error(refusals::gave_up()))];
+    let exceeded = [refusals::over_rate(), refusals::over_calls_in_flight()].map(Reply::Error).map(claim);
+    exceeded.iter().for_each(|answered| node.take(1, answered));
+    node.take(1, &claim(unclear()).queued_us(2000));
     let nowhere = [claim(refused(ErrorCode::NotLeader)), Answered::granted(".cluster", "map")];
     for answered in good.iter().chain(&definite).chain(&own_fault).chain(&waited).chain(&nowhere) {
         node.take(1, answered);
@@ -156,8 +159,8 @@ fn service_levels_judge_only_what_the_cluster_is_to_blame_for() {
         |level| scrape.get(&format!("hapax_slo_bad_calls_total{{operation=pay,level={level}}}")).unwrap();
     assert_eq!(["indefinite", "definite", "slow"].map(bad), [4.0, 3.0, 2.0]);
     assert_eq!(scrape.sum("hapax_slo_calls_total"), 12.0);
-    assert_eq!(scrape.get("hapax_claims_total{tenant=acme,operation=pay,reply=error}"), Some(8.0));
-    assert_eq!(scrape.sum(CLAIMS), 13.0);
+    assert_eq!(scrape.get("hapax_claims_total{tenant=acme,operation=pay,reply=error}"), Some(11.0));
+    assert_eq!(scrape.sum(CLAIMS), 16.0);
     assert_eq!(node.merged().day.unclear_calls, 4);
 }
 
