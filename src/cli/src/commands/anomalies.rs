@@ -14,8 +14,8 @@ use std::time::Duration;
 
 /// Show what is unusual: the tenant or node, the evidence, and what to do
 ///
-/// It covers all tenants. Alarms do not change the exit status. It needs the role monitor; keys are hashed without the role
-/// operator.
+/// It covers all tenants, whatever --tenant says. Alarms do not change the exit status. It needs the role monitor; keys are
+/// hashed without the role operator.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:

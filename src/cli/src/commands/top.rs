@@ -18,9 +18,9 @@ const ROWS: usize = 20;
 
 /// Show the busiest tenants and operations, or the keys with most retries
 ///
-/// The figures cover the last minute, and are summed over all nodes. STOPPED is the share of claims that were kept from
-/// running again. A tenant without a label in the metrics is shown if many of its claims are refused or replayed. It needs
-/// the role monitor; keys are hashed without the role operator.
+/// It covers all tenants, whatever --tenant says. The figures are those of the last minute, summed over all nodes.
+/// STOPPED is the share of claims that were kept from running again. A tenant without a label in the metrics is shown if many
+/// of its claims are refused or replayed. It needs the role monitor; keys are hashed without the role operator.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:

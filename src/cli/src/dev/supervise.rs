@@ -9,6 +9,8 @@ use std::time::Duration;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::Instant;
 
+/// The only variables of Hapax that reach the nodes.
+const PASSED_ON: [&str; 2] = ["HAPAX_LOG_LEVEL", "HAPAX_TRACING_ENDPOINT"];
 /// How often the processes and directories are checked.
 const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay before a node is restarted: doubles from the first value up to the second.
@@ -138,8 +140,8 @@ fn spawn(program: &Path, dir: &Path, is_demo: bool) -> anyhow::Result<(Child, Op
     let mut command = Command::new(program);
     command.arg("server").arg("--config").arg(dir.join("config.toml")).arg("--end-with-stdin");
     for (name, _) in std::env::vars_os() {
-        // A variable would set the same value on all nodes; only the log level may be set this way.
-        if name.to_str().is_some_and(|name| name.starts_with("HAPAX_") && name != "HAPAX_LOG_LEVEL") {
+        // A variable would set the same value on all nodes.
+        if name.to_str().is_some_and(|name| name.starts_with("HAPAX_") && !PASSED_ON.contains(&name)) {
             command.env_remove(name);
         }
     }

@@ -25,7 +25,7 @@ fn key_bytes(key: &ShownKey) -> Option<Vec<u8>> {
 /// Explains the hashes, if one of the keys is shown as one.
 pub(crate) fn hidden_keys<'a>(sheet: &mut Sheet, mut keys: impl Iterator<Item = &'a ShownKey>) {
     if keys.any(|key| key_bytes(key).is_none()) {
-        sheet.say("# is the hash of a key: only the role operator sees keys");
+        sheet.say("# is the hash of a key: only the role operator sees keys, and none is saved");
     }
 }
 

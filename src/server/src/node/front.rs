@@ -7,7 +7,7 @@ use super::health::NodeHealth;
 use crate::ingress::monitor::Health as _;
 use crate::service::{MapChange, NodeService, Service, Watches, questions};
 use crate::telemetry::report::Question;
-use hapax_core::{Answer, Blob, ErrorCode, Refusal};
+use hapax_core::{Answer, Ask, Blob, ErrorCode, Refusal, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::base::config::NodeConfig;
@@ -115,6 +115,12 @@ impl Service for Front {
             Err(why) => {
                 caller.deliver(calls.iter().map(|it| (it.id, Answer::refused(why.clone()))).collect())
             }
+        }
+    }
+
+    fn refused(&self, asked: (&Ask, Option<TraceParent>), answer: &Answer, caller: &Caller) {
+        if let Ok(service) = self.service() {
+            service.refused(asked, answer, caller);
         }
     }
 

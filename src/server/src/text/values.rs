@@ -48,6 +48,8 @@ pub fn money(text: &str) -> Result<Money, String> {
     if whole.is_empty() || !digits(whole) || !digits(fraction) || amount.ends_with('.') {
         return Err(wrong());
     }
+    // A column of a database often has more places than its currency.
+    let fraction = fraction.trim_end_matches('0');
     if fraction.len() > decimals {
         return Err(format!("{currency} has {decimals} decimals"));
     }
@@ -203,12 +205,15 @@ mod tests {
         assert_eq!(units("12.3USD"), Ok((1230, "USD".into())));
         assert_eq!(units("500JPY"), Ok((500, "JPY".into())));
         assert_eq!(units("1.250KWD"), Ok((1250, "KWD".into())));
+        assert_eq!(units("1500.00JPY"), Ok((1500, "JPY".into())));
+        assert_eq!(units("12.3000EUR"), Ok((1230, "EUR".into())));
         assert_eq!(units("0.01GBP"), Ok((1, "GBP".into())));
         for wrong in [
             "",
             "EUR",
             "12.34",
             "12.345EUR",
+            "12.3450EUR",
             "1.5JPY",
             "-1EUR",
             "1,5EUR",

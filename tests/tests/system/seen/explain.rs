@@ -1,8 +1,8 @@
 //! Why a key was refused can be read after the nodes have restarted.
 
-use crate::charges::{self, charge, complete};
+use crate::charges::{charge, complete};
 use anyhow::{Context as _, Result, bail, ensure};
-use hapax_client::{ClaimReply, ClaimRequest, Client, FieldDigest, Fields, fingerprint};
+use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, FieldDigest, Fields, fingerprint};
 use hapax_server::telemetry::report::Explanation;
 use hapax_tests::http::{metric, post};
 use hapax_tests::{Spec, TestCluster, program, until};
@@ -41,27 +41,23 @@ fn mismatches(explanation: &Explanation, detail: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_by_the_port_is_explained_and_burns_no_budget() -> Result<()> {
-    let spec = Spec::nodes(1).shards(1).extra("[limits]\ncalls_per_connection = 1");
-    let cluster = TestCluster::start(program!(), spec).await?;
-    let client = cluster.client().await?;
-    // The second waits for the first one's run, and so fills the connection.
-    let waiting = charges::claim(&charge("held")?).wait(ANSWER_TIMEOUT);
-    client.claim(waiting.clone()).await?;
-    let refused = async {
-        let is_waiting =
-            async || cluster.metrics(0).await.is_ok_and(|it| metric(&it, "hapax_waiters", &[]) > 0.0);
-        until("a waiter", ANSWER_TIMEOUT, async || is_waiting().await.then_some(()).ok_or_else(String::new))
-            .await?;
-        anyhow::Ok(client.within(Duration::from_secs(1)).claim(charges::claim(&charge(KEY)?)).await)
-    };
-    tokio::select! {
-        answered = client.claim(waiting) => bail!("{answered:?}"),
-        refused = refused => ensure!(refused?.is_err()),
-    }
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).secure())?;
+    cluster.certificates()?.client(cluster.program(), "slow")?;
+    cluster.certificates()?.grant("[clients.slow]\ncaller = ['*']\nrate = 1\n")?;
+    cluster.launch_all()?;
+    cluster.all_ready().await?;
+    let security = Some(cluster.certificates()?.of("slow"));
+    let config = ClientConfig { security, ..ClientConfig::from_list(&cluster.seeds()) };
+    let client = Client::connect(config).await?.within(Duration::from_secs(1));
+    let answers = futures_util::future::join_all((0..20).map(|_| claim(&client, 1))).await;
+    ensure!(answers.iter().any(Result::is_err), "{answers:?}");
 
     let arguments = ["--tenant", "acme", "explain", "payments.charge", KEY, "--json"];
     let explanation: Explanation = serde_json::from_value(cluster.command().run(&arguments).await?.json()?)?;
-    ensure!(explanation.lines.iter().any(|line| line.reply == "error"), "{explanation:?}");
+    ensure!(
+        explanation.lines.iter().any(|line| line.reply == "error" && line.client == "slow"),
+        "{explanation:?}"
+    );
     let metrics = cluster.metrics(0).await?;
     ensure!(metric(&metrics, "hapax_claims_total", &["reply=\"error\""]) >= 1.0);
     ensure!(metric(&metrics, "hapax_slo_bad_calls_total", &["level=\"definite\""]) < 1.0);

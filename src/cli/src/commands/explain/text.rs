@@ -58,6 +58,9 @@ pub(super) fn sheet(
     sheet.blank();
     if explanation.lines.is_empty() {
         sheet.say("found no replay, refusal or error for this key");
+        if record.is_ok_and(|view| view.state == StateKind::Absent) {
+            sheet.say("the tenant and the operation must be exact; `hapax top` shows those in use");
+        }
     }
     add_reach(&mut sheet, &explanation.reach, now_ms);
     reports::missing(&mut sheet, &explanation.missing, "lines");

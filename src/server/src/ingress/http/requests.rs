@@ -303,7 +303,7 @@ impl Claim {
             label: self.label.map(Label::new).transpose()?,
             trace: self.trace.map(Trace::new).transpose()?,
             value: value
-                .map_err(|_| invalid("value", "is not an amount and a currency, such as 12.34EUR"))?,
+                .map_err(|_| invalid("value", "is not an amount and a currency, such as 12.34EUR, or is finer than that currency's minor unit"))?,
         });
         Ok(Asked { wait_ms, ..at_once(ask, self.not_after_ms) })
     }

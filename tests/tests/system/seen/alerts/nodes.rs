@@ -78,8 +78,10 @@ async fn a_replica_is_moved_to_a_node_whose_disk_has_stalled() -> Result<()> {
     let mut prometheus = Prometheus::start(&cluster, None).await?;
     let stuck = [r#"HapaxMoveStuck{shard="0"}"#];
     prometheus.silent(&stuck).await?;
-    cluster.order_now(1, |orders| orders.disk.stalled = true).await?;
+    // The command may go to either node, and one with a stalled disk never answers it.
+    cluster.order_now(1, |orders| orders.disk.slow_ms = 1500).await?;
     hapax.succeeds(&["shard", "move", "0", "--from", "node-1", "--to", "node-2", "--no-wait"]).await?;
+    cluster.order_now(1, |orders| (orders.disk.stalled, orders.disk.slow_ms) = (true, 0)).await?;
     prometheus.firing(&stuck).await?;
     cluster.order_now(1, |orders| orders.disk.stalled = false).await?;
     prometheus.silent(&stuck).await?;
