@@ -5,6 +5,16 @@ rule_files:
 
 evaluation_interval: 15s
 
+# Without it the order is random, and an alert sometimes reads the recorded values of the step before.
+group_eval_order:
+  - hapax-operations
+  - hapax-prevention
+  - hapax-state
+  - hapax-claims
+  - hapax-service-levels
+  - hapax-service-levels-long
+  - hapax-alerts
+
 tests:
   - name: the hit rate counts replays among claims that were answered, on all nodes
     interval: 15s
