@@ -38,6 +38,11 @@ export const tests = {
     assert.match(await tab.text("#shards tbody tr:first-child"), /^2no leader.*–––$/);
   },
 
+  async "claims in doubt without their tenants are not shown as none"(open) {
+    const { tab } = await open(always(healthy({ in_doubt: 2, doubts: [] })));
+    await tab.shows("#doubts", /their tenants are not known/);
+  },
+
   async "money is exact"(open) {
     const amounts = [
       ["EUR", String(2n ** 128n - 1n), 2, "€3,402,823,669,209,384,634,633,746,074,317,682,114.55"],

@@ -9,7 +9,8 @@ use hapax_core::request::{
     ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
 use hapax_core::{
-    Ask, Blob, Fingerprint, Label, Metadata, Nonce, Outcome, OutcomeClass, Reason, Request, Token, Trace,
+    Ask, Blob, Fingerprint, Label, Metadata, Money, Nonce, Outcome, OutcomeClass, Reason, Request, Token,
+    Trace,
 };
 
 pub(super) fn request(ask: Ask) -> Request {
@@ -37,7 +38,8 @@ pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> Claim
         first_sent: None,
         label: rng.chance(300).then(|| Label::new(format!("for {nonce:?}")).unwrap_or_default()),
         trace: rng.chance(300).then(|| Trace::new(format!("00-{nonce:?}-01")).unwrap_or_default()),
-        value: None,
+        // The first duplicate of a key with a value makes its leader write a note, which must change no answer.
+        value: Money::new(1234, *b"EUR").ok().filter(|_| rng.chance(500)),
     }
 }
 
