@@ -9,29 +9,29 @@ use tokio::time::{Instant, sleep_until};
 
 /// Between two kills.
 const KILL_EVERY: Duration = Duration::from_secs(2);
-const LOAD: Load = Load { keys: 20_000, copies: 3, workers: 64, within: Duration::from_secs(240) };
+/// The load ends with the kills, however far it has come: that depends on the machine.
+const KILLS: usize = 21;
+const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 64, within: Duration::from_secs(240) };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_key_is_granted_once_while_one_node_at_a_time_is_killed() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
     let callers = Caller::of(&cluster).await?;
     let (begun, load) = (Instant::now(), LOAD.begin(callers));
-    let mut kills = 0;
     let mut at = begun + KILL_EVERY;
-    while !load.is_over() {
+    for kill in 0..KILLS {
         sleep_until(at).await;
         at = Instant::now() + KILL_EVERY;
-        let victim = kills % cluster.len();
+        let victim = kill % cluster.len();
         cluster.kill(victim)?;
         cluster.launch(victim)?;
         cluster.ready(victim).await?;
-        kills += 1;
     }
     let (took, progress) = (begun.elapsed(), load.progress.clone());
-    let ledger = load.finish().await?;
-    note!("{kills} kills in {took:?}; {} errors reached the workers", progress.errors());
+    ensure!(progress.done() >= LOAD.workers, "the load stood still during the kills: nothing was shown");
+    let ledger = load.end().await?;
+    note!("{} calls in {took:?}; {} errors reached the workers", progress.done(), progress.errors());
     ensure!(progress.errors() > 0, "no error reached anybody: nothing was shown");
-    ensure!(kills >= 3, "the load ended after {kills} kills: nothing was shown");
     cluster.all_ready().await?;
     ledger.is_everywhere(&cluster).await?;
     cluster.finish()
