@@ -7,8 +7,9 @@ use hapax_core::PolicyTable;
 use hapax_raft::base::config::Timing;
 use hapax_raft::node::Node;
 use hapax_server::config::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, HttpSection, LimitsSection,
-    LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection, HttpSection,
+    LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection, StorageSection,
+    TimingSection, TracingSection,
 };
 use hapax_server::node::{Ports, Running, Tuning};
 use hapax_store::log::LogConfig;
@@ -176,6 +177,9 @@ impl Cluster {
             audit: AuditSection { dir: Some("/node/audit".into()), tenants: Vec::new() },
             log: LogSection::default(),
             anomaly: AnomalySection::default(),
+            metrics: MetricsSection::default(),
+            explain: ExplainSection { bytes: 1 << 20 },
+            tracing: TracingSection::default(),
             policies: self.policies.clone(),
         }
     }

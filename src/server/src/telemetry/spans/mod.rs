@@ -1,6 +1,6 @@
 //! Spans of the calls that their callers sampled, sent to an OTLP/HTTP receiver.
 //!
-//! Contract: answering a call only puts a small record on a bounded [`queue`]; one task makes the spans and sends them. So
+//! Contract: answering a call only puts a small record on a bounded queue; one task makes the spans and sends them. So
 //! a receiver that is slow or gone delays nothing: spans are then dropped and counted. Without an endpoint nothing is
 //! made or sent.
 
