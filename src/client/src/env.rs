@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use tokio::time::Instant;
 
-/// Sockets. A build for another network replaces this one alias.
+/// The sockets of the real network.
 pub mod net {
     pub use tokio::net::TcpStream;
 }
@@ -279,7 +279,7 @@ struct Tcp;
 impl Network for Tcp {
     fn connect<'a>(&'a self, addr: &'a str) -> Connecting<'a> {
         Box::pin(async move {
-            let stream = net::TcpStream::connect(addr).await?;
+            let stream = hapax_tls::connect(addr).await?;
             // The writer batches; a small frame must not wait for more data.
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as Box<dyn Stream>)
@@ -288,7 +288,7 @@ impl Network for Tcp {
 
     fn connect_here<'a>(&'a self, addr: &'a str) -> Connecting<'a> {
         Box::pin(async move {
-            let stream = net::TcpStream::connect(addr).await?;
+            let stream = hapax_tls::connect(addr).await?;
             if !stream.peer_addr()?.ip().is_loopback() {
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, ELSEWHERE));
             }

@@ -1,6 +1,6 @@
-//! Certificates, their identities, and encrypted streams.
+//! What nodes and clients connect with: name lookups, certificates, their identities, and encrypted streams.
 //!
-//! Contract: a stream from this crate belongs to the holder of a certificate of this cluster or, if the port allows
+//! Contract: an encrypted stream from this crate belongs to the holder of a certificate of this cluster or, if the port allows
 //! that, to a client without one. Only TLS 1.3 is supported, and every connection does a full handshake: a resumed one
 //! would skip the check of the certificate. This crate knows nothing about what a client may do.
 //!
@@ -14,6 +14,7 @@ mod credentials;
 mod directory;
 mod expiry;
 mod identity;
+mod name_lookup;
 mod stream;
 mod tls;
 mod verifier;
@@ -23,6 +24,7 @@ pub use credentials::{Credentials, CredentialsError, identity_in};
 pub use directory::{CA_FILE, CERTIFICATE_FILE, Directory, Files, KEY_FILE};
 pub use expiry::EXPIRY_WARNING_S;
 pub use identity::{ANY_NODE, Identity, Kind};
+pub use name_lookup::connect;
 pub use stream::Stream;
 pub use tls::{Peer, Port, Tls, is_expiry, refusal_of};
 pub use wall_clock::wall_clock;

@@ -12,7 +12,7 @@ const ARROWS: [(&str, &str, &[&str]); 14] = [
     // Its tests make certificates with a feature of its own.
     ("src/tls", "hapax-tls", &["hapax-tls"]),
     ("src/store", "hapax-store", &["hapax-core"]),
-    ("src/host", "hapax-host", &["hapax-core"]),
+    ("src/host", "hapax-host", &["hapax-core", "hapax-tls"]),
     ("src/raft", "hapax-raft", &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host"]),
     ("src/client", "hapax-client", &["hapax-core", "hapax-wire", "hapax-tls"]),
     (

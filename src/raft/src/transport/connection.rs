@@ -4,7 +4,7 @@ use crate::base::config::NodeConfig;
 use crate::base::security::{Security, Stream};
 use bytes::BytesMut;
 use hapax_core::Refusal;
-use hapax_host::net::TcpStream;
+use hapax_host::net::connect;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerHello, PeerWelcome};
 use hapax_wire::version::Versions;
@@ -79,7 +79,7 @@ pub async fn dial(
     within: Duration,
 ) -> Result<(Stream, Decoder, PeerWelcome), HandshakeError> {
     let attempt = async {
-        let stream = TcpStream::connect(addr).await?;
+        let stream = connect(addr).await?;
         stream.set_nodelay(true)?;
         let mut stream = me.security.dial(stream).await?;
         let hello = PeerHello {
