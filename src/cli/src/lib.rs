@@ -8,6 +8,7 @@
 //! | `args` | the arguments that commands share |
 //! | `render` | answers and errors, as text or JSON |
 //! | `pki` | creates certificates |
+//! | `probe` | asks a node or gateway whether it is alive, or ready |
 //! | `init` | founds a cluster, once |
 //! | `session`, `survey` | the connection of one command; what the surviving nodes have |
 //! | `dev` | a whole cluster on one machine |
@@ -19,6 +20,7 @@ mod dev;
 pub mod exit;
 mod init;
 mod pki;
+mod probe;
 mod render;
 mod session;
 mod survey;

@@ -161,6 +161,7 @@ impl Cluster {
                 client_listen: "0.0.0.0:7401".to_owned(),
                 peer_listen: "0.0.0.0:7411".to_owned(),
                 threads: None,
+                zone: None,
             },
             cluster: self.section(i, role, is_old),
             storage: StorageSection {

@@ -51,7 +51,10 @@ const ORDERS: [(&str, &[&str]); 11] = [
     ),
     ("src/server/src/ingress", &["monitor", "native", "http < monitor"]),
     ("src/raft/src/cluster", &["plan", "founding", "formation"]),
-    ("src/cli/src", &["exit", "args", "render", "pki", "init", "session", "survey", "dev", "commands"]),
+    (
+        "src/cli/src",
+        &["exit", "args", "render", "pki", "probe", "init", "session", "survey", "dev", "commands"],
+    ),
 ];
 
 /// Limits across levels: a folder, a module, and the only parts of that module that the folder may import.

@@ -4,7 +4,7 @@ use crate::{all_keep, root};
 use std::fs;
 
 /// What may stand at the top level.
-const TOP: [&str; 24] = [
+const TOP: [&str; 25] = [
     "Cargo.toml",
     "Cargo.lock",
     "src",
@@ -24,6 +24,7 @@ const TOP: [&str; 24] = [
     "rustfmt.toml",
     "rust-toolchain.toml",
     ".ci",
+    ".github",
     ".cargo",
     ".git",
     ".gitignore",

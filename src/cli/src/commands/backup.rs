@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
-use hapax_server::backup::{Backup, ShardFile};
+use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -29,11 +29,15 @@ const ROUNDS_MIN: u32 = 3;
 #[command(after_help = "\
 Examples:
   hapax backup /backups/monday
+  hapax backup /backups --keep 7
   hapax verify-data /backups/monday
   hapax restore /backups/monday --config node-1.toml")]
 pub(super) struct BackupArgs {
     /// Write the backup to this new or empty directory on this machine
     dir: PathBuf,
+    /// Write to a new directory below DIR that is named by the time; then delete the oldest of those, so that this many are left
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
+    keep: Option<u32>,
 }
 
 impl BackupArgs {
@@ -43,13 +47,14 @@ impl BackupArgs {
         let (client, began_ms) = (session.client(), session.wall_ms());
         // From all nodes: one that is cut off may have old policies.
         let map = Survey::take(client).await?.map;
-        let backup = Backup::create(&self.dir)?;
+        let dir = if self.keep.is_some() { self.dir.join(series::name(began_ms)) } else { self.dir.clone() };
+        let backup = Backup::create(&dir)?;
         let mut shards = Vec::new();
         for shard in 0..map.shards() {
             let file = match save(client, &backup, shard, globals.timeout).await {
                 Ok(file) => file,
                 Err(error) => {
-                    bail!("shard {shard} was not saved, so {} is incomplete: {error:#}", self.dir.display())
+                    bail!("shard {shard} was not saved, so {} is incomplete: {error:#}", dir.display())
                 }
             };
             screen.err(&format!(
@@ -62,9 +67,13 @@ impl BackupArgs {
         }
         let manifest = backup.finish(&map, began_ms, shards).context("cannot write the manifest")?;
         let bytes: u64 = manifest.shards.iter().map(|file| file.bytes).sum();
-        let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), self.dir.display());
+        let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
         let text = format!("{saved}: all that was acknowledged before {}\n", utc(began_ms));
         screen.show(&serde_json::to_value(&manifest)?, &text)?;
+        if let Some(keep) = self.keep {
+            let pruned = series::prune(&self.dir, began_ms, keep).context("the new backup is complete")?;
+            pruned.iter().try_for_each(|old| screen.err(&format!("deleted {}\n", old.display())))?;
+        }
         Ok(Exit::Ok)
     }
 }

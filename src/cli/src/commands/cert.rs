@@ -3,10 +3,11 @@
 use crate::exit::Exit;
 use crate::pki;
 use crate::render::{Screen, utc};
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use hapax_host::env::Env;
 use hapax_server::config;
+use hapax_server::text::values;
 use hapax_tls::{ANY_NODE, Credentials, Directory, Kind};
 use std::path::PathBuf;
 
@@ -43,6 +44,10 @@ enum CertCommand {
         #[command(flatten)]
         validity: Validity,
     },
+    /// Create what is missing of an authority and its certificates, and renew the rest
+    ///
+    /// It is safe to repeat, also after an interruption, so a deployment can run it before each start.
+    Ensure(EnsureArgs),
     /// Create or renew a client's certificate
     Client {
         /// Name the client, as access.toml does to grant it roles: 1 to 64 of a-z 0-9 . _ -
@@ -68,6 +73,64 @@ enum CertCommand {
         /// Read this security directory
         dir: PathBuf,
     },
+}
+
+#[derive(Args, Clone, Debug)]
+struct EnsureArgs {
+    /// Make a certificate for each node of this configuration file
+    #[arg(long, value_name = "FILE", required_unless_present = "id", conflicts_with = "id")]
+    config: Option<PathBuf>,
+    /// Make one certificate for all nodes of the cluster with this cluster.id, in the directory node
+    #[arg(long, value_name = "HEX", value_parser = values::digest)]
+    id: Option<[u8; 16]>,
+    /// Add a host name or address under which HTTP tools reach the nodes; may be repeated
+    #[arg(long, value_name = "HOST")]
+    host: Vec<String>,
+    /// Make a certificate for this client; may be repeated
+    #[arg(long, value_name = "NAME")]
+    client: Vec<String>,
+    /// Copy this file to each node's directory as access.toml, and make a certificate for each client in it
+    #[arg(long, value_name = "FILE")]
+    access: Option<PathBuf>,
+    /// Keep the authority and the certificates in this directory
+    #[arg(long, value_name = "DIR", default_value = "pki")]
+    out: PathBuf,
+    #[command(flatten)]
+    validity: Validity,
+}
+
+impl EnsureArgs {
+    fn wanted(&self) -> anyhow::Result<pki::Wanted> {
+        let hosts = |name: &str, client: &str, peer: &str| {
+            [pki::hosts(name, client, peer), self.host.clone()].concat()
+        };
+        let (cluster, nodes) = match (&self.config, self.id) {
+            (Some(config), _) => {
+                let (cluster, id) = config::cluster_of(config)?;
+                (
+                    id,
+                    cluster
+                        .nodes
+                        .iter()
+                        .map(|it| (it.name.clone(), hosts(&it.name, &it.client, &it.peer)))
+                        .collect(),
+                )
+            }
+            (None, id) => {
+                let any = (ANY_NODE.to_owned(), hosts("localhost", "localhost", "localhost"));
+                (id.context("give --config or --id")?, vec![any])
+            }
+        };
+        let read = |path: &PathBuf| {
+            std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+        };
+        Ok(pki::Wanted {
+            cluster,
+            nodes,
+            clients: self.client.clone(),
+            access: self.access.as_ref().map(read).transpose()?,
+        })
+    }
 }
 
 #[derive(Args, Clone, Debug)]
@@ -112,6 +175,15 @@ impl CertArgs {
                      keep {dir}/ca away from the nodes: with ca.key one can act as any client or node\n",
                     nodes.join(", "),
                     clients.join(",")
+                )
+            }
+            CertCommand::Ensure(args) => {
+                let names = pki::ensure(args.wanted()?, &args.out, (args.validity.days, now_s))?;
+                format!(
+                    "{} has certificates for {} days in {}\n",
+                    args.out.display(),
+                    args.validity.days,
+                    names.join(", ")
                 )
             }
             CertCommand::Client { name, by } => {

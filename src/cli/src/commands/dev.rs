@@ -50,6 +50,10 @@ pub(super) struct DevArgs {
     /// Add the traffic of a made-up shop, with retries and an occasional trouble, as tenants below demo-shop
     #[arg(long)]
     demo: bool,
+    /// Serve clients, HTTP and the API on all addresses, as a container must. Without --secure, anyone who reaches them can do
+    /// everything
+    #[arg(long)]
+    listen_all: bool,
     /// Start empty: delete the data of earlier runs
     #[arg(long)]
     reset: bool,
@@ -72,6 +76,7 @@ impl DevArgs {
             engine: self.engine,
             secure: self.secure,
             demo: self.demo,
+            listen_all: self.listen_all,
         };
         let say = move |text: &str| {
             // The cluster must keep running if the terminal is closed.
@@ -79,7 +84,10 @@ impl DevArgs {
         };
         match known.filter(|known| self.nodes.is_some() && dev::is_running(&known.dir)) {
             Some(running) => {
-                let is_same = shards == running.shards && (running.secure || !self.secure) && !self.demo;
+                let is_same = shards == running.shards
+                    && (running.secure || !self.secure)
+                    && (running.listen_all || !self.listen_all)
+                    && !self.demo;
                 anyhow::ensure!(is_same, "only --nodes can change while the cluster runs");
                 dev::change(&Plan { nodes, threads: plan.threads, ..running }, globals.timeout, &say).await?;
             }

@@ -10,14 +10,18 @@ mod cert;
 mod claim;
 mod cluster;
 mod complete;
+mod completions;
 mod dev;
+mod doctor;
 mod explain;
 mod forget;
 mod gateway;
 mod get;
 mod groups;
+mod health;
 mod init;
 mod list;
+mod man_pages;
 mod map_change;
 mod node;
 mod policy;
@@ -49,6 +53,14 @@ use hapax_core::request::GetAsk;
 use hapax_core::{Ask, ErrorCode, Reply};
 use hapax_server::node::World;
 use std::ffi::OsString;
+use std::sync::LazyLock;
+
+/// What `--version` prints after the name; `-V` prints only the number.
+static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
+    let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("HAPAX_BUILD_COMMIT"));
+    let (protocol, format) = (hapax_wire::version::VERSION, hapax_core::command::FORMAT);
+    format!("{version} (commit {commit}, protocol {protocol}, format {format})")
+});
 
 /// Hapax: a distributed idempotency store
 ///
@@ -57,6 +69,7 @@ use std::ffi::OsString;
 #[command(
     name = "hapax",
     version,
+    long_version = LONG_VERSION.as_str(),
     disable_help_subcommand = true,
     after_help = "\
 Start here:
@@ -92,6 +105,8 @@ enum Command {
     Forget(forget::ForgetArgs),
     Run(run::RunArgs),
     Status(status::StatusArgs),
+    Doctor(doctor::DoctorArgs),
+    Health(health::HealthArgs),
     Top(top::TopArgs),
     Anomalies(anomalies::AnomaliesArgs),
     Explain(explain::ExplainArgs),
@@ -106,6 +121,8 @@ enum Command {
     Cert(cert::CertArgs),
     Token(token::TokenArgs),
     Audit(audit::AuditArgs),
+    Completions(completions::CompletionsArgs),
+    ManPages(man_pages::ManPagesArgs),
 }
 
 /// The commands and their arguments, from which the reference page is made.
@@ -142,6 +159,8 @@ pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce(
         Command::Cert(args) => args.run(screen),
         Command::Token(args) => args.run(screen),
         Command::Audit(args) => args.run(screen),
+        Command::Completions(args) => args.run(screen),
+        Command::ManPages(args) => args.run(),
         _ => client_side(&cli, screen),
     };
     match (ended, &cli.command) {
@@ -187,6 +206,8 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Backup(args) => args.run(globals, screen).await,
             Command::Status(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Doctor(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Health(args) => Box::pin(args.run(globals, screen)).await,
             Command::Top(args) => Box::pin(args.run(globals, screen)).await,
             Command::Anomalies(args) => Box::pin(args.run(globals, screen)).await,
             Command::Explain(args) => Box::pin(args.run(globals, screen)).await,
@@ -249,6 +270,10 @@ async fn verb(
         | Command::Gateway(_)
         | Command::Run(_)
         | Command::Status(_)
+        | Command::Doctor(_)
+        | Command::Health(_)
+        | Command::Completions(_)
+        | Command::ManPages(_)
         | Command::Top(_)
         | Command::Anomalies(_)
         | Command::Explain(_)

@@ -32,14 +32,27 @@ struct Marker {
     /// Whether the latest run uses TLS.
     #[serde(default)]
     secure: bool,
+    /// Whether the latest run listens on all addresses.
+    #[serde(default)]
+    listen_all: bool,
 }
 
 /// The plan of the latest run in a directory, if there was one, with one thread for each node.
 #[must_use]
 pub(crate) fn plan_in(dir: &Path) -> Option<Plan> {
-    let Marker { nodes, shards, engine, base_port, secure, .. } = read(&dir.join(MARKER)).ok()??;
-    let plan =
-        Plan { nodes, dir: dir.to_owned(), base_port, shards, engine, threads: 1, secure, demo: false };
+    let Marker { nodes, shards, engine, base_port, secure, listen_all, .. } =
+        read(&dir.join(MARKER)).ok()??;
+    let plan = Plan {
+        nodes,
+        dir: dir.to_owned(),
+        base_port,
+        shards,
+        engine,
+        threads: 1,
+        secure,
+        demo: false,
+        listen_all,
+    };
     // An even number means that the last node is missing.
     Some(Plan { nodes: plan.present().last().map_or(nodes, |last| last | 1), ..plan })
 }
@@ -76,7 +89,7 @@ pub(super) fn prepare(plan: &Plan, reset: bool) -> anyhow::Result<File> {
                     format!("{:?}", marker.engine).to_lowercase()
                 );
             }
-            Marker { base_port: plan.base_port, secure: plan.secure, ..marker }
+            Marker { base_port: plan.base_port, secure: plan.secure, listen_all: plan.listen_all, ..marker }
         }
         None => wanted(plan, draw_cluster_id()?),
     };
@@ -141,8 +154,8 @@ fn make_certificates(plan: &Plan, marker: &Marker, number: u16) -> anyhow::Resul
 }
 
 fn wanted(plan: &Plan, cluster: String) -> Marker {
-    let Plan { nodes, shards, engine, base_port, secure, .. } = *plan;
-    Marker { cluster, nodes, shards, engine, replaced: BTreeSet::new(), base_port, secure }
+    let Plan { nodes, shards, engine, base_port, secure, listen_all, .. } = *plan;
+    Marker { cluster, nodes, shards, engine, replaced: BTreeSet::new(), base_port, secure, listen_all }
 }
 
 fn read(path: &Path) -> anyhow::Result<Option<Marker>> {
@@ -198,7 +211,17 @@ mod tests {
 
     fn plan(dir: &Path) -> Plan {
         let (dir, engine) = (dir.to_owned(), Engine::Fjall);
-        Plan { nodes: 3, dir, base_port: 7400, shards: 16, engine, threads: 1, secure: false, demo: false }
+        Plan {
+            nodes: 3,
+            dir,
+            base_port: 7400,
+            shards: 16,
+            engine,
+            threads: 1,
+            secure: false,
+            demo: false,
+            listen_all: false,
+        }
     }
 
     fn cluster(dir: &Path) -> String {

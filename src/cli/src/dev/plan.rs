@@ -35,6 +35,8 @@ pub(crate) struct Plan {
     pub(crate) secure: bool,
     /// Whether a made-up shop sends traffic.
     pub(crate) demo: bool,
+    /// Whether all ports but those for peers listen on all addresses.
+    pub(crate) listen_all: bool,
 }
 
 /// The ports of one node.
@@ -101,13 +103,18 @@ impl Plan {
             client: self.ports(number).client.to_string(),
             zone: String::new(),
         };
+        let listen = |local: SocketAddr| {
+            let ip = if self.listen_all { Ipv4Addr::UNSPECIFIED.into() } else { local.ip() };
+            SocketAddr::new(ip, local.port()).to_string()
+        };
         Config {
             node: NodeSection {
                 name: Self::name(number),
                 data_dir: self.node_dir(number).join("data"),
-                client_listen: own.client.to_string(),
+                client_listen: listen(own.client),
                 peer_listen: own.peer.to_string(),
                 threads: Some(self.threads),
+                zone: None,
             },
             cluster: ClusterSection {
                 id: cluster.to_owned(),
@@ -126,11 +133,11 @@ impl Plan {
             // All nodes stop at the same time, so the last ones have no peer to transfer leadership to.
             timing: TimingSection { shutdown_ms: 2_000, ..TimingSection::default() },
             limits: LimitsSection::default(),
-            http: HttpSection { listen: own.http.to_string(), ..HttpSection::default() },
-            api: ApiSection { listen: own.api.to_string() },
+            http: HttpSection { listen: listen(own.http), ..HttpSection::default() },
+            api: ApiSection { listen: listen(own.api) },
             security: SecuritySection {
                 dir: self.secure.then(|| self.pki().join(Self::name(number))),
-                open: false,
+                open: self.listen_all && !self.secure,
             },
             audit: AuditSection::default(),
             log: LogSection::default(),
@@ -239,6 +246,7 @@ mod tests {
             threads: 2,
             secure: false,
             demo: false,
+            listen_all: false,
         }
     }
 

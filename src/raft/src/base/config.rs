@@ -53,6 +53,8 @@ pub struct NodeConfig {
     pub name: String,
     /// The nodes that found the cluster, this one included; of a node that joins later only itself.
     pub peers: Vec<PeerConfig>,
+    /// Whether its zone is missing from the configurations of the others, so that even a founder must put it into the map.
+    pub reports_zone: bool,
     /// The peer addresses of nodes whose cluster this node joins.
     pub join: Vec<String>,
     /// Whether it founds a cluster only when `hapax init` says so. Otherwise it founds one with `peers` if `join` is empty.

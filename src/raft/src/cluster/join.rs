@@ -132,7 +132,8 @@ fn correction(map: &Map, config: &NodeConfig) -> Option<Change> {
     let PeerConfig { name, zone, peer_addr, client_addr } =
         config.peers.iter().find(|peer| peer.name == config.name)?.clone();
     let site = Site { zone, peer_addr, client_addr };
-    (*map.node(config.node)?.site.as_ref()? != site).then_some(Change::Join { id: config.node, name, site })
+    let differs = map.node(config.node)?.site.as_ref().map_or(config.reports_zone, |known| *known != site);
+    differs.then_some(Change::Join { id: config.node, name, site })
 }
 
 /// Where the founders are, as this node's configuration has it: the new node need not have them in its own.

@@ -173,6 +173,7 @@ async fn open(
         node: id,
         name: plan.name,
         peers: plan.peers,
+        reports_zone: false,
         join: Vec::new(),
         founds_by_init: false,
         protocol_version: hapax_wire::version::VERSION,

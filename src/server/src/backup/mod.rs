@@ -4,6 +4,8 @@
 //! and has the SHA-256 of every other file. Without it the backup is incomplete. A shard's file holds the chunks of a snapshot,
 //! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
 
+pub mod series;
+
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
@@ -160,6 +162,20 @@ impl Backup {
             "{MANIFEST} does not list every shard"
         );
         Ok((manifest, map))
+    }
+
+    /// Checks that the file of each shard is there and has its size, without reading it.
+    pub fn check_sizes(&self, manifest: &Manifest) -> anyhow::Result<()> {
+        for file in &manifest.shards {
+            let path = self.path(file.shard);
+            let found = path.metadata().with_context(|| path.display().to_string())?;
+            ensure!(
+                found.len() == file.bytes,
+                "{} does not have the size that {MANIFEST} says",
+                path.display()
+            );
+        }
+        Ok(())
     }
 
     /// Verifies that a shard's file is the one that the manifest describes.

@@ -30,6 +30,9 @@ impl Config {
     pub(super) fn fill(&mut self) {
         let replication = if self.cluster.nodes.len() < 3 { 1 } else { 3 };
         self.cluster.replication.get_or_insert(replication);
+        if let Some(zone) = &mut self.node.zone {
+            zone.make_ascii_lowercase();
+        }
     }
 
     /// The tenants whose calls are all audited.
@@ -83,6 +86,7 @@ impl Config {
         );
         errors.that(!self.node.data_dir.as_os_str().is_empty(), "node.data_dir", "is empty");
         errors.between("node.threads", self.node.threads.unwrap_or(1), 1, 1024);
+        errors.that(self.node.zone.as_deref().is_none_or(is_name), "node.zone", NAME_RULE);
         let mut seen: Vec<SocketAddr> = Vec::new();
         for (field, text) in self.listeners() {
             match text.parse::<SocketAddr>() {

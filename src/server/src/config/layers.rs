@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// The fields other than lists in which empty text would be valid.
-const MAY_BE_EMPTY: [&str; 4] = ["security.dir", "audit.dir", "log.level", "tracing.endpoint"];
+const MAY_BE_EMPTY: [&str; 5] = ["node.zone", "security.dir", "audit.dir", "log.level", "tracing.endpoint"];
 
 /// The sources of a configuration.
 #[derive(Clone, Debug, Default)]
@@ -182,6 +182,7 @@ pub(super) fn template() -> Table {
             client_listen: String::new(),
             peer_listen: String::new(),
             threads: Some(1),
+            zone: Some(String::new()),
         },
         cluster: ClusterSection {
             id: String::new(),

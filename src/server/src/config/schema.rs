@@ -73,6 +73,10 @@ pub struct NodeSection {
     /// machine work best if each has a share of its cores.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threads: Option<u16>,
+    /// The node is in this zone, whatever `cluster.nodes` says, and reports it to the others. Use it where the zone is known
+    /// only at the start, as in Kubernetes. Upper case counts as lower case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
 }
 
 fn default_client_listen() -> String {

@@ -105,6 +105,7 @@ impl NodeHealth {
         warnings.extend(rejected.map(|why| {
             format!("its security directory was rejected, and the previous one is in force: {why}")
         }));
+        warnings.extend(self.security.iter().flat_map(|security| security.expiry_warnings()));
         warnings.extend(self.node().and_then(|node| advice(&node.context().config, &node.map())));
         warnings
     }

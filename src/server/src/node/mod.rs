@@ -21,6 +21,7 @@ mod tests;
 mod world;
 
 use hapax_host::files::hide_new_files;
+pub use open_files::open_files_needed;
 pub use ports::Ports;
 pub use preflight::Findings;
 pub use restore::Restore;

@@ -6,11 +6,21 @@ use crate::process::file_budget::{Budget, Sockets, count, setting};
 use hapax_host::arrivals::PortLimits;
 use hapax_host::files::raise_limit;
 
+/// The limit of open files under which a node with this configuration has all its connections.
+#[must_use]
+pub fn open_files_needed(config: &Config) -> usize {
+    wanted(config).needed()
+}
+
+fn wanted(config: &Config) -> Budget {
+    Budget::wanted(count(config.limits.connections), count(config.http.connections))
+}
+
 /// Lowers the limits of a node's ports and engine until they fit below the limit of open files. If sockets could use up
 /// the file descriptors, the node could not write its own files, and would stop.
 pub(super) fn fit_node(config: &mut Config, tuning: &mut Tuning) {
     let allowed = raise_limit();
-    let wanted = Budget::wanted(count(config.limits.connections), count(config.http.connections));
+    let wanted = wanted(config);
     let budget = wanted.within(allowed);
     let Budget { engine, clients, api, peers, monitors, arrivals } = budget;
     if budget.is_short_of(wanted) {

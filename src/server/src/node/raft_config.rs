@@ -23,13 +23,20 @@ pub(super) fn node_config(
         name: peer.name.clone(),
         peer_addr: peer.peer.clone(),
         client_addr: peer.client.clone(),
-        zone: peer.zone.clone(),
+        zone: config
+            .node
+            .zone
+            .as_ref()
+            .filter(|_| peer.name == config.node.name)
+            .unwrap_or(&peer.zone)
+            .clone(),
     };
     NodeConfig {
         cluster: ClusterId(config.cluster_id()),
         node,
         name: config.node.name.clone(),
         peers: config.cluster.nodes.iter().map(peer).collect(),
+        reports_zone: config.node.zone.is_some(),
         join: config.cluster.join.clone(),
         founds_by_init: config.cluster.founding == Some(Founding::Init),
         protocol_version: config.cluster.protocol_version.unwrap_or(VERSION),
@@ -60,7 +67,7 @@ pub(super) fn node_config(
     }
 }
 
-/// The first layout of a cluster of these nodes: the same on all nodes.
+/// The first layout of a cluster of these nodes: the same on all nodes, so without `node.zone`.
 pub(super) fn first_layout(config: &Config, nodes: &[(NodeId, String)]) -> Layout {
     let zone = |name: &str| {
         let peer = config.cluster.nodes.iter().find(|peer| peer.name == name);

@@ -26,6 +26,7 @@ async fn node(dir: &Path) -> (Config, Ports) {
             client_listen: "127.0.0.1:0".to_owned(),
             peer_listen: "127.0.0.1:0".to_owned(),
             threads: None,
+            zone: None,
         },
         cluster: ClusterSection {
             id: "00112233445566778899aabbccddeeff".to_owned(),

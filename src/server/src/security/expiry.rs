@@ -7,6 +7,14 @@ use crate::text::times::{span, utc};
 
 const HOUR_S: u64 = 3600;
 const DAY_S: u64 = 24 * HOUR_S;
+/// The beginning of every report.
+const BEGINNING: &str = "the certificate in";
+
+/// Whether a warning of a node is such a report.
+#[must_use]
+pub fn is_expiry_warning(warning: &str) -> bool {
+    warning.starts_with(BEGINNING)
+}
 
 /// A certificate that expires soon, or has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,10 +31,10 @@ pub(super) struct Report {
 pub(super) fn report(file: &str, expires_s: u64, now_s: u64) -> Option<Report> {
     let (distance_s, is_expired, end) = (expires_s.abs_diff(now_s), now_s > expires_s, utc(expires_s * 1000));
     let text = match is_expired {
-        true => format!("the certificate in {file} expired at {end}: replace it"),
+        true => format!("{BEGINNING} {file} expired at {end}: replace it"),
         false if distance_s > hapax_tls::EXPIRY_WARNING_S => return None,
         false => {
-            format!("the certificate in {file} expires in {}, at {end}: renew it", span(distance_s * 1000))
+            format!("{BEGINNING} {file} expires in {}, at {end}: renew it", span(distance_s * 1000))
         }
     };
     let step_s = if is_expired || distance_s < DAY_S { HOUR_S } else { DAY_S };

@@ -8,6 +8,8 @@ mod callers;
 mod contents;
 mod expiry;
 
+pub use expiry::is_expiry_warning;
+
 pub(crate) use callers::{Identified, identify};
 
 use crate::audit::{Audit, Change};

@@ -2,6 +2,8 @@
 
 mod certificates;
 mod checks;
+mod doctor;
+mod numbered_nodes;
 mod open_files;
 mod runs;
 mod units;

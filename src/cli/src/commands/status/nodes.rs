@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// The answers of the named nodes, and of those in the shard table.
 #[derive(Default)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     /// By client address.
     answers: Vec<(String, Answer)>,
     /// The addresses of nodes of an earlier version whose cluster shares no node with the table.
@@ -19,7 +19,7 @@ pub(super) struct Nodes {
 
 impl Nodes {
     /// Asks the seeds of `client`, which has this configuration, and the nodes of its table.
-    pub(super) async fn ask(client: &Client, config: &ClientConfig) -> Self {
+    pub(crate) async fn ask(client: &Client, config: &ClientConfig) -> Self {
         let table = client.table();
         let known = table.nodes.iter().map(|node| &node.client_addr).filter(|addr| !addr.is_empty());
         let addrs: BTreeSet<String> = known.chain(client.seeds()).cloned().collect();
@@ -51,13 +51,13 @@ impl Nodes {
     }
 
     /// The reports, one of each node.
-    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &Report> {
         let mut seen = BTreeSet::new();
         self.answered().filter_map(|(_, _, report)| report).filter(move |it| seen.insert(it.state.node))
     }
 
     /// The report of a node; an earlier version has none.
-    pub(super) fn report(&self, node: u64) -> Option<&Report> {
+    pub(crate) fn report(&self, node: u64) -> Option<&Report> {
         self.reports().find(|report| report.state.node.as_u64() == node)
     }
 
@@ -70,7 +70,7 @@ impl Nodes {
     }
 
     /// Why the nodes that have answered are not one serving cluster.
-    pub(super) fn disagreements(&self) -> Vec<String> {
+    pub(crate) fn disagreements(&self) -> Vec<String> {
         let mut found = Vec::new();
         let mut answered = self.answered();
         if let Some((first, own, _)) = answered.next() {

@@ -1,8 +1,12 @@
 //! Security directories: an authority for a cluster, and certificates for its nodes and clients.
 //!
 //! Contract: keys are readable only by their owner and group, and existing files are never replaced, except a
-//! certificate that is renewed for the same name. The authority's key stays in its own directory, which must not be
+//! certificate that is renewed for the same name, and a copy of the access table. The authority's key stays in its own directory, which must not be
 //! copied to a node.
+
+mod ensure;
+
+pub(crate) use ensure::{Wanted, ensure};
 
 use anyhow::{Context as _, bail};
 use hapax_core::access::{AccessTable, ClientTable, is_client_name};
@@ -129,7 +133,7 @@ pub(crate) fn issue(
     replace(&dir.join(KEY_FILE), &key, 0o640)?;
     replace(&certificate, &pem, 0o644)?;
     if !dir.join(CA_FILE).exists() {
-        write(&dir.join(CA_FILE), authority.pem(), 0o644)?;
+        replace(&dir.join(CA_FILE), authority.pem(), 0o644)?;
     }
     Ok(())
 }

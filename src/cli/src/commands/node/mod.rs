@@ -1,5 +1,8 @@
 //! `hapax node`: the nodes of a cluster.
 
+mod trim;
+mod wait;
+
 use super::groups::Groups;
 use super::map_change::{find, show, wait};
 use crate::args::Globals;
@@ -17,6 +20,8 @@ Examples:
   hapax node list
   hapax node drain node-2        moves its replicas to others; then the node may be switched off
   hapax node remove node-2       the same for a node that will not come back
+  hapax node trim hapax- 3       removes hapax-3, hapax-4 and so on
+  hapax node wait --timeout 5m   returns when one node may be stopped
 
 To add a node, start it with an empty data directory and a configuration that names itself and one node of the cluster. A
 node whose disk was lost needs nothing else: under its old name it gets its replicas again.")]
@@ -48,20 +53,33 @@ enum NodeCommand {
         #[arg(long)]
         no_wait: bool,
     },
+    Trim(trim::TrimArgs),
+    /// Wait until all nodes are ready, so that one may be stopped
+    ///
+    /// Exit status 1 if they are not ready within --timeout. With TLS it needs the role monitor.
+    Wait,
 }
 
 impl NodeArgs {
     /// Shows or changes the nodes.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
-        let map = session.client().map(Vec::new()).await?;
+        let map = async || session.client().map(Vec::new()).await;
         let (name, standing, no_wait) = match &self.command {
-            NodeCommand::List => return show_nodes(&session, screen, &map).await,
+            NodeCommand::List => return show_nodes(&session, screen, &map().await?).await,
+            NodeCommand::Trim(args) => {
+                let trimmed = args.run(&session, screen, map().await?).await?;
+                return show_nodes(&session, screen, &trimmed).await;
+            }
+            NodeCommand::Wait => {
+                wait::until_all_are_ready(session.client(), screen, globals.timeout).await?;
+                return show(screen, json!({ "ready": true }), "all nodes are ready\n".to_owned());
+            }
             NodeCommand::Drain { node, undo: true, .. } => (node, Standing::Serves, true),
             NodeCommand::Drain { node, undo: false, no_wait } => (node, Standing::Drains, *no_wait),
             NodeCommand::Remove { node, no_wait } => (node, Standing::Leaves, *no_wait),
         };
-        let id = find(&map, name)?.id;
+        let id = find(&map().await?, name)?.id;
         let changed = session.client().map(vec![Change::Stand { id, standing }]).await?;
         if no_wait {
             return show_nodes(&session, screen, &changed).await;
@@ -70,11 +88,7 @@ impl NodeArgs {
             Standing::Leaves => map.node(id).is_none(),
             _ => map.replicas_on(id).next().is_none(),
         };
-        let left = async |map: &Map| {
-            let paused =
-                if map.settings.paused { "; waiting for `hapax cluster set --paused false`" } else { "" };
-            format!("{name}: {} replicas left{paused}", map.replicas_on(id).count())
-        };
+        let left = async |map: &Map| replicas_left(map, name, map.replicas_on(id).count());
         let map = wait(&session, screen, changed, is_done, left).await?;
         screen.err(&format!("{name} has no replicas, and may be stopped\n"))?;
         if standing == Standing::Leaves {
@@ -84,6 +98,12 @@ impl NodeArgs {
         }
         show_nodes(&session, screen, &map).await
     }
+}
+
+/// The progress of a drain.
+fn replicas_left(map: &Map, nodes: &str, replicas: usize) -> String {
+    let paused = if map.settings.paused { "; waiting for `hapax cluster set --paused false`" } else { "" };
+    format!("{nodes}: {replicas} replicas left{paused}")
 }
 
 async fn show_nodes(session: &Session, screen: Screen, map: &Map) -> anyhow::Result<Exit> {

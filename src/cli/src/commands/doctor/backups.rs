@@ -1,0 +1,38 @@
+//! The check of the last backup. A cluster does not know its backups, so it reads their directory.
+
+use super::check::Check;
+use crate::args::ms;
+use crate::render::{span, utc};
+use hapax_server::backup::{Backup, series};
+use hapax_wire::ClusterId;
+use std::path::Path;
+use std::time::Duration;
+
+const NAME: &str = "backup";
+const SCHEDULE: &str = "schedule `hapax backup DIR --keep 7`, and read its log; see docs/operating/backup.md";
+
+/// Looks for a complete backup of this cluster that is at most `age_max` old.
+pub(super) fn check(dir: Option<&Path>, cluster: Option<ClusterId>, age_max: Duration, now_ms: u64) -> Check {
+    let Some(dir) = dir else { return Check::skipped(NAME, "give --backups") };
+    let Some(cluster) = cluster else { return Check::skipped(NAME, "the cluster's id is not known") };
+    let mut places = match series::directories(dir) {
+        Ok(places) => places,
+        Err(error) => return Check::failed(NAME, format!("{error:#}"), SCHEDULE),
+    };
+    places.push(dir.to_owned());
+    let complete = places.iter().filter_map(|place| Some((place, Backup::at(place).open().ok()?)));
+    let own = complete.filter(|(_, (_, map))| map.cluster == cluster);
+    let Some((place, (manifest, _))) = own.max_by_key(|(_, (manifest, _))| manifest.began_ms) else {
+        let why = format!("{} has no complete backup of this cluster that this user can read", dir.display());
+        return Check::failed(NAME, why, SCHEDULE);
+    };
+    let (shown, began_ms) = (place.display(), manifest.began_ms);
+    let age_ms = now_ms.saturating_sub(began_ms);
+    let found = format!("{shown} is {} old", span(age_ms));
+    let is_ahead = began_ms > now_ms.saturating_add(60_000);
+    let damaged = Backup::at(place).check_sizes(&manifest).err();
+    Check::ok(NAME, &found)
+        .warn(is_ahead.then(|| format!("{shown} is dated {}", utc(began_ms))), "correct the clocks")
+        .fail((age_ms > ms(age_max)).then_some(found), SCHEDULE)
+        .fail(damaged.map(|error| format!("{error:#}")), "take a new backup")
+}

@@ -1,0 +1,153 @@
+//! Asks the HTTP port of a node or gateway whether it is alive, or ready.
+//!
+//! Contract: only the status 200 counts as yes.
+
+use hapax_tls::{Port, Tls};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use std::io;
+use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio_rustls::TlsConnector;
+
+/// The maximum size of an answer.
+const ANSWER_BYTES_MAX: u64 = 16 * 1024;
+
+/// How to talk to the port.
+#[derive(Clone, Copy)]
+pub(crate) enum Transport<'a> {
+    Plain,
+    /// TLS, with a certificate on both sides.
+    Certified(&'a Tls),
+    /// TLS without any check of the other side, as the probes of Kubernetes do it. Nothing secret is sent.
+    Unchecked,
+}
+
+/// Why the answer is not yes.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum No {
+    /// No connection was made.
+    Unreachable(String),
+    /// There is a connection, but no answer in HTTP: the port may need another [`Transport`].
+    NoAnswer(String),
+    /// The process said no, with its first reason if it gives this caller one.
+    Answered(Option<String>),
+}
+
+impl std::fmt::Display for No {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Unreachable(why) | Self::NoAnswer(why) | Self::Answered(Some(why)) => f.write_str(why),
+            Self::Answered(None) => f.write_str("it gives no reason"),
+        }
+    }
+}
+
+/// Requests `/healthz` or `/readyz` from `host:port`.
+pub(crate) async fn ask(address: &str, path: &str, transport: Transport<'_>) -> Result<(), No> {
+    let stream = hapax_tls::connect(address).await.map_err(|error| No::Unreachable(error.to_string()))?;
+    let asked = async {
+        match transport {
+            Transport::Plain => get(stream, path).await,
+            Transport::Certified(tls) => get(tls.dial(Port::Http, stream).await?, path).await,
+            Transport::Unchecked => {
+                let name = ServerName::try_from("node.hapax.invalid").map_err(io::Error::other)?;
+                get(unchecked()?.connect(name, stream).await?, path).await
+            }
+        }
+    };
+    judge(&asked.await.map_err(|error| No::NoAnswer(error.to_string()))?)
+}
+
+async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> io::Result<String> {
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await?;
+    stream.flush().await?;
+    let mut answer = Vec::new();
+    stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
+    Ok(String::from_utf8_lossy(&answer).into_owned())
+}
+
+fn judge(answer: &str) -> Result<(), No> {
+    let Some(status) = answer.strip_prefix("HTTP/1.1 ").and_then(|rest| rest.get(..3)) else {
+        return Err(No::NoAnswer("it does not answer in HTTP".to_owned()));
+    };
+    // The first line says that it is not ready; the others contain the reasons, those for the whole node first.
+    let reason = answer.split_once("\r\n\r\n").and_then(|(_, body)| body.lines().nth(1));
+    match status {
+        "200" => Ok(()),
+        "503" => Err(No::Answered(reason.map(str::to_owned))),
+        status => Err(No::Answered(Some(format!("it answers with the status {status}")))),
+    }
+}
+
+fn unchecked() -> io::Result<TlsConnector> {
+    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .map_err(io::Error::other)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyServer))
+        .with_no_client_auth();
+    Ok(TlsConnector::from(Arc::new(config)))
+}
+
+/// Accepts every server.
+#[derive(Debug)]
+struct AnyServer;
+
+impl ServerCertVerifier for AnyServer {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        vec![SignatureScheme::ECDSA_NISTP256_SHA256]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_is_ready_only_when_it_says_so() {
+        let said = |why: &str| Err(No::Answered(Some(why.to_owned())));
+        assert_eq!(judge("HTTP/1.1 200 OK\r\n\r\nready\n"), Ok(()));
+        let refused = "HTTP/1.1 503 Service Unavailable\r\n\r\nnot ready\n";
+        assert_eq!(judge(refused), Err(No::Answered(None)));
+        assert_eq!(
+            judge(&format!("{refused}shard 3: no leader\nshard 4: none\n")),
+            said("shard 3: no leader")
+        );
+        assert_eq!(judge("HTTP/1.1 404 Not Found\r\n\r\na\nb"), said("it answers with the status 404"));
+        for other in ["", "\u{15}\u{3}\u{3}", "HTTP/1.1 2"] {
+            assert!(matches!(judge(other), Err(No::NoAnswer(_))), "{other:?}");
+        }
+    }
+}
