@@ -1,0 +1,63 @@
+{{- $name := include "hapax.name" . }}
+{{- /* Alerts count by job, so each release has a job of its own, also among namespaces. */}}
+{{- $job := printf "%s/%s" .Release.Namespace $name }}
+{{- if .Values.monitoring.serviceMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata: {{- include "hapax.metadata" (list . "" "node") | nindent 2 }}
+    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels: {{- include "hapax.selector" (list . "node") | nindent 6 }}
+  endpoints:
+    - port: monitor
+      scheme: https
+      interval: 15s
+      tlsConfig:
+        serverName: {{ $name }}.{{ .Release.Namespace }}.svc
+        ca:
+          secret: {name: {{ $name }}-client-prometheus, key: ca.crt}
+        cert:
+          secret: {name: {{ $name }}-client-prometheus, key: tls.crt}
+        keySecret: {name: {{ $name }}-client-prometheus, key: tls.key}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: "hapax/{{ $job }}"}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- if .Values.gateway.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata: {{- include "hapax.metadata" (list . "-gateway" "gateway") | nindent 2 }}
+    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels: {{- include "hapax.selector" (list . "gateway") | nindent 6 }}
+  endpoints:
+    - port: monitor
+      interval: 15s
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: "hapax-gateway/{{ $job }}"}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- end }}
+{{- if .Values.monitoring.rules }}
+{{- range $file := list "rules" "alerts" }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {{- include "hapax.metadata" (list $ (printf "-%s" $file) "node") | nindent 2 }}
+    {{- with $.Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec: {{- $.Files.Get (printf "files/%s.yml" $file) | replace `job="hapax"` `job=~"hapax/.+"` | replace `job="hapax-gateway"` `job=~"hapax-gateway/.+"` | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- if .Values.monitoring.dashboards }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "hapax.metadata" (list . "-dashboards" "node") | nindent 2 }}
+    grafana_dashboard: "1"
+data:
+  {{- range $path, $_ := .Files.Glob "files/dashboards/*.json" }}
+  hapax-{{ base $path }}: {{ $.Files.Get $path | fromJson | toJson | quote }}
+  {{- end }}
+{{- end }}

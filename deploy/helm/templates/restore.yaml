@@ -1,0 +1,56 @@
+{{- if or .Values.restore.claim .Values.restore.path }}
+{{- $name := include "hapax.name" . }}
+# Restores into the volume of the first node, before any node runs. `hapax init` then lets that node serve, and the others join.
+# The user creates its claim: tools delete the objects of hooks, and that must never happen to records.
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "hapax.metadata" (list . "-restore" "restore") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install
+    helm.sh/hook-weight: "-1"
+data:
+  node.toml: | {{- include "hapax.nodeFile" . | trim | nindent 4 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "hapax.metadata" (list . "-restore" "restore") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels: {{- include "hapax.selector" (list . "restore") | nindent 8 }}
+    spec:
+      {{- include "hapax.pod" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: restore
+          {{- include "hapax.container" . | nindent 10 }}
+          args:
+            - restore
+            - {{ printf "/backups/%s" (required "restore.path is required" .Values.restore.path) | quote }}
+            - --config=/etc/hapax/config/node.toml
+            {{- with .Values.restore.flags }}{{ toYaml . | nindent 12 }}{{ end }}
+          env:
+            - {name: HAPAX_NODE_NAME, value: {{ $name }}-0}
+            - {name: HAPAX_NODE_DATA_DIR, value: /var/lib/hapax/data}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/hapax}
+            - {name: config, mountPath: /etc/hapax/config, readOnly: true}
+            - {name: backups, mountPath: /backups, readOnly: true}
+      volumes:
+        - name: data
+          persistentVolumeClaim:
+            claimName: data-{{ $name }}-0
+        - name: config
+          configMap:
+            name: {{ $name }}-restore
+        - name: backups
+          persistentVolumeClaim:
+            claimName: {{ required "restore.claim is required" .Values.restore.claim | quote }}
+{{- end }}

@@ -1,0 +1,137 @@
+# docs/operating/kubernetes.md explains how to install, scale and restore. clusterId and image.repository are required.
+
+# Identifies the cluster for good. Generate it once: openssl rand -hex 16
+clusterId: ""
+
+image:
+  # No image is published: push the one that `just dist` builds to your registry.
+  repository: ""
+  # By default, the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The number of nodes: 1, or 3 and more. Change it with `helm upgrade`, which drains nodes before it removes them.
+replicas: 3
+# Fixed when the cluster is founded; see docs/operating/sizing.md.
+shards: 12
+# Whether the installation founds the cluster. With Argo CD, or other tools that use `helm template`, every sync counts as an
+# installation: set it to false after the first one, so that lost volumes never lead to a new, empty cluster.
+found: true
+
+# Any further sections of the nodes' file, as TOML: all but [cluster] and [security]. A change restarts the nodes, one at a time.
+config: ""
+# Further variables of the nodes. They reach those two sections as well, such as HAPAX_CLUSTER_PROTOCOL_VERSION.
+env: []
+
+# The clients with their roles; see docs/operating/security.md. Each has a certificate in the secret NAME-client-CLIENT, where
+# NAME is the StatefulSet's. The chart adds admin, and gateway, prometheus and backup if it runs those. A change needs no restart.
+#   payments:
+#     caller: ["default:payments.*"]
+clients: {}
+# The SHA-256 of certificates that are no longer accepted.
+revoked: []
+
+certificates:
+  # cert-manager issues and renews them. With `secrets` you provide NAME-node and each NAME-client-CLIENT yourself.
+  from: cert-manager
+  # An issuer that puts its authority into ca.crt, such as {kind: ClusterIssuer, name: payments-ca}. By default the chart makes an
+  # authority of its own, in the secret NAME-ca.
+  issuerRef: {}
+  duration: 8760h
+  # More than 30 days, at which nodes begin to warn.
+  renewBefore: 1440h
+  # Further DNS names under which HTTP clients reach the nodes.
+  dnsNames: []
+
+# The volume of each node. Kubernetes cannot change these after the installation.
+storage:
+  size: 20Gi
+  className: ""
+
+resources:
+  requests:
+    cpu: "1"
+    memory: 1Gi
+
+# With `required`, a pod stays pending rather than crowd a zone, and Kubernetes nodes without a zone get none.
+spreadOverZones: preferred
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podAnnotations: {}
+# Of all pods. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+clusterDomain: cluster.local
+
+upgrade:
+  # Whether Jobs drain nodes and wait for readiness before an upgrade. They need a cluster that serves: set false for an upgrade
+  # that repairs it, and for the first sync of Argo CD. Never lower `replicas` without them.
+  hooks: true
+  # An upgrade begins only when all nodes are ready, and fails after this time. Set "" to skip only this.
+  waitForNodes: 2m
+  # A restarted node must be ready for this long before the next one stops.
+  minReadySeconds: 10
+  # Refuses `kubectl scale` and autoscalers, which would stop nodes undrained. It needs the right to create cluster-wide policies.
+  refuseScale: true
+
+gateway:
+  enabled: false
+  replicas: 2
+  # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`. The chart sets listen, metrics,
+  # cluster, security and leave_ms.
+  config: ""
+  # What the gateway may claim.
+  scopes: ["*"]
+  # More than drain_ms and 5 s: a request that is cut off ends in doubt.
+  terminationGracePeriodSeconds: 90
+  resources:
+    requests:
+      cpu: 200m
+      memory: 256Mi
+
+monitoring:
+  # A ServiceMonitor for the nodes, and one for the gateway. It needs the Prometheus operator, as the rules do.
+  serviceMonitor: false
+  # The rules and alerts cover all releases: turn them on in one for each Prometheus.
+  rules: false
+  # A ConfigMap for the dashboard sidecar of Grafana.
+  dashboards: false
+  # The labels by which your Prometheus selects monitors and rules, such as {release: kube-prometheus-stack}.
+  labels: {}
+
+networkPolicy:
+  enabled: false
+  # Who may reach the nodes' client and API ports, besides the chart's own pods; as in a NetworkPolicy's `from`.
+  clients: []
+  # Who may reach the nodes' metrics and page.
+  monitors: []
+
+backup:
+  enabled: false
+  # In UTC.
+  schedule: "17 3 * * *"
+  keep: 7
+  # A backup that takes longer fails, so that it cannot block the next ones.
+  deadlineSeconds: 21600
+  # A claim of your own, best on storage outside this Kubernetes cluster. Without one the chart makes NAME-backups, and
+  # `helm uninstall` keeps it.
+  claim: ""
+  size: 50Gi
+  className: ""
+
+# Makes the installation begin from a backup: the directory `path` on the volume claim `claim`. Create the claim
+# data-NAME-0 first.
+restore:
+  claim: ""
+  path: ""
+  # Further flags of `hapax restore`, such as ["--trust-clock"].
+  flags: []
