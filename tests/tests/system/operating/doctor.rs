@@ -9,7 +9,7 @@ use serde_json::Value;
 async fn doctor(cluster: &TestCluster, more: &[&str]) -> Result<(Vec<Value>, bool)> {
     let ran = cluster.command().run(&[&["doctor", "--json"], more].concat()).await?;
     let report = ran.json()?;
-    Ok((report["checks"].as_array().context("no checks")?.clone(), ran.code == 0))
+    Ok((report["checks"].as_array().context("no checks")?.clone(), ran.status == 0))
 }
 
 fn has(checks: &[Value], name: &str, grade: &str, found: &str) -> Result<()> {
