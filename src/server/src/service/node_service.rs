@@ -171,7 +171,11 @@ impl Service for NodeService {
                 audit.first(lines).await?;
             }
             if changes.is_empty() {
-                return Ok(Map::clone(&*node.newest_map().await));
+                let map = node.newest_map().await;
+                // A removed node gets no further maps, so a caller that waits for one must ask another node.
+                let removed =
+                    || Refusal::definite(ErrorCode::Unavailable, "this node was removed from the cluster");
+                return map.node(node.context().config.node).map(|_| Map::clone(&map)).ok_or_else(removed);
             }
             let changed = change_map(&node, &principal, &changes).await;
             if let Some(audit) = &audit {

@@ -40,6 +40,18 @@ async fn founders_report_their_zones_and_the_last_ones_are_trimmed() -> Result<(
     let mut names: Vec<String> = client.map(Vec::new()).await?.nodes.into_iter().map(|it| it.name).collect();
     names.sort();
     ensure!(names == ["node-1", "node-2", "node-3"], "{names:?}");
+    // A removed node has its last map for good, so it must refer a reader to the others.
+    for removed in 3..5 {
+        let alone = hapax_tests::Hapax::new(cluster.program(), &cluster.client_addr(removed));
+        until("a list through a removed node has three nodes", WITHIN, async || {
+            let listed = alone.succeeds(&["node", "list", "--json"]).await.and_then(|ran| ran.json());
+            match listed {
+                Ok(listed) if listed["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3) => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await?;
+    }
     (3..5).try_for_each(|i| cluster.kill(i).map(drop))?;
     hapax.succeeds(&["node", "wait", "--timeout", "30s"]).await?;
     cluster.finish()

@@ -27,7 +27,7 @@ pub(super) const FASTER_DISK: &str =
 /// What to do about a certificate.
 pub(super) const RENEW: &str = "renew it; see docs/runbooks/certificate-expires.md";
 
-/// Checks this machine for the node with this configuration, whose loading gave these warnings.
+/// Checks this machine for the node with this configuration, whose loading gave these warnings; blocks.
 pub(super) fn check(config: &Config, warnings: Vec<String>) -> Vec<Check> {
     let data_dir = &config.node.data_dir;
     // Before the first start, the directory will be created on this file system.

@@ -75,7 +75,7 @@ impl DoctorArgs {
                 Err(error) => return refuse(screen, &error),
             };
             cluster_id = Some(ClusterId(config.cluster_id()));
-            checks.extend(machine::check(&config, warnings));
+            checks.extend(tokio::task::spawn_blocking(move || machine::check(&config, warnings)).await?);
         } else {
             checks.push(Check::skipped("machine", "give --config on each node's machine"));
         }

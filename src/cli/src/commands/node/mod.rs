@@ -68,7 +68,7 @@ impl NodeArgs {
         let (name, standing, no_wait) = match &self.command {
             NodeCommand::List => return show_nodes(&session, screen, &map().await?).await,
             NodeCommand::Trim(args) => {
-                let trimmed = args.run(&session, screen, map().await?).await?;
+                let trimmed = args.run(&session, screen).await?;
                 return show_nodes(&session, screen, &trimmed).await;
             }
             NodeCommand::Wait => {

@@ -7,7 +7,7 @@ use crate::render::Screen;
 use crate::session::Session;
 use anyhow::ensure;
 use clap::Args;
-use hapax_client::map::{Change, Map, MapNode, Standing};
+use hapax_client::map::{Change, Map, MapNode, SettingsUpdate, Standing};
 
 /// Remove the numbered nodes beyond a count, as before a StatefulSet shrinks
 ///
@@ -24,7 +24,10 @@ pub(super) struct TrimArgs {
 
 impl TrimArgs {
     /// Removes the nodes, and returns the map without them.
-    pub(super) async fn run(&self, session: &Session, screen: Screen, mut map: Map) -> anyhow::Result<Map> {
+    pub(super) async fn run(&self, session: &Session, screen: Screen) -> anyhow::Result<Map> {
+        // A plain read may return an old map, which lacks nodes. A change, even an empty one, proves that it is the newest.
+        let newest = async || session.client().map(vec![Change::Set(SettingsUpdate::default())]).await;
+        let mut map = newest().await?;
         let is_known = map.nodes.iter().any(|node| number(&self.prefix, &node.name).is_some());
         ensure!(is_known, "no node is named {} and a number; `hapax node list` shows all", self.prefix);
         // A node that comes back with an empty disk meanwhile has a new id, and needs another round.
@@ -40,7 +43,8 @@ impl TrimArgs {
                     replicas,
                 )
             };
-            map = wait(session, screen, changed, is_done, left).await?;
+            wait(session, screen, changed, is_done, left).await?;
+            map = newest().await?;
         }
         Ok(map)
     }
