@@ -5,6 +5,7 @@ import shutil
 import time
 import unittest
 import urllib.request
+import zlib
 
 from harness.load import Load
 from harness.podman import address, image, inspect, podman, remove_all
@@ -20,7 +21,8 @@ class Image(unittest.TestCase):
         self.addCleanup(remove_all)
 
     def test_it_is_small_and_serves_without_root_or_a_shell(self):
-        download, unpacked = package("*.image.tar.gz").stat().st_size, inspect(image())["Size"]
+        # As a registry would send it. An optimised build is below the limit even unpacked.
+        download, unpacked = len(zlib.compress(package("*.image.tar").read_bytes(), 1)), inspect(image())["Size"]
         self.assertLess(download, 40_000_000)
         self.assertNotEqual(podman("run", "--rm", "--entrypoint=sh", image(), "-c", "true", check=False).returncode, 0)
         podman("create", "--name=dev", *LOCKED_DOWN, "--publish=127.0.0.1:7431:7431", image(), "dev", "--nodes=1", "--listen-all")

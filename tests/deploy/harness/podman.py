@@ -11,7 +11,6 @@ SETTINGS = """
 [containers]
 default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
 log_driver = "k8s-file"
-cgroups = "disabled"
 [engine]
 runtime = "runc"
 cgroup_manager = "cgroupfs"
@@ -34,7 +33,7 @@ def image():
     for variable, text in [("CONTAINERS_CONF", SETTINGS), ("CONTAINERS_STORAGE_CONF", STORAGE)]:
         (home / variable).write_text(text.format(home=home))
         os.environ[variable] = str(home / variable)
-    return podman("load", "--input", package("*.image.tar.gz")).split()[-1]
+    return podman("load", "--input", package("*.image.tar")).split()[-1]
 
 
 def inspect(container):
