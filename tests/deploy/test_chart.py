@@ -109,7 +109,7 @@ class Chart(unittest.TestCase):
             "apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--filename=-", input=everything
         )
         for kind in ["statefulset", "certificate", "servicemonitor", "prometheusrule", "networkpolicy", "cronjob", "deployment"]:
-            self.assertIn(f"\n{kind}.", applied)
+            self.assertRegex(applied, f"(?m)^{kind}[.]")
         kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
 
     def install_in_any_order(self):

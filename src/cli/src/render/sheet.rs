@@ -90,6 +90,13 @@ impl Sheet {
         self.words(&format!(": {text}").into(), GAP);
     }
 
+    /// Adds a word in colour, and a paragraph that begins at the column `at`.
+    pub(crate) fn graded(&mut self, word: Span, at: usize, text: &str) {
+        self.say(word);
+        self.pad_to(at);
+        self.words(&text.into(), at + GAP);
+    }
+
     /// Adds an indented name and its values, each on a line of its own. Without a value it adds nothing.
     pub(crate) fn field<S: Into<Span>>(&mut self, name: &'static str, values: impl IntoIterator<Item = S>) {
         const VALUES_AT: usize = 14;

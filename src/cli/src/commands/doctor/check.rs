@@ -80,7 +80,7 @@ pub(super) fn sheet(checks: &[Check]) -> Sheet {
         };
         let mut found = check.found.iter().flat_map(|found| found.lines()).map(str::trim);
         let first = format!("{}: {}", check.name, found.next().unwrap_or_default());
-        sheet.cells([(0, grade), (NAME_AT, first.into())], NAME_AT + 2);
+        sheet.graded(grade, NAME_AT, &first);
         found.for_each(|line| sheet.say_at(NAME_AT, line));
         if let Some(next) = &check.next {
             sheet.say_at(NAME_AT, format!("next: {next}"));
