@@ -73,7 +73,7 @@ podSecurityContext:
 clusterDomain: cluster.local
 
 upgrade:
-  # Whether Jobs drain nodes and wait for readiness before an upgrade. They need a cluster that serves: set false for an upgrade
+  # Whether Jobs check the files, drain nodes and wait for readiness before an upgrade. They need a cluster that serves: set false for an upgrade
   # that repairs it, and for the first sync of Argo CD. Never lower `replicas` without them.
   hooks: true
   # An upgrade begins only when all nodes are ready, and fails after this time. Set "" to skip only this.

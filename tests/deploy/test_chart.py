@@ -15,7 +15,8 @@ from harness.load import Caller, Load
 from harness.podman import image, podman, remove_all
 from harness.tools import REPOSITORY, directory, hapax, needs, package, run, until
 
-SERVICE = "hapax.default.svc"
+DOMAIN = "hapax-nodes.default.svc.cluster.local"
+HOST = f"hapax-0.{DOMAIN}"
 VALUES = {
     "image": {"repository": "localhost/hapax"},
     "shards": 3,
@@ -75,7 +76,8 @@ class Chart(unittest.TestCase):
     def issue_certificates(self):
         """As the manual says, for a cluster without cert-manager."""
         clients = ["admin", "backup", "gateway", "payments"]
-        run(hapax(), "cert", "ensure", "--id", self.id, "--host", SERVICE, "--out", self.pki, *(f"--client={it}" for it in clients))
+        holders = [f"--host=*.{DOMAIN}", *(f"--client={it}" for it in clients)]
+        run(hapax(), "cert", "ensure", "--id", self.id, "--out", self.pki, *holders)
         for holder, name in [("node", "node")] + [(it, f"client-{it}") for it in clients]:
             sources = {"ca.crt": "ca.crt", "tls.crt": "own.crt", "tls.key": "own.key"}
             files = [f"--from-file={key}={self.pki / holder / file}" for key, file in sources.items()]
@@ -129,7 +131,7 @@ class Chart(unittest.TestCase):
             self.assertEqual(self.ready(), [])
             self.kubelet.held.clear()
             installed.result()
-        self.load = Load(self, self.addresses, SERVICE, self.pki / "payments")
+        self.load = Load(self, self.addresses, HOST, self.pki / "payments")
         self.load.goes_on()
         self.assertEqual(sorted(node["zone"] for node in self.ask("node", "list")["nodes"]), ["zone-a", "zone-b", "zone-c"])
         (gateway,) = self.kubelet.running(component="gateway")
@@ -141,6 +143,9 @@ class Chart(unittest.TestCase):
     def refuse_unsafe_changes(self):
         self.assertIn("helm upgrade", kubectl("scale", "statefulset/hapax", "--replicas=1", check=False).stderr)
         self.assertIn("fixed when a cluster is founded", self.helm("upgrade", "shards=4", check=False).stderr)
+        self.assertNotEqual(self.helm("upgrade", "config=[limitz]", check=False).returncode, 0)
+        self.assertIn("limitz", self.log_of("check"))
+        self.assertNotIn("limitz", kubectl("get", "configmap", "hapax", "--output=json"))
         # While a node is down, neither an eviction nor an upgrade stops another.
         self.kubelet.held = {"hapax-0"}
         kubectl("delete", "pod", "hapax-0")
@@ -162,17 +167,21 @@ class Chart(unittest.TestCase):
             return upgraded.done()
 
         with ThreadPoolExecutor() as pool:
-            upgraded = pool.submit(self.helm, "upgrade", "podAnnotations.try=b")
+            upgraded = pool.submit(self.helm, "upgrade", "podAnnotations.try=b", "upgrade.hooks=false")
             until("the upgrade ends", is_over, seconds=300, interval=0.05)
             upgraded.result()
         self.assertEqual((fewest, before & {pod.uid for pod in self.nodes()}), (2, set()))
         self.load.goes_on()
 
     def grow_and_shrink(self):
+        three = json.loads(run("helm", "status", "hapax", "--output=json"))["version"]
         self.helm("upgrade", "replicas=5")
         until("all five have replicas", lambda: [it["replicas"] > 0 for it in self.ask("node", "list")["nodes"]] == [True] * 5)
         self.load.goes_on()
-        self.helm("upgrade", "replicas=3")
+        self.helm("upgrade", "replicas=4")
+        self.assertEqual(len(self.members()), 4)
+        # That revision was made without the hooks of an upgrade.
+        run("helm", "rollback", "hapax", three, "--wait")
         until("two pods are gone", lambda: len(self.nodes()) == 3)
         self.assertEqual(self.members(), ["hapax-0", "hapax-1", "hapax-2"])
         kubectl("delete", "pvc", "data-hapax-3", "data-hapax-4")
@@ -216,4 +225,4 @@ class Chart(unittest.TestCase):
         self.id, self.pki = "6e" * 16, self.home / "pki-2"
         self.issue_certificates()
         self.helm("install", "restore.claim=hapax-backups", f"restore.path={path}", "gateway.enabled=false")
-        self.load.replays_all(Caller(self.addresses, SERVICE, self.pki / "payments"))
+        self.load.replays_all(Caller(self.addresses, HOST, self.pki / "payments"))

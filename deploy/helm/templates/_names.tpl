@@ -42,6 +42,13 @@ labels:
 {{- end }}
 {{- end }}
 
+{{/* The HTTP APIs of the first nodes. A client that knew only the Service could stay connected to a pod that does not serve. */}}
+{{- define "hapax.urls" -}}
+{{- range $i := until (int (min 3 .Values.replicas)) }}
+{{- if $i }},{{ end }}https://{{ include "hapax.name" $ }}-{{ $i }}.{{ include "hapax.domain" $ }}:7431
+{{- end }}
+{{- end }}
+
 {{- define "hapax.id" -}}
 {{ required "clusterId is required: generate it once with `openssl rand -hex 16`, and keep it in your values" .Values.clusterId }}
 {{- end }}

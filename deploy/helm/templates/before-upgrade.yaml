@@ -1,12 +1,19 @@
-{{- /* Drains and removes the nodes beyond `replicas`; a failure stops the upgrade before any pod is deleted. */}}
+{{- /*
+Jobs that run in this order before Helm changes a pod; one that fails stops it.
+
+- trim drains and removes the nodes beyond `replicas`. A rollback runs the hooks of the revision that it returns to, so every
+  revision has this one.
+- wait: Kubernetes would stop the first pod of an update even if another one is down. A rollback may be the repair, so it goes ahead.
+- trim-again: a pod that was still starting may have joined during the wait.
+*/}}
 {{- $trim := list . "node" "trim" (printf "%s-" (include "hapax.name" .)) (toString (int .Values.replicas)) "--timeout=1m" }}
-{{- $jobs := list (dict "name" "trim" "events" "pre-upgrade,pre-rollback" "retries" 2 "command" $trim) }}
-{{- /* Kubernetes would stop the first pod of an update even if another one is down. A rollback may be the repair, so it goes ahead. */}}
-{{- with .Values.upgrade.waitForNodes }}
-{{- $wait := list $ "node" "wait" (printf "--timeout=%s" .) }}
+{{- $events := ternary "pre-upgrade,pre-rollback" "pre-rollback" .Values.upgrade.hooks }}
+{{- $jobs := list (dict "name" "trim" "events" $events "retries" 2 "command" $trim) }}
+{{- if and .Values.upgrade.hooks .Values.upgrade.waitForNodes }}
+{{- $wait := list . "node" "wait" (printf "--timeout=%s" .Values.upgrade.waitForNodes) }}
 {{- $jobs = append $jobs (dict "name" "wait" "events" "pre-upgrade" "retries" 0 "command" $wait) }}
+{{- $jobs = append $jobs (dict "name" "trim-again" "events" "pre-upgrade" "retries" 2 "command" $trim) }}
 {{- end }}
-{{- if .Values.upgrade.hooks }}
 {{- range $weight, $job := $jobs }}
 ---
 apiVersion: batch/v1
@@ -23,5 +30,4 @@ spec:
     metadata:
       labels: {{- include "hapax.selector" (list $ $job.name) | nindent 8 }}
     spec: {{- include "hapax.adminPod" $job.command | nindent 6 }}
-{{- end }}
 {{- end }}

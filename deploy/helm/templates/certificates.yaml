@@ -13,7 +13,8 @@ metadata: {{- include "hapax.metadata" (list . "-ca" "certificates") | nindent 2
 spec:
   secretName: {{ $name }}-ca
   isCA: true
-  commonName: hapax {{ include "hapax.id" . }}
+  # Without clusterId: the secret outlives a release, and a restore changes that id.
+  commonName: {{ $name }} authority
   duration: 87600h
   # With the same key, certificates from before and after a renewal of the authority accept each other.
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}

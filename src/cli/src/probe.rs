@@ -30,7 +30,7 @@ pub(crate) enum No {
     /// No connection was made.
     Unreachable(String),
     /// There is a connection, but no answer in HTTP: the port may need another [`Transport`].
-    NoAnswer(String),
+    Unanswered(String),
     /// The process said no, with its first reason if it gives this caller one.
     Answered(Option<String>),
 }
@@ -38,7 +38,7 @@ pub(crate) enum No {
 impl std::fmt::Display for No {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Unreachable(why) | Self::NoAnswer(why) | Self::Answered(Some(why)) => f.write_str(why),
+            Self::Unreachable(why) | Self::Unanswered(why) | Self::Answered(Some(why)) => f.write_str(why),
             Self::Answered(None) => f.write_str("it gives no reason"),
         }
     }
@@ -57,7 +57,7 @@ pub(crate) async fn ask(address: &str, path: &str, transport: Transport<'_>) -> 
             }
         }
     };
-    judge(&asked.await.map_err(|error| No::NoAnswer(error.to_string()))?)
+    judge(&asked.await.map_err(|error| No::Unanswered(error.to_string()))?)
 }
 
 async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> io::Result<String> {
@@ -71,7 +71,7 @@ async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> io:
 
 fn judge(answer: &str) -> Result<(), No> {
     let Some(status) = answer.strip_prefix("HTTP/1.1 ").and_then(|rest| rest.get(..3)) else {
-        return Err(No::NoAnswer("it does not answer in HTTP".to_owned()));
+        return Err(No::Unanswered("it does not answer in HTTP".to_owned()));
     };
     // The first line says that it is not ready; the others contain the reasons, those for the whole node first.
     let reason = answer.split_once("\r\n\r\n").and_then(|(_, body)| body.lines().nth(1));
@@ -147,7 +147,7 @@ mod tests {
         );
         assert_eq!(judge("HTTP/1.1 404 Not Found\r\n\r\na\nb"), said("it answers with the status 404"));
         for other in ["", "\u{15}\u{3}\u{3}", "HTTP/1.1 2"] {
-            assert!(matches!(judge(other), Err(No::NoAnswer(_))), "{other:?}");
+            assert!(matches!(judge(other), Err(No::Unanswered(_))), "{other:?}");
         }
     }
 }

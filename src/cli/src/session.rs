@@ -8,12 +8,15 @@ use hapax_client::{Client, ClientConfig, Inspector};
 use hapax_core::{Answer, Ask, Nonce, Request};
 use hapax_server::telemetry::report::Question;
 use hapax_wire::client::init::{InitReply, InitRequest};
+use hapax_wire::founding::FoundingId;
 use serde::de::DeserializeOwned;
 use std::future::pending;
 use std::time::Duration;
 
 /// How long connecting may take before the user is notified.
 const CONNECT_NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long one node may take to name its founding.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client with the command's options.
 pub(crate) struct Session {
@@ -60,6 +63,22 @@ impl Session {
     /// Asks any node for a report of the whole cluster.
     pub(crate) async fn report<T: DeserializeOwned>(&self, question: &Question) -> anyhow::Result<T> {
         ask(&mut self.client.inspect().await?, question).await
+    }
+
+    /// The founding of the cluster; `None` if its nodes are too old to report one.
+    pub(crate) async fn founding(&self) -> anyhow::Result<Option<FoundingId>> {
+        let (table, mut has_answer) = (self.client.table(), false);
+        let client = self.client.within(IDENTIFY_TIMEOUT);
+        for node in &table.nodes {
+            match client.ask_init(&node.client_addr, InitRequest::Identify).await {
+                Ok((welcome, _)) if welcome.node != node.id => {}
+                Ok((_, Some(InitReply::Identity(it)))) if it.founding.is_some() => return Ok(it.founding),
+                Ok((_, None)) => has_answer = true,
+                _ => {}
+            }
+        }
+        anyhow::ensure!(has_answer, "no node says which cluster it belongs to");
+        Ok(None)
     }
 
     /// A nonce for a new logical call.

@@ -41,41 +41,60 @@ pub(super) struct BackupArgs {
 }
 
 impl BackupArgs {
-    /// Saves one shard after the other, then the manifest.
+    /// Takes the backup, and deletes those that it replaces.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
-        let (client, began_ms) = (session.client(), session.wall_ms());
+        let began_ms = session.wall_ms();
         // From all nodes: one that is cut off may have old policies.
-        let map = Survey::take(client).await?.map;
+        let map = Survey::take(session.client()).await?.map;
+        let founding = session.founding().await?;
+        let say = |what: &str, dirs: &[PathBuf]| {
+            dirs.iter().try_for_each(|it| screen.err(&format!("{what} {}\n", it.display())))
+        };
+        // First, since they may be what fills the disk.
+        if self.keep.is_some() && self.dir.exists() {
+            say("deleted the incomplete", &series::delete_abandoned(&self.dir, began_ms)?)?;
+        }
         let dir = if self.keep.is_some() { self.dir.join(series::name(began_ms)) } else { self.dir.clone() };
         let backup = Backup::create(&dir)?;
-        let mut shards = Vec::new();
-        for shard in 0..map.shards() {
-            let file = match save(client, &backup, shard, globals.timeout).await {
-                Ok(file) => file,
-                Err(error) => {
-                    bail!("shard {shard} was not saved, so {} is incomplete: {error:#}", dir.display())
-                }
-            };
-            screen.err(&format!(
-                "shard {shard}: {} records ({} of {})\n",
-                file.records,
-                shard + 1,
-                map.shards()
-            ))?;
-            shards.push(file);
-        }
-        let manifest = backup.finish(&map, began_ms, shards).context("cannot write the manifest")?;
+        let shards = match save_all(session.client(), &backup, map.shards(), globals.timeout, screen).await {
+            Ok(shards) => shards,
+            Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
+            Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
+        };
+        let manifest =
+            backup.finish(&map, founding, began_ms, shards).context("cannot write the manifest")?;
         let bytes: u64 = manifest.shards.iter().map(|file| file.bytes).sum();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
         let text = format!("{saved}: all that was acknowledged before {}\n", utc(began_ms));
         screen.show(&serde_json::to_value(&manifest)?, &text)?;
         if let Some(keep) = self.keep {
             let pruned = series::prune(&self.dir, began_ms, keep).context("the new backup is complete")?;
-            pruned.iter().try_for_each(|old| screen.err(&format!("deleted {}\n", old.display())))?;
+            say("deleted", &pruned.deleted)?;
+            say("left for you to delete, since it may have records that this backup lacks:", &pruned.spared)?;
         }
         Ok(Exit::Ok)
     }
+}
+
+/// Saves one shard after the other.
+async fn save_all(
+    client: &Client,
+    backup: &Backup,
+    count: u32,
+    patience: Duration,
+    screen: Screen,
+) -> anyhow::Result<Vec<ShardFile>> {
+    let mut shards = Vec::new();
+    for shard in 0..count {
+        let file = match save(client, backup, shard, patience).await {
+            Ok(file) => file,
+            Err(error) => bail!("shard {shard} was not saved: {error:#}"),
+        };
+        screen.err(&format!("shard {shard}: {} records ({} of {count})\n", file.records, shard + 1))?;
+        shards.push(file);
+    }
+    Ok(shards)
 }
 
 /// Asks the replicas of a shard in turn until its leader has sent all of it.

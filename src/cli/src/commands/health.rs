@@ -62,7 +62,7 @@ impl HealthArgs {
 /// Plain text first: a gateway has a certificate for the cluster, but does not use it on this port.
 async fn ask_either_way(address: &str, path: &str, tls: Option<&Tls>) -> Result<(), No> {
     match ask(address, path, Transport::Plain).await {
-        Err(No::NoAnswer(_)) => {
+        Err(No::Unanswered(_)) => {
             ask(address, path, tls.map_or(Transport::Unchecked, Transport::Certified)).await
         }
         answer => answer,

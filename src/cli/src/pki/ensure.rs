@@ -1,6 +1,6 @@
 //! Brings a directory to the authority and the certificates that are wanted.
 //!
-//! Contract: it can be interrupted between any two steps, and repeated. An authority that has signed a certificate in the
+//! Contract: it can be interrupted between any two steps, repeated, and run several times at once. An authority that has signed a certificate in the
 //! directory is never replaced.
 
 use super::{ACCESS_FILE, CA_DIR, CA_KEY_FILE, authority, directory, issue, replace};
@@ -51,7 +51,14 @@ pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> a
             "a node and a client are named {dir}"
         );
     }
+    directory(out)?;
+    let lock = fs::File::open(out).and_then(|dir| dir.lock().map(|()| dir));
+    let _one_at_a_time = lock.with_context(|| format!("cannot lock {}", out.display()))?;
     let authority = open_or_create(out, wanted.cluster, now_s)?;
+    for trusted in holders.keys().map(|dir| out.join(dir).join(CA_FILE)) {
+        let is_other = fs::read_to_string(&trusted).is_ok_and(|text| !text.contains(authority.pem().trim()));
+        ensure!(!is_other, "{} has another authority than {CA_DIR}/{CA_FILE}", trusted.display());
+    }
     for (dir, (kind, name, hosts)) in &holders {
         issue(&authority, (*kind, name), hosts, &out.join(dir), (days, now_s))?;
         if let (Kind::Node, Some(text)) = (kind, &wanted.access) {
@@ -115,6 +122,20 @@ mod tests {
     }
 
     #[test]
+    fn runs_at_the_same_time_agree_on_the_authority() {
+        let out = tempfile::tempdir().unwrap();
+        std::thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| ensure(wanted("admin"), out.path(), TIMES).unwrap());
+            }
+        });
+        let files = Directory::new(out.path().join("admin")).read().unwrap();
+        assert!(
+            Credentials::read(&files).is_ok() && files.ca == fs::read(out.path().join("ca/ca.crt")).unwrap()
+        );
+    }
+
+    #[test]
     fn no_second_authority_is_made_and_no_directory_is_shared() {
         let out = tempfile::tempdir().unwrap();
         let error = |wanted| format!("{:#}", ensure(wanted, out.path(), TIMES).unwrap_err());
@@ -125,6 +146,8 @@ mod tests {
         assert_eq!(fs::read_dir(out.path()).unwrap().count(), 0);
         ensure(wanted("a"), out.path(), TIMES).unwrap();
         assert!(error(Wanted { cluster: [8; 16], ..wanted("a") }).contains("another id"));
+        fs::write(out.path().join("a/ca.crt"), "another one").unwrap();
+        assert!(error(wanted("a")).contains("has another authority"));
         fs::remove_dir_all(out.path().join(CA_DIR)).unwrap();
         assert!(error(wanted("a")).contains("put the authority back"));
     }

@@ -12,6 +12,7 @@ use anyhow::{Context as _, bail, ensure};
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
+use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -31,6 +32,9 @@ pub struct Manifest {
     format: u32,
     /// The id of the cluster.
     cluster: String,
+    /// The founding of the cluster, unless its version did not report one. A cluster with another one has other records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founding: Option<String>,
     /// Everything acknowledged before this time is in the backup; ms since 1970.
     pub began_ms: u64,
     map_sha256: String,
@@ -126,11 +130,18 @@ impl Backup {
     }
 
     /// Completes the backup. The files of the shards must be synced.
-    pub fn finish(&self, map: &Map, began_ms: u64, shards: Vec<ShardFile>) -> anyhow::Result<Manifest> {
+    pub fn finish(
+        &self,
+        map: &Map,
+        founding: Option<FoundingId>,
+        began_ms: u64,
+        shards: Vec<ShardFile>,
+    ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
-        let manifest = Manifest { format: FORMAT, cluster, began_ms, map_sha256, shards };
+        let founding = founding.map(|id| id.to_string());
+        let manifest = Manifest { format: FORMAT, cluster, founding, began_ms, map_sha256, shards };
         replace_file(&RealDisk, &self.0.join(MANIFEST), &serde_json::to_vec_pretty(&manifest)?)?;
         self.0.parent().map_or(Ok(()), |parent| RealDisk.sync_dir(parent))?;
         Ok(manifest)

@@ -1,9 +1,9 @@
 //! A series of backups: directories below one parent, each named by its time.
 //!
-//! Contract: only directories with such a name are deleted, never the newest backup, and no complete one of another cluster
-//! or format. A backup that is partly deleted has no manifest.
+//! Contract: only directories with such a name are deleted, never the newest backup, and no complete one that may have
+//! records which the cluster has lost since. A backup that is partly deleted has no manifest.
 
-use super::{Backup, MANIFEST};
+use super::{Backup, MANIFEST, Manifest};
 use crate::text::times::utc;
 use anyhow::Context as _;
 use hapax_store::disk::{Disk as _, RealDisk};
@@ -28,38 +28,62 @@ pub fn directories(parent: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Deletes backups from before the complete one that began at `newest_ms`, until `keep` are left with it, and abandoned
-/// ones. Returns what it has deleted.
-pub fn prune(parent: &Path, newest_ms: u64, keep: u32) -> anyhow::Result<Vec<PathBuf>> {
-    let newest = parent.join(name(newest_ms));
-    let abandoned_before = parent.join(name(newest_ms.saturating_sub(ABANDONED_MS)));
-    let cluster = Backup::at(&newest).open()?.1.cluster;
-    let (mut kept, mut deleted) = (1, Vec::new());
-    for dir in directories(parent)?.into_iter().rev().filter(|dir| *dir < newest && is_of_series(dir)) {
-        let (backup, manifest) = (Backup::at(&dir), dir.join(MANIFEST));
-        let failed = || format!("cannot delete {}", dir.display());
-        if manifest.try_exists().with_context(failed)? {
-            let is_own = backup
-                .open()
-                .is_ok_and(|(it, map)| map.cluster == cluster && backup.check_sizes(&it).is_ok());
-            kept += u32::from(is_own);
-            if !is_own || kept <= keep {
-                continue;
-            }
-            fs::remove_file(manifest).and_then(|()| RealDisk.sync_dir(&dir)).with_context(failed)?;
-        } else if dir >= abandoned_before {
-            continue;
-        }
-        fs::remove_dir_all(&dir).with_context(failed)?;
-        deleted.push(dir);
-    }
-    Ok(deleted)
+/// What [`prune`] has done with the older backups.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Pruned {
+    /// Those that it has deleted.
+    pub deleted: Vec<PathBuf>,
+    /// Those that the newest one does not replace.
+    pub spared: Vec<PathBuf>,
 }
 
-fn is_of_series(dir: &Path) -> bool {
-    let shape = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "0");
-    !dir.is_symlink()
-        && dir.file_name().and_then(|it| it.to_str()).is_some_and(|it| shape(it) == shape(&name(0)))
+/// Deletes backups that the complete one of `newest_ms` replaces, until `keep` are left with it.
+pub fn prune(parent: &Path, newest_ms: u64, keep: u32) -> anyhow::Result<Pruned> {
+    let (newest, _) = Backup::at(&parent.join(name(newest_ms))).open()?;
+    let (mut kept, mut pruned) = (1, Pruned::default());
+    for dir in before(parent, newest_ms)?.into_iter().rev().filter(|dir| dir.join(MANIFEST).exists()) {
+        let backup = Backup::at(&dir);
+        if !backup.open().is_ok_and(|(old, _)| replaces(&newest, &old) && backup.check_sizes(&old).is_ok()) {
+            pruned.spared.push(dir);
+        } else if kept < keep {
+            kept += 1;
+        } else {
+            fs::remove_file(dir.join(MANIFEST))
+                .and_then(|()| RealDisk.sync_dir(&dir))
+                .and_then(|()| fs::remove_dir_all(&dir))
+                .with_context(|| format!("cannot delete {}", dir.display()))?;
+            pruned.deleted.push(dir);
+        }
+    }
+    Ok(pruned)
+}
+
+/// Deletes the backups that were interrupted long before `now_ms`, and returns them.
+pub fn delete_abandoned(parent: &Path, now_ms: u64) -> anyhow::Result<Vec<PathBuf>> {
+    let mut abandoned = before(parent, now_ms.saturating_sub(ABANDONED_MS))?;
+    abandoned.retain(|dir| dir.join(MANIFEST).try_exists().is_ok_and(|exists| !exists));
+    for dir in &abandoned {
+        fs::remove_dir_all(dir).with_context(|| format!("cannot delete {}", dir.display()))?;
+    }
+    Ok(abandoned)
+}
+
+/// Whether the cluster has lost no records between two backups. A new founding begins empty, and a new epoch follows a
+/// restore or a recovery.
+fn replaces(new: &Manifest, old: &Manifest) -> bool {
+    let epochs = |manifest: &Manifest| Vec::from_iter(manifest.shards.iter().map(|file| file.epoch));
+    (&new.cluster, &new.founding, epochs(new)) == (&old.cluster, &old.founding, epochs(old))
+}
+
+/// The directories of the series that began before this time, the oldest first.
+fn before(parent: &Path, time_ms: u64) -> anyhow::Result<Vec<PathBuf>> {
+    let (end, shape) = (name(time_ms), |name: &str| name.replace(|c: char| c.is_ascii_digit(), "0"));
+    let is_earlier = |name: &str| shape(name) == shape(&end) && *name < *end;
+    let mut found = directories(parent)?;
+    found.retain(|dir| {
+        !dir.is_symlink() && dir.file_name().and_then(|it| it.to_str()).is_some_and(is_earlier)
+    });
+    Ok(found)
 }
 
 #[cfg(test)]
@@ -67,10 +91,13 @@ mod tests {
     use super::*;
     use crate::backup::ShardFile;
     use hapax_wire::ClusterId;
+    use hapax_wire::founding::FoundingId;
     use hapax_wire::ids::NodeId;
     use hapax_wire::map::Map;
 
-    fn complete(dir: &Path, cluster: u8) {
+    const HOUR_MS: u64 = 3_600_000;
+
+    fn complete(dir: &Path, (cluster, founding, epoch): (u8, u64, u8)) {
         let node = NodeId::from_u64(1 << 20);
         let map =
             Map::founded(ClusterId([cluster; 16]), 1, &[(node, "a".to_owned())], &[vec![node.replica(0)]]);
@@ -82,28 +109,32 @@ mod tests {
             bytes: 0,
             index: 0,
             log_time_ms: 0,
-            epoch: 0,
+            epoch,
             sha256: String::new(),
         };
-        backup.finish(&map, 0, vec![file]).unwrap();
+        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file]).unwrap();
     }
 
     #[test]
-    fn only_older_backups_of_this_cluster_and_abandoned_ones_are_deleted() {
+    fn only_backups_that_the_newest_replaces_and_abandoned_ones_are_deleted() {
         let parent = tempfile::tempdir().unwrap();
-        let of_hour = |hour: u64| parent.path().join(name(hour * 3_600_000));
-        for hour in [2, 3, 90, 91, 100, 200] {
-            complete(&of_hour(hour), 1);
+        let of_hour = |hour: u64| parent.path().join(name(hour * HOUR_MS));
+        for hour in [5, 6, 90, 91, 100, 200] {
+            complete(&of_hour(hour), (1, 1, 1));
         }
         fs::remove_file(of_hour(91).join("shard-0")).unwrap();
-        complete(&of_hour(1), 2);
-        complete(&parent.path().join("1970-before-the-upgrade"), 1);
+        for (hour, other) in [(1, (2, 1, 1)), (2, (1, 2, 1)), (3, (1, 1, 0))] {
+            complete(&of_hour(hour), other);
+        }
+        complete(&parent.path().join("1970-before-the-upgrade"), (1, 1, 1));
         for unfinished in [4, 99] {
             Backup::create(&of_hour(unfinished)).unwrap();
         }
-        let deleted = prune(parent.path(), 100 * 3_600_000, 2).unwrap();
-        assert_eq!(deleted, [4, 3, 2].map(of_hour));
-        assert_eq!(directories(parent.path()).unwrap().len(), 7);
-        assert!(prune(parent.path(), 99 * 3_600_000, 1).is_err(), "it is not complete");
+        let expected =
+            Pruned { deleted: [6, 5].map(of_hour).into(), spared: [91, 3, 2, 1].map(of_hour).into() };
+        assert_eq!(prune(parent.path(), 100 * HOUR_MS, 2).unwrap(), expected);
+        assert_eq!(delete_abandoned(parent.path(), 100 * HOUR_MS).unwrap(), [of_hour(4)]);
+        assert_eq!(directories(parent.path()).unwrap().len(), 9);
+        assert!(prune(parent.path(), 99 * HOUR_MS, 1).is_err(), "it is not complete");
     }
 }

@@ -3,8 +3,9 @@
 use super::check::Check;
 use crate::args::ms;
 use crate::render::{span, utc};
-use hapax_server::backup::{Backup, series};
+use hapax_server::backup::{Backup, Manifest, series};
 use hapax_wire::ClusterId;
+use hapax_wire::founding::FoundingId;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,7 +13,13 @@ const NAME: &str = "backup";
 const SCHEDULE: &str = "schedule `hapax backup DIR --keep 7`, and read its log; see docs/operating/backup.md";
 
 /// Looks for a complete backup of this cluster that is at most `age_max` old.
-pub(super) fn check(dir: Option<&Path>, cluster: Option<ClusterId>, age_max: Duration, now_ms: u64) -> Check {
+pub(super) fn check(
+    dir: Option<&Path>,
+    cluster: Option<ClusterId>,
+    founding: Option<FoundingId>,
+    age_max: Duration,
+    now_ms: u64,
+) -> Check {
     let Some(dir) = dir else { return Check::skipped(NAME, "give --backups") };
     let Some(cluster) = cluster else { return Check::skipped(NAME, "the cluster's id is not known") };
     let mut places = match series::directories(dir) {
@@ -21,7 +28,10 @@ pub(super) fn check(dir: Option<&Path>, cluster: Option<ClusterId>, age_max: Dur
     };
     places.push(dir.to_owned());
     let complete = places.iter().filter_map(|place| Some((place, Backup::at(place).open().ok()?)));
-    let own = complete.filter(|(_, (_, map))| map.cluster == cluster);
+    let is_other = |manifest: &Manifest| {
+        founding.zip(manifest.founding.as_ref()).is_some_and(|(id, it)| id.to_string() != *it)
+    };
+    let own = complete.filter(|(_, (manifest, map))| map.cluster == cluster && !is_other(manifest));
     let Some((place, (manifest, _))) = own.max_by_key(|(_, (manifest, _))| manifest.began_ms) else {
         let why = format!("{} has no complete backup of this cluster that this user can read", dir.display());
         return Check::failed(NAME, why, SCHEDULE);

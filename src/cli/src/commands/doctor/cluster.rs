@@ -14,6 +14,7 @@ use hapax_server::telemetry::report::{ClusterState, NodeRow, Question};
 use hapax_wire::ClusterId;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::init::{InitReply, InitRequest, Report};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::version::VERSION;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,6 +26,7 @@ const CLOCK_OFFSET_MAX_MS: u64 = 500;
 /// What the nodes have answered.
 pub(super) struct Answers {
     pub(super) cluster: Option<ClusterId>,
+    pub(super) founding: Option<FoundingId>,
     table: Arc<ShardTable>,
     statuses: Vec<NodeReport>,
     own: Nodes,
@@ -62,7 +64,8 @@ impl Answers {
         let report = |(_, reply)| if let Some(InitReply::Report(it)) = reply { Some(*it) } else { None };
         let surveys = surveys.into_iter().map(|(addr, answer)| (addr, answer.map(report))).collect();
         let figures = state.map(|state| state.nodes).map_err(|error| format!("{error:#}"));
-        Ok(Self { cluster: client.cluster(), table, statuses, own, surveys, figures })
+        let founding = session.founding().await.ok().flatten();
+        Ok(Self { cluster: client.cluster(), founding, table, statuses, own, surveys, figures })
     }
 
     /// All checks.

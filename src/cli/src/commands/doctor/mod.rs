@@ -63,7 +63,7 @@ impl DoctorArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let own = globals.security_dir.as_ref().and_then(|dir| Directory::new(dir).read().ok());
         let holder = own.and_then(|files| Credentials::read(&files).ok()).map(|it| it.identity.kind);
-        let (mut checks, mut cluster_id) = (Vec::new(), None);
+        let (mut checks, mut cluster_id, mut founding) = (Vec::new(), None, None);
         if let Some(file) = &self.config {
             let mut layers = layers(Some(file.clone()), Vec::new());
             // The variable names this command's certificate, and in a node's environment the node's.
@@ -90,7 +90,7 @@ impl DoctorArgs {
             checks.extend(globals.security_dir.as_deref().map(cluster::own_certificate));
             match Answers::ask(globals, screen).await {
                 Ok(answers) => {
-                    cluster_id = answers.cluster.or(cluster_id);
+                    (cluster_id, founding) = (answers.cluster.or(cluster_id), answers.founding);
                     checks.extend(answers.checks());
                 }
                 Err(error) => checks.push(cluster::unreachable(&error)),
@@ -99,6 +99,7 @@ impl DoctorArgs {
         checks.push(backups::check(
             self.backups.as_deref(),
             cluster_id,
+            founding,
             self.backup_age,
             Env::real().clock.wall_ms(),
         ));
