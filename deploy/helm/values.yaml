@@ -6,7 +6,7 @@ clusterId: ""
 image:
   # No image is published: push the one that `just dist` builds to your registry.
   repository: ""
-  # By default, the chart's version.
+  # By default, the chart's version. To pin the image, write TAG@sha256:DIGEST.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -60,8 +60,11 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+# These four apply to all pods, also those of Jobs. Without a name, pods use the default account; none gets its token.
+serviceAccountName: ""
+podLabels: {}
 podAnnotations: {}
-# Of all pods. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -217,7 +217,7 @@ class Chart(unittest.TestCase):
     def back_up_and_restore(self):
         kubectl("create", "job", "now", "--from=cronjob/hapax-backup")
         kubectl("wait", "job/now", "--for=condition=complete", "--timeout=2m")
-        path = self.log_of("backup").split(" in /backups/")[1].split(":")[0]
+        path = self.log_of("backup").split("bytes) in ")[1].split(":")[0]
         run("helm", "uninstall", "hapax")
         kubectl("delete", "pvc", "data-hapax-0", "data-hapax-1", "data-hapax-2")
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "20Gi"}}}

@@ -16,6 +16,8 @@ certificates: {dnsNames: [hapax.example.com]}
 storage: {className: fast}
 nodeSelector: {pool: storage}
 tolerations: [{key: storage, operator: Exists}]
+serviceAccountName: default
+podLabels: {team: payments}
 podAnnotations: {team: payments}
 gateway:
   enabled: true

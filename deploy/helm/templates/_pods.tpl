@@ -1,6 +1,25 @@
+{{/* The labels of a pod. Takes (list $ COMPONENT). */}}
+{{- define "hapax.podLabels" -}}
+{{ include "hapax.selector" . }}
+{{- with (first .).Values.podLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* The metadata of a Job's pod. Takes (list $ COMPONENT). */}}
+{{- define "hapax.jobPodMetadata" -}}
+labels: {{- include "hapax.podLabels" . | nindent 2 }}
+{{- with (first .).Values.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{/* What the specs of all pods have. */}}
 {{- define "hapax.pod" -}}
 automountServiceAccountToken: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 # Links would set HAPAX_PORT and the like, which look like settings.
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}

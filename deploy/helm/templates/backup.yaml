@@ -10,11 +10,11 @@ spec: {{- include "hapax.claim" .Values.backup | nindent 2 }}
 # Many storage classes make a volume only for its first pod, and `helm --wait` would wait until the first backup.
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "hapax.metadata" (list . (printf "-bind-%s" (print (include "hapax.pod" .) (include "hapax.container" .) | sha256sum | trunc 8)) "bind") | nindent 2 }}
+{{- $pod := print (include "hapax.pod" .) (include "hapax.container" .) (include "hapax.jobPodMetadata" (list . "bind")) }}
+metadata: {{- include "hapax.metadata" (list . (printf "-bind-%s" (sha256sum $pod | trunc 8)) "bind") | nindent 2 }}
 spec:
   template:
-    metadata:
-      labels: {{- include "hapax.selector" (list . "bind") | nindent 8 }}
+    metadata: {{- include "hapax.jobPodMetadata" (list . "bind") | nindent 6 }}
     spec:
       {{- include "hapax.pod" . | nindent 6 }}
       restartPolicy: Never
@@ -44,8 +44,7 @@ spec:
       backoffLimit: 2
       activeDeadlineSeconds: {{ int .Values.backup.deadlineSeconds }}
       template:
-        metadata:
-          labels: {{- include "hapax.selector" (list . "backup") | nindent 12 }}
+        metadata: {{- include "hapax.jobPodMetadata" (list . "backup") | nindent 10 }}
         spec:
           {{- include "hapax.pod" . | nindent 10 }}
           restartPolicy: Never

@@ -27,7 +27,6 @@ metadata: {{- include "hapax.metadata" (list $ (printf "-%s" $job.name) $job.nam
 spec:
   backoffLimit: {{ $job.retries }}
   template:
-    metadata:
-      labels: {{- include "hapax.selector" (list $ $job.name) | nindent 8 }}
+    metadata: {{- include "hapax.jobPodMetadata" (list $ $job.name) | nindent 6 }}
     spec: {{- include "hapax.adminPod" $job.command | nindent 6 }}
 {{- end }}

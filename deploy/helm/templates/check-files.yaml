@@ -29,8 +29,7 @@ metadata: {{- include "hapax.metadata" (list $ (printf "-%s" $check) $check) | n
 spec:
   backoffLimit: 0
   template:
-    metadata:
-      labels: {{- include "hapax.selector" (list $ $check) | nindent 8 }}
+    metadata: {{- include "hapax.jobPodMetadata" (list $ $check) | nindent 6 }}
     spec:
       {{- include "hapax.pod" $ | nindent 6 }}
       restartPolicy: Never

@@ -16,7 +16,7 @@ spec:
     matchLabels: {{- include "hapax.selector" (list . "gateway") | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "hapax.selector" (list . "gateway") | nindent 8 }}
+      labels: {{- include "hapax.podLabels" (list . "gateway") | nindent 8 }}
       annotations:
         checksum/gateway.toml: {{ include "hapax.gatewayFile" . | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}

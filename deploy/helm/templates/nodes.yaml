@@ -1,4 +1,5 @@
 {{- $name := include "hapax.name" . }}
+{{- if eq (int .Values.replicas) 2 }}{{ fail "replicas must be 1, or 3 and more: two nodes survive no more failures than one" }}{{ end }}
 {{- $fixed := dict "hapax/cluster-id" (include "hapax.id" .) "hapax/shards" (toString (int .Values.shards)) }}
 {{- range $key, $value := $fixed }}
 {{- $before := dig "metadata" "annotations" $key $value (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name) }}
@@ -27,7 +28,7 @@ spec:
     matchLabels: {{- include "hapax.selector" (list . "node") | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "hapax.selector" (list . "node") | nindent 8 }}
+      labels: {{- include "hapax.podLabels" (list . "node") | nindent 8 }}
       annotations:
         # A node reads this file only at the start. Certificates and roles it reloads.
         checksum/node.toml: {{ include "hapax.nodeFile" . | sha256sum | quote }}

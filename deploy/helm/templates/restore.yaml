@@ -21,8 +21,7 @@ metadata: {{- include "hapax.metadata" (list . "-restore" "restore") | nindent 2
 spec:
   backoffLimit: 0
   template:
-    metadata:
-      labels: {{- include "hapax.selector" (list . "restore") | nindent 8 }}
+    metadata: {{- include "hapax.jobPodMetadata" (list . "restore") | nindent 6 }}
     spec:
       {{- include "hapax.pod" . | nindent 6 }}
       restartPolicy: Never
@@ -31,7 +30,7 @@ spec:
           {{- include "hapax.container" . | nindent 10 }}
           args:
             - restore
-            - {{ printf "/backups/%s" (required "restore.path is required" .Values.restore.path) | quote }}
+            - {{ printf "/backups/%s" (required "restore.path is required" .Values.restore.path | trimPrefix "/backups/") | quote }}
             - --config=/etc/hapax/config/node.toml
             {{- with .Values.restore.flags }}{{ toYaml . | nindent 12 }}{{ end }}
           env:

@@ -47,7 +47,7 @@ export * from "./errors.js";
 
 const HOLD_MS = 5_000; // A node holds a claim no longer, so that one which has died is noticed.
 const OFFERED_MS = 3_600_000;
-const PER_CALL = ["tenant", "value", "trace", "label"];
+const PER_CALL = ["tenant", "value", "trace", "label", "first_sent_ms"];
 
 /** What work is given: its hold on the claim. */
 export class Run {
@@ -342,13 +342,13 @@ let shared;
 
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `tenant`, `value`, `trace` and `label` may be functions of the arguments, too. All of them get the caller's `this`. The
- * other options are those of `execute`.
+ * them. `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too. All of them get the
+ * caller's `this`. The other options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options & {
  *   key: (this: any, ...args: A) => Key, request: (this: any, ...args: A) => unknown, client?: Client,
- *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>
+ *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>, first_sent_ms?: PerCall<A>
  * }} options
  * @param {(this: any, run: Run, ...args: A) => T | Promise<T>} work @returns {(...args: A) => Promise<T>}
  */

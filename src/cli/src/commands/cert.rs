@@ -44,7 +44,7 @@ enum CertCommand {
         #[command(flatten)]
         validity: Validity,
     },
-    /// Create what is missing of an authority and its certificates, and renew the rest
+    /// Create or renew the certificates of all nodes and clients, and create the authority if there is none
     ///
     /// It is safe to repeat, also after an interruption, so a deployment can run it before each start.
     Ensure(EnsureArgs),
@@ -76,9 +76,10 @@ enum CertCommand {
 }
 
 #[derive(Args, Clone, Debug)]
+#[command(group = clap::ArgGroup::new("nodes").required(true).args(["config", "id"]))]
 struct EnsureArgs {
     /// Make a certificate for each node of this configuration file
-    #[arg(long, value_name = "FILE", required_unless_present = "id", conflicts_with = "id")]
+    #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Make one certificate for all nodes of the cluster with this cluster.id, in the directory node
     #[arg(long, value_name = "HEX", value_parser = values::digest)]
@@ -178,13 +179,15 @@ impl CertArgs {
                 )
             }
             CertCommand::Ensure(args) => {
-                let names = pki::ensure(args.wanted()?, &args.out, (args.validity.days, now_s))?;
-                format!(
-                    "{} has certificates for {} days in {}\n",
-                    args.out.display(),
-                    args.validity.days,
-                    names.join(", ")
-                )
+                let ensured = pki::ensure(args.wanted()?, &args.out, (args.validity.days, now_s))?;
+                let (out, days, names) =
+                    (args.out.display(), args.validity.days, ensured.directories.join(", "));
+                let authority = if ensured.has_new_authority {
+                    "a NEW authority, which no running cluster trusts"
+                } else {
+                    "its authority"
+                };
+                format!("{out} has certificates for {days} days in {names}, from {authority}\n")
             }
             CertCommand::Client { name, by } => {
                 issue(by, (Kind::Client, name), &[])?;

@@ -3,7 +3,7 @@
 //! Contract: it can be interrupted between any two steps, repeated, and run several times at once. An authority that has signed a certificate in the
 //! directory is never replaced.
 
-use super::{ACCESS_FILE, CA_DIR, CA_KEY_FILE, authority, directory, issue, replace};
+use super::{ACCESS_FILE, CA_DIR, CA_KEY_FILE, authority, directory, identity_in, issue, replace};
 use anyhow::{Context as _, ensure};
 use hapax_core::access::{Access, AccessTable, is_client_name};
 use hapax_tls::authority::Authority;
@@ -25,11 +25,19 @@ pub(crate) struct Wanted {
     pub(crate) access: Option<String>,
 }
 
-/// Creates the authority below `out` if there is none, and issues each certificate. Returns the names of their directories.
+/// What a run has done.
+#[derive(Debug)]
+pub(crate) struct Ensured {
+    /// The directories that have got a certificate.
+    pub(crate) directories: Vec<String>,
+    pub(crate) has_new_authority: bool,
+}
+
+/// Creates the authority below `out` if there is none, and issues each wanted certificate, and that of each client which is there.
 ///
 /// # Errors
 /// Before anything is written: a name or the access table is invalid, or the authority is missing or of another cluster.
-pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> anyhow::Result<Vec<String>> {
+pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> anyhow::Result<Ensured> {
     let mut clients = BTreeSet::from_iter(wanted.clients);
     if let Some(text) = &wanted.access {
         let table: AccessTable = toml::from_str(text).context("--access")?;
@@ -54,7 +62,15 @@ pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> a
     directory(out)?;
     let lock = fs::File::open(out).and_then(|dir| dir.lock().map(|()| dir));
     let _one_at_a_time = lock.with_context(|| format!("cannot lock {}", out.display()))?;
-    let authority = open_or_create(out, wanted.cluster, now_s)?;
+    let (authority, has_new_authority) = open_or_create(out, wanted.cluster, now_s)?;
+    // A client of an earlier command would expire unnoticed.
+    for entry in fs::read_dir(out)?.flatten() {
+        let found = identity_in(&entry.path().join(CERTIFICATE_FILE));
+        let client = found.filter(|it| (it.cluster, it.kind) == (wanted.cluster, Kind::Client));
+        if let (Some(client), Ok(dir)) = (client, entry.file_name().into_string()) {
+            holders.entry(dir).or_insert((Kind::Client, client.name, Vec::new()));
+        }
+    }
     for trusted in holders.keys().map(|dir| out.join(dir).join(CA_FILE)) {
         let is_other = fs::read_to_string(&trusted).is_ok_and(|text| !text.contains(authority.pem().trim()));
         ensure!(!is_other, "{} has another authority than {CA_DIR}/{CA_FILE}", trusted.display());
@@ -65,12 +81,15 @@ pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> a
             replace(&out.join(dir).join(ACCESS_FILE), text, 0o644)?;
         }
     }
-    Ok(holders.into_keys().collect())
+    Ok(Ensured { directories: holders.into_keys().collect(), has_new_authority })
 }
 
-fn open_or_create(out: &Path, cluster: [u8; 16], now_s: u64) -> anyhow::Result<Authority> {
+/// The authority, and whether it is new.
+fn open_or_create(out: &Path, cluster: [u8; 16], now_s: u64) -> anyhow::Result<(Authority, bool)> {
     let dir = out.join(CA_DIR);
-    if !dir.join(CA_KEY_FILE).try_exists().with_context(|| format!("cannot read {}", dir.display()))? {
+    let is_new =
+        !dir.join(CA_KEY_FILE).try_exists().with_context(|| format!("cannot read {}", dir.display()))?;
+    if is_new {
         let mut others = fs::read_dir(out).into_iter().flatten().flatten();
         ensure!(
             !others.any(|entry| entry.path().join(CERTIFICATE_FILE).exists()),
@@ -85,7 +104,7 @@ fn open_or_create(out: &Path, cluster: [u8; 16], now_s: u64) -> anyhow::Result<A
     }
     let found = authority(&dir)?;
     ensure!(found.cluster() == cluster, "{} is the authority of a cluster with another id", dir.display());
-    Ok(found)
+    Ok((found, is_new))
 }
 
 #[cfg(test)]
@@ -111,10 +130,13 @@ mod tests {
         let path = |name: &str| out.path().join(name);
         fs::create_dir(path(CA_DIR)).unwrap();
         fs::write(path("ca/ca.crt"), "an authority whose key was never written").unwrap();
-        assert_eq!(ensure(wanted("admin"), out.path(), TIMES).unwrap(), ["admin", "node", "shop"]);
+        assert!(ensure(wanted("admin"), out.path(), TIMES).unwrap().has_new_authority);
         let authority = fs::read(path("ca/ca.crt")).unwrap();
         fs::copy(path("admin").join(KEY_FILE), path("shop").join(KEY_FILE)).unwrap();
-        for dir in ensure(wanted("late"), out.path(), TIMES).unwrap() {
+        let again = ensure(wanted("late"), out.path(), TIMES).unwrap();
+        assert!(!again.has_new_authority);
+        assert_eq!(again.directories, ["admin", "late", "node", "shop"]);
+        for dir in again.directories {
             let files = Directory::new(path(&dir)).read().unwrap();
             assert!(Credentials::read(&files).is_ok() && files.ca == authority, "{dir}");
             assert_eq!(path(&dir).join(ACCESS_FILE).exists(), dir == "node");

@@ -18,7 +18,7 @@ from ._run import Executed, Run
 from ._typing import Decorator
 
 #: The options that may be functions of the arguments.
-_PER_CALL: Final = ("tenant", "value", "trace", "label")
+_PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms")
 
 
 def idempotent(
@@ -26,8 +26,8 @@ def idempotent(
 ) -> Decorator:
     """Runs each call of a function, coroutine function or generator function once per key.
 
-    `key` and `request` are called with its arguments, and so are `tenant`, `value`, `trace` and `label` if they are functions.
-    `options` are those of `execute`. A parameter named `run` is filled in with the `Run`."""
+    `key` and `request` are called with its arguments, and so are `tenant`, `value`, `trace`, `label` and `first_sent_ms` if they
+    are functions. `options` are those of `execute`. A parameter named `run` is filled in with the `Run`."""
 
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
         return _Decorated(function, operation, key, request, client, options).wrapper()

@@ -1,6 +1,7 @@
 """Options, exceptions of the work, and what the decorator passes on."""
 
 import asyncio
+import time
 import typing
 from unittest import mock
 
@@ -143,6 +144,12 @@ class Decorators(KeyedTest):
             self.assertEqual([charge("eu"), charge("us"), charge("eu"), charge(None)], ["eu", "us", "eu", None])
         self.assertEqual([call.call_args_list[0].kwargs[name] for name in options], ["eu", "12.34EUR", "of eu"])
         self.assertEqual([self.state(tenant=it) for it in ("eu", "us", "own", "default")], ["completed"] * 3 + ["absent"])
+
+    def test_each_call_says_when_it_was_first_sent(self):
+        charge = self.decorate(first_sent_ms=lambda sent: sent)(lambda sent: "charged")
+        with self.assertRaisesRegex(hapax.HapaxError, "too_old"):
+            charge(1)
+        self.assertEqual(charge(int(time.time() * 1000)), "charged")
 
     def test_run_can_stand_anywhere(self):
         for function in (lambda run, a, b: [a, b, run.attempt], lambda a, run, b: [a, b, run.attempt],

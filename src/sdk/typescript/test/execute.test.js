@@ -134,6 +134,13 @@ test("a wrapped method gets `this`, and options from its arguments", async () =>
   assert.deepEqual(claims, [["a", "1EUR", "t", "fixed"], ["b", "2EUR", "t", "fixed"]]);
 });
 
+test("each call says when it was first sent", async () => {
+  const options = { client: new Client(), key: () => new Key().key, request: () => 1, first_sent_ms: (sent) => sent };
+  const charge = idempotent(OPERATION, options, () => "charged");
+  assert.equal(await charge(Date.now()), "charged");
+  await assert.rejects(charge(1), { reply: "too_old" });
+});
+
 test("a lease that ended during a suspend is lost", async (context) => {
   const wallClock = Date.now;
   let jump = 0;

@@ -1,12 +1,12 @@
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `tenant`, `value`, `trace` and `label` may be functions of the arguments, too. All of them get the caller's `this`. The
- * other options are those of `execute`.
+ * them. `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too. All of them get the
+ * caller's `this`. The other options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options & {
  *   key: (this: any, ...args: A) => Key, request: (this: any, ...args: A) => unknown, client?: Client,
- *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>
+ *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>, first_sent_ms?: PerCall<A>
  * }} options
  * @param {(this: any, run: Run, ...args: A) => T | Promise<T>} work @returns {(...args: A) => Promise<T>}
  */
@@ -18,6 +18,7 @@ export function idempotent<A extends any[], T>(operation: string, { key, request
     value?: PerCall<A>;
     trace?: PerCall<A>;
     label?: PerCall<A>;
+    first_sent_ms?: PerCall<A>;
 }, work: (this: any, run: Run, ...args: A) => T | Promise<T>): (...args: A) => Promise<T>;
 export * from "./errors.js";
 /** What work is given: its hold on the claim. */

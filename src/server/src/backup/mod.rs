@@ -82,7 +82,10 @@ impl Backup {
             .mode(0o700)
             .create(dir)
             .with_context(|| format!("cannot create {shown}"))?;
-        ensure!(is_empty(dir)?, "{shown} is not empty: each backup needs a directory of its own");
+        ensure!(
+            is_empty(dir)?,
+            "{shown} is not empty: each backup needs a directory of its own, which --keep makes"
+        );
         let backup = Self(dir.canonicalize()?);
         // Two commands that found it empty must not mix their files.
         File::create_new(backup.0.join(MAP)).with_context(|| format!("cannot begin a backup in {shown}"))?;
@@ -151,6 +154,14 @@ impl Backup {
     pub fn open(&self) -> anyhow::Result<(Manifest, Map)> {
         let text = match read_file(&RealDisk, &self.0.join(MANIFEST), MANIFEST_BYTES_MAX) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let mut below = series::directories(&self.0).unwrap_or_default().into_iter();
+                if let Some(last) = below.rfind(|dir| dir.join(MANIFEST).exists()) {
+                    bail!(
+                        "{} is not a backup, but holds some: name one, such as {}",
+                        self.0.display(),
+                        last.display()
+                    );
+                }
                 bail!(
                     "{} has no {MANIFEST}: it is not a backup, or the backup did not finish",
                     self.0.display()

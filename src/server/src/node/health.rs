@@ -4,7 +4,7 @@ use crate::audit::Audit;
 use crate::config::Config;
 use crate::ingress::http::Backend;
 use crate::ingress::monitor::Health;
-use crate::security::SecurityDir;
+use crate::security::{REJECTED, SecurityDir};
 use crate::service::{NodeService, Service};
 use crate::telemetry::inspect::Inspection;
 use crate::telemetry::metrics::{Families, Kind};
@@ -102,9 +102,7 @@ impl NodeHealth {
         let mut warnings =
             self.peer_state().map(|peer_state| peer_state.founding().rivals()).unwrap_or_default();
         let rejected = self.security.as_ref().and_then(|security| security.failure());
-        warnings.extend(rejected.map(|why| {
-            format!("its security directory was rejected, and the previous one is in force: {why}")
-        }));
+        warnings.extend(rejected.map(|why| format!("{REJECTED}, and the previous one is in force: {why}")));
         warnings.extend(self.security.iter().flat_map(|security| security.expiry_warnings()));
         warnings.extend(self.node().and_then(|node| advice(&node.context().config, &node.map())));
         warnings

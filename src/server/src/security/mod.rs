@@ -26,6 +26,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+/// The beginning of a node's warning that it cannot use its directory.
+pub const REJECTED: &str = "its security directory was rejected";
 /// The reading interval.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 

@@ -21,7 +21,6 @@ pub(super) fn check(
     now_ms: u64,
 ) -> Check {
     let Some(dir) = dir else { return Check::skipped(NAME, "give --backups") };
-    let Some(cluster) = cluster else { return Check::skipped(NAME, "the cluster's id is not known") };
     let mut places = match series::directories(dir) {
         Ok(places) => places,
         Err(error) => return Check::failed(NAME, format!("{error:#}"), SCHEDULE),
@@ -31,14 +30,20 @@ pub(super) fn check(
     let is_other = |manifest: &Manifest| {
         founding.zip(manifest.founding.as_ref()).is_some_and(|(id, it)| id.to_string() != *it)
     };
-    let own = complete.filter(|(_, (manifest, map))| map.cluster == cluster && !is_other(manifest));
+    let own = complete
+        .filter(|(_, (manifest, map))| cluster.is_none_or(|id| map.cluster == id) && !is_other(manifest));
     let Some((place, (manifest, _))) = own.max_by_key(|(_, (manifest, _))| manifest.began_ms) else {
         let why = format!("{} has no complete backup of this cluster that this user can read", dir.display());
-        return Check::failed(NAME, why, SCHEDULE);
+        return Check::failed(
+            NAME,
+            why,
+            &format!("run this command as the owner of the backups, or {SCHEDULE}"),
+        );
     };
     let (shown, began_ms) = (place.display(), manifest.began_ms);
     let age_ms = now_ms.saturating_sub(began_ms);
-    let found = format!("{shown} is {} old", span(age_ms));
+    let unchecked = if cluster.is_none() { "; which cluster it is of was not checked" } else { "" };
+    let found = format!("{shown} is {} old{unchecked}", span(age_ms));
     let is_ahead = began_ms > now_ms.saturating_add(60_000);
     let damaged = Backup::at(place).check_sizes(&manifest).err();
     Check::ok(NAME, &found)

@@ -9,7 +9,7 @@ use crate::render::figures::{counted, millis};
 use crate::render::{Screen, span};
 use crate::session::{Session, client_config};
 use hapax_client::{Error, ErrorCode, NodeReport};
-use hapax_server::security::is_expiry_warning;
+use hapax_server::security::{REJECTED, is_expiry_warning};
 use hapax_server::telemetry::report::{ClusterState, NodeRow, Question};
 use hapax_wire::ClusterId;
 use hapax_wire::client::ShardTable;
@@ -43,7 +43,7 @@ pub(super) fn own_certificate(dir: &Path) -> Check {
 
 /// The only check of a cluster of which no node answers.
 pub(super) fn unreachable(error: &Error) -> Check {
-    let next = "start the nodes, and run `hapax init` if they are new; check --cluster and --security-dir";
+    let next = "check --cluster and --security-dir; start all nodes, and run `hapax init` if they are new";
     Check::failed("cluster", error.text().to_owned(), next)
 }
 
@@ -135,8 +135,11 @@ impl Answers {
         let unready = self.said(|report| report.not_ready.iter().take(1).collect());
         let warnings =
             self.said(|report| report.warnings.iter().filter(|it| !is_expiry_warning(it)).collect());
+        let (rejected, warnings): (Vec<_>, Vec<_>) =
+            warnings.into_iter().partition(|it| it.contains(REJECTED));
         self.of_all_nodes("readiness", "all nodes are ready, and belong to one cluster")
             .warn(warnings, "do what the warning says")
+            .fail(rejected, "the node would not start again; see docs/runbooks/security-reload-failed.md")
             .fail(unready, "see docs/runbooks/node-not-ready.md")
             .fail(self.own.disagreements(), "see docs/runbooks/two-clusters.md")
     }

@@ -8,7 +8,7 @@ use hapax_server::node::{Findings, open_files_needed};
 use hapax_store::disk::{Disk as _, RealDisk};
 use hapax_tls::{Credentials, Directory};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -51,7 +51,13 @@ pub(super) fn check(config: &Config, warnings: Vec<String>) -> Vec<Check> {
 
 fn configuration(config: &Config, warnings: Vec<String>) -> Check {
     let founds_by_itself = config.cluster.founding.is_none() && config.cluster.join.is_empty();
-    Check::ok("configuration", "the node can start with it")
+    let (user, dir) = (rustix::process::geteuid().as_raw(), &config.node.data_dir);
+    let owner = dir.metadata().map(|it| it.uid()).ok().filter(|owner| *owner != user);
+    Check::ok("configuration", "this user can start the node with it")
+        .warn(
+            owner.map(|owner| format!("{} belongs to the user {owner}, and this is {user}", dir.display())),
+            "run this command as the node's user, who must own the data directory and all in it",
+        )
         .warn(warnings.into_iter().chain(config.log.warnings()), "correct what is not intended")
         .warn(
             founds_by_itself.then(|| "on an empty disk this node can found a second cluster".to_owned()),

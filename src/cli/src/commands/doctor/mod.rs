@@ -45,7 +45,7 @@ pub(super) struct DoctorArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Do not contact the cluster
-    #[arg(long, requires = "config")]
+    #[arg(long)]
     no_cluster: bool,
     /// Look for the last backup in this directory, and in those directly below it
     #[arg(long, value_name = "DIR")]
