@@ -1,6 +1,6 @@
 //! A history sorted by address, once for all tiers.
 
-use crate::history::{Basis, Call, History, Name, Operation, Policy, Reply, View};
+use crate::history::{Basis, Call, History, Name, Operation, Policy, Reply, Request, View};
 use std::collections::{HashMap, HashSet};
 
 /// One thing that happened to an address.
@@ -16,6 +16,8 @@ pub(crate) struct Touch<'h> {
 pub(crate) struct Index<'h> {
     pub(crate) history: &'h History,
     pub(crate) groups: Vec<Group<'h>>,
+    /// The addresses of imports that do not name their request.
+    pub(crate) unchecked: HashSet<&'h Name>,
     defaults: &'h Policy,
 }
 
@@ -73,7 +75,11 @@ impl<'h> Index<'h> {
         for group in &mut groups {
             group.touches.sort_by_key(|touch| (touch.operation.invoke_us, touch.operation.id));
         }
-        Self { history, groups, defaults }
+        let unchecked = history.operations.iter().filter_map(|operation| match &operation.call {
+            Call::Import(import) if !matches!(import.request, Request::Known(_)) => Some(&import.address),
+            _ => None,
+        });
+        Self { history, groups, unchecked: unchecked.collect(), defaults }
     }
 
     /// The policy of an address.

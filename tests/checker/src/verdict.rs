@@ -1,6 +1,6 @@
 //! All tiers over one history, and what comes of it.
 
-use crate::history::{History, Phase, Policy, Reply};
+use crate::history::{Call, History, Phase, Policy, Reply};
 use crate::index::Index;
 use crate::report::Report;
 use crate::violation::{Tier, Violation};
@@ -40,6 +40,10 @@ pub struct Verdict {
     pub addresses: u64,
     /// How many of them nobody knows the effect of.
     pub indefinite: u64,
+    /// How many claims with a revision were answered, and how many imports; errors do not count.
+    pub revisions: u64,
+    /// See `revisions`.
+    pub imports: u64,
     /// How many addresses had an acknowledged outcome, and how many of those the final scan read from
     /// every node.
     pub acknowledged: u64,
@@ -121,6 +125,12 @@ impl Verdict {
         let mut codes: BTreeMap<&str, u64> = BTreeMap::new();
         for operation in &history.operations {
             self.indefinite += u64::from(operation.is_indefinite());
+            match &operation.call {
+                _ if !operation.is_success() => (),
+                Call::Claim(claim) => self.revisions += u64::from(claim.revision.is_some()),
+                Call::Import(_) => self.imports += 1,
+                _ => (),
+            }
             match operation.reply {
                 Reply::Error { code, .. } => *codes.entry(code.name()).or_default() += 1,
                 _ => *kinds.entry(operation.reply.kind()).or_default() += 1,
@@ -192,6 +202,7 @@ impl fmt::Display for Verdict {
             "{} operations on {} addresses, {} with an unknown effect; {} of {} acknowledged keys scanned",
             self.operations, self.addresses, self.indefinite, self.scanned, self.acknowledged
         )?;
+        writeln!(f, "answered: {} claims with a revision, {} imports", self.revisions, self.imports)?;
         let took: Vec<_> = self.took_ms.iter().map(|(tier, ms)| format!("{tier} {ms:.1} ms")).collect();
         writeln!(f, "took: {}", took.join(", "))?;
         for (rule, count) in &self.counts {

@@ -164,6 +164,7 @@ impl Key {
             first_sent_ms: rng.per_mille(100).then(|| now_ms - rng.below(2200)),
             label: rng.per_mille(200).then(|| "nightly".into()),
             trace: rng.per_mille(300).then(|| format!("{:016x}", rng.draw()).into()),
+            ..Claim::default()
         }))
     }
 

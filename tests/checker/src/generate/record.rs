@@ -131,6 +131,7 @@ impl Record {
             marked: self.marked && !ended,
             class: class.filter(|_| may_read),
             detail: may_read.then(|| Box::new(detail)),
+            ..View::ABSENT
         }
     }
 }

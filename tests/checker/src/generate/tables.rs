@@ -77,10 +77,10 @@ fn claimed(record: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, 
             takeover: found.attempt > 1,
             prior_mark: found.prior_mark,
             recovered: true,
-            shadow_of: None,
+            ..Granted::default()
         })),
         Stage::Claimed { deadline_ms } => {
-            Reply::InFlight { attempt: found.attempt, lease_left_ms: deadline_ms - now_ms }
+            Reply::InFlight { attempt: found.attempt, lease_left_ms: deadline_ms - now_ms, revision: None }
         }
         Stage::Open { why, .. } if own => {
             Reply::Ended(if *why == Why::Lapsed { Ended::Lapsed } else { Ended::Released })
@@ -91,6 +91,7 @@ fn claimed(record: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, 
             attempt: found.attempt,
             since_ms: found.since_ms,
             checkpoint: found.checkpoint.clone(),
+            revision: None,
         },
         Stage::Completed { outcome, expires_ms } => Reply::Replayed(Box::new(Replayed {
             outcome: outcome.clone(),
@@ -121,7 +122,7 @@ fn mismatch(found: &Record, claim: &Claim, policy: &Policy) -> Reply {
             }
         }
     }
-    Reply::Mismatch { algorithm, fields }
+    Reply::Mismatch { algorithm, fields, revision: false }
 }
 
 fn grant(from: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, token: u64) -> Done {
@@ -138,8 +139,7 @@ fn grant(from: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, toke
         checkpoint: checkpoint.clone(),
         takeover: attempt > 1,
         prior_mark,
-        recovered: false,
-        shadow_of: None,
+        ..Granted::default()
     }));
     let record = Record {
         claim: Box::new(claim.clone()),
@@ -166,7 +166,9 @@ fn by_token(record: Option<Record>, call: &Call, policy: &Policy, now_ms: u64) -
         Call::Release(release) => (release.token, Reply::Fenced, Reply::Fenced),
         Call::Resolve(resolve) => (resolve.token, Reply::NotInDoubt, Reply::Fenced),
         Call::Forget(forget) => (forget.token, Reply::Forgotten, Reply::Changed),
-        Call::Claim(_) | Call::Get(_) | Call::List(_) => (0, Reply::Ignored, Reply::Ignored),
+        Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => {
+            (0, Reply::Ignored, Reply::Ignored)
+        }
     };
     if named == 0 {
         return (Reply::Ignored, record);
@@ -182,7 +184,7 @@ fn by_token(record: Option<Record>, call: &Call, policy: &Policy, now_ms: u64) -
         Call::Release(_) => released(own, policy, now_ms),
         Call::Resolve(resolve) => resolved(own, resolve, policy, now_ms),
         Call::Forget(forget) => forgotten(own, forget, policy, now_ms),
-        Call::Claim(_) | Call::Get(_) | Call::List(_) => (Reply::Ignored, Some(own)),
+        Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => (Reply::Ignored, Some(own)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! What was asked.
 
-use super::{Fingerprint, Hash16, Name, Outcome, Payload, StateKind};
+use super::{Fingerprint, Hash16, Import, Name, Outcome, Payload, StateKind};
 use serde::{Deserialize, Serialize};
 
 /// A verb and its arguments.
@@ -23,6 +23,8 @@ pub enum Call {
     Get(Get),
     /// Read a range of one shard.
     List(Box<List>),
+    /// Make a record of what happened elsewhere.
+    Import(Box<Import>),
 }
 
 impl Call {
@@ -38,6 +40,7 @@ impl Call {
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
             Self::List(_) => "list",
+            Self::Import(_) => "import",
         }
     }
 
@@ -52,6 +55,7 @@ impl Call {
             Self::Resolve(resolve) => Some(&resolve.address),
             Self::Forget(forget) => Some(&forget.address),
             Self::Get(get) => Some(&get.address),
+            Self::Import(import) => Some(&import.address),
             Self::List(_) => None,
         }
     }
@@ -86,6 +90,12 @@ pub struct Claim {
     /// The trace parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace: Option<Name>,
+    /// Which change of an entity this is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+    /// The revision that must be the current one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expect: Option<u64>,
 }
 
 /// The digest of one named field of a request.

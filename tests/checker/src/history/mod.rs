@@ -34,19 +34,22 @@ mod fault;
 mod file;
 mod hash;
 mod header;
+mod import;
 mod name;
 mod operation;
 mod reply;
+mod view;
 
 pub use call::{Call, Claim, Complete, Field, Forget, ForgetMode, Get, List, Release, Renew, Resolve};
 pub use fault::{Fault, PlannedFault};
 pub use file::{Writer, read};
 pub use hash::{Fingerprint, Hash16};
 pub use header::{ClockBounds, Expectations, Header, Mode, OnLapse, Policy, PolicyRow, Window};
+pub use import::{Import, Imported, Request};
 pub use name::{Name, address};
 pub use operation::{Basis, Operation, Phase, Witness};
-pub use reply::{Class, Detail, Ended, ErrorCode, Granted, Outcome, Owner, Payload, Replayed};
-pub use reply::{Reply, Row, StateKind, View};
+pub use reply::{Class, Ended, ErrorCode, Granted, Outcome, Owner, Payload, Replayed, Reply};
+pub use view::{Detail, Revisions, Row, StateKind, View};
 
 /// Everything that was recorded of one run.
 #[derive(Clone, Debug, PartialEq)]

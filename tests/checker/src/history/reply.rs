@@ -1,6 +1,6 @@
 //! What was answered.
 
-use super::{Fingerprint, Hash16, Name};
+use super::{Fingerprint, Hash16, Name, Row, StateKind, View};
 use serde::{Deserialize, Serialize};
 
 /// Every kind of reply of the protocol, an error, or none.
@@ -15,6 +15,9 @@ pub enum Reply {
         attempt: u32,
         /// What is left of its lease.
         lease_left_ms: u64,
+        /// Its revision.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revision: Option<u64>,
     },
     /// claim: this key was used for another request.
     Mismatch {
@@ -24,6 +27,9 @@ pub enum Reply {
         /// The fields that differ.
         #[serde(default)]
         fields: Vec<Name>,
+        /// One of them has a revision, and the other has none.
+        #[serde(default, skip_serializing_if = "is_false")]
+        revision: bool,
     },
     /// claim: this call's own claim is over.
     Ended(Ended),
@@ -38,6 +44,9 @@ pub enum Reply {
         /// Its recovery point; absent when empty.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         checkpoint: Option<Payload>,
+        /// Its revision.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revision: Option<u64>,
     },
     /// claim: it ran; this is what it gave.
     Replayed(Box<Replayed>),
@@ -49,8 +58,30 @@ pub enum Reply {
         /// When it completed, or was forgotten.
         completed_at_ms: u64,
     },
-    /// claim: first sent longer ago than anything is remembered.
+    /// claim, import: from longer ago than anything is remembered.
     TooOld,
+    /// claim: the entity is past this revision, or may be.
+    Superseded {
+        /// The highest revision that succeeded.
+        current: Option<u64>,
+    },
+    /// claim: the entity is not where the caller expects it.
+    RevisionConflict {
+        /// The highest revision that succeeded.
+        current: u64,
+    },
+    /// import: the record was made or changed.
+    Imported {
+        /// Where it stands now.
+        state: StateKind,
+    },
+    /// import: what is there stays.
+    Exists {
+        /// Where it stands.
+        state: StateKind,
+        /// Whether it agrees with the import.
+        same: bool,
+    },
     /// renew: the lease moved.
     Renewed {
         /// When it ends now.
@@ -119,6 +150,10 @@ impl Reply {
             Self::Replayed(_) => "replayed",
             Self::Spent { .. } => "spent",
             Self::TooOld => "too_old",
+            Self::Superseded { .. } => "superseded",
+            Self::RevisionConflict { .. } => "revision_conflict",
+            Self::Imported { .. } => "imported",
+            Self::Exists { .. } => "exists",
             Self::Renewed { .. } => "renewed",
             Self::Completed { .. } => "completed",
             Self::AlreadyCompleted => "already_completed",
@@ -165,6 +200,9 @@ pub struct Granted {
     /// For a shadow under observe: what enforce would have said.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shadow_of: Option<Box<Reply>>,
+    /// The highest revision that has succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<u64>,
 }
 
 /// Why a call's own claim is over.
@@ -248,93 +286,6 @@ pub struct Owner {
     pub fingerprint: Fingerprint,
     /// The token of the holder that made them. A verdict of a resolve names the token in doubt.
     pub token: u64,
-}
-
-/// The state of an address at a log time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum StateKind {
-    /// Nothing is known of it.
-    Absent,
-    /// Somebody runs.
-    Claimed,
-    /// Nobody holds it.
-    Open,
-    /// It may have happened.
-    InDoubt,
-    /// It ran, and the result is kept.
-    Completed,
-    /// It ran; the result is gone.
-    Spent,
-}
-
-/// A record as get shows it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct View {
-    /// Where it stands.
-    pub state: StateKind,
-    /// The last token; 0 when absent.
-    pub token: u64,
-    /// The last attempt; 0 when absent.
-    pub attempt: u32,
-    /// Since when.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since_ms: Option<u64>,
-    /// When that state ends by itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_ms: Option<u64>,
-    /// Whether the last attempt was marked.
-    #[serde(default)]
-    pub marked: bool,
-    /// How it ended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub class: Option<Class>,
-    /// What only the right caller sees.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detail: Option<Box<Detail>>,
-}
-
-impl View {
-    /// What a get or a listing shows where nothing is.
-    pub const ABSENT: Self = Self {
-        state: StateKind::Absent,
-        token: 0,
-        attempt: 0,
-        since_ms: None,
-        until_ms: None,
-        marked: false,
-        class: None,
-        detail: None,
-    };
-}
-
-/// The part of a record that only the right caller sees.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Detail {
-    /// The outcome, while it is kept.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outcome: Option<Outcome>,
-    /// The recovery point; absent when empty.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub checkpoint: Option<Payload>,
-    /// The last claim's label.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub label: Option<Name>,
-    /// The trace of the incarnation's first grant.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub first_trace: Option<Name>,
-}
-
-/// One row of a listing: no outcome and no checkpoint in it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Row {
-    /// The record.
-    pub address: Name,
-    /// What is there.
-    pub view: View,
 }
 
 /// The stable error codes of the protocol.

@@ -1,6 +1,9 @@
 //! What may be known of one address.
 
-use crate::history::{Claim, Class, Outcome, Payload, Resolve};
+use super::revisions::Order;
+use crate::history::{
+    Claim, Class, Field, Fingerprint, Import, Name, Outcome, Payload, Request, Resolve, StateKind,
+};
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 
@@ -69,6 +72,11 @@ impl Instant {
         Self::between(self.lo.saturating_add(ms), self.hi.saturating_add(ms))
     }
 
+    /// When a duration that ends then began.
+    pub(crate) fn before(self, ms: u64) -> Self {
+        Self::between(self.lo.saturating_sub(ms), self.hi.saturating_sub(ms))
+    }
+
     /// The same moment, the server having said when it was; none if it cannot be so.
     pub(crate) fn said(self, log_ms: u64) -> Option<Self> {
         (self.lo <= log_ms && log_ms <= self.hi).then(|| Self::exactly(log_ms))
@@ -110,9 +118,8 @@ impl<'h> Cell<'h> {
         let record = self.record?;
         match record.token {
             Token::Known(known) => (known == token).then_some(*self),
-            Token::Unknown { indexes } => {
-                let index = token_index(token);
-                let fits = token > self.floor && indexes.0 <= index && index <= indexes.1;
+            Token::Unknown { .. } => {
+                let fits = token > self.floor && record.token.may_be(token);
                 let record = Record { token: Token::Known(token), ..record };
                 fits.then_some(Self { floor: token, record: Some(record) })
             }
@@ -120,29 +127,87 @@ impl<'h> Cell<'h> {
     }
 }
 
-/// The log index that a token names.
-pub(crate) fn token_index(token: u64) -> u64 {
-    (token >> 12) & ((1 << 44) - 1)
+/// A position in the entry of a log index, as a token names it.
+pub(crate) fn place(index: u64, position: u32) -> u64 {
+    index << 12 | u64::from(position.min(0xfff))
 }
 
 /// A token, or that nobody was told it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Token {
     Known(u64),
-    /// It lies between these log indexes.
+    /// It names a place from the one to the other.
     Unknown {
-        indexes: (u64, u64),
+        places: (u64, u64),
     },
 }
 
-/// A record, from the last grant on.
+impl Token {
+    pub(crate) fn may_be(self, token: u64) -> bool {
+        match self {
+            Self::Known(known) => known == token,
+            Self::Unknown { places } => (places.0..=places.1).contains(&(token & ((1 << 56) - 1))),
+        }
+    }
+}
+
+/// What brought a record its last token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Origin<'h> {
+    Claim(Ref<'h, Claim>),
+    Import(Ref<'h, Import>),
+}
+
+impl<'h> Origin<'h> {
+    pub(crate) fn is_import(self) -> bool {
+        matches!(self, Self::Import(_))
+    }
+
+    /// Whether it was imported without its request, so that nobody is given its result.
+    pub(crate) fn is_unknown(self) -> bool {
+        matches!(self, Self::Import(import) if import.request == Request::Unknown)
+    }
+
+    /// Whether a request with this fingerprint counts as its own.
+    pub(crate) fn is_request(self, fingerprint: Option<Fingerprint>) -> bool {
+        self.fingerprint() == fingerprint || self.is_import() && self.fingerprint().is_none()
+    }
+
+    /// Whether it is the same logical call.
+    pub(crate) fn is_call(self, claim: &Claim) -> bool {
+        matches!(self, Self::Claim(own) if own.nonce == claim.nonce)
+    }
+
+    pub(crate) fn fingerprint(self) -> Option<Fingerprint> {
+        match self {
+            Self::Claim(claim) => claim.fingerprint,
+            Self::Import(Ref(Import { request: Request::Known(fingerprint), .. })) => Some(*fingerprint),
+            Self::Import(_) => None,
+        }
+    }
+
+    pub(crate) fn fields(self) -> &'h [Field] {
+        match self {
+            Self::Claim(Ref(claim)) => &claim.fields,
+            Self::Import(_) => &[],
+        }
+    }
+
+    pub(crate) fn label(self) -> Option<&'h Name> {
+        match self {
+            Self::Claim(Ref(claim)) => claim.label.as_ref(),
+            Self::Import(Ref(import)) => import.label.as_ref(),
+        }
+    }
+}
+
+/// A record, from the last grant or import on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Record<'h> {
-    /// The last claim that was granted.
-    pub(crate) claim: Ref<'h, Claim>,
-    pub(crate) principal: Ref<'h, crate::history::Name>,
-    /// The claim whose grant began the incarnation.
-    pub(crate) first: Ref<'h, Claim>,
+    pub(crate) origin: Origin<'h>,
+    pub(crate) principal: Ref<'h, Name>,
+    /// The trace of the claim whose grant began the incarnation.
+    pub(crate) trace: Option<Ref<'h, Name>>,
     pub(crate) token: Token,
     pub(crate) attempt: u32,
     /// Whether every attempt so far released its claim, or still may: none lapsed, or left a checkpoint with a mark.
@@ -151,6 +216,9 @@ pub(crate) struct Record<'h> {
     pub(crate) released_marked: bool,
     /// The last resolve that decided this very token, if there was one.
     pub(crate) verdict: Option<Ref<'h, Resolve>>,
+    /// The policy's memory, unless an import gave another.
+    pub(crate) memory_ms: u64,
+    pub(crate) order: Option<Order<'h>>,
     pub(crate) stage: Stage<'h>,
 }
 
@@ -196,6 +264,27 @@ pub(crate) enum Stage<'h> {
     },
 }
 
+impl Stage<'_> {
+    pub(crate) fn kind(&self) -> StateKind {
+        match self {
+            Self::Claimed { .. } => StateKind::Claimed,
+            Self::Open { .. } => StateKind::Open,
+            Self::InDoubt { .. } => StateKind::InDoubt,
+            Self::Completed { .. } => StateKind::Completed,
+            Self::Spent { .. } => StateKind::Spent,
+        }
+    }
+
+    /// How it ended, if it did.
+    pub(crate) fn class(&self) -> Option<Class> {
+        match self {
+            Self::Completed { outcome, .. } => Some(outcome.class),
+            Self::Spent { class, .. } => *class,
+            _ => None,
+        }
+    }
+}
+
 /// Why nobody holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Cause {
@@ -226,6 +315,7 @@ impl Cell<'_> {
             }
             Stage::Spent { forgotten, .. } => format!("spent until {}", between(forgotten)),
         };
-        format!("it {stage} (token {:?}, attempt {})", record.token, record.attempt)
+        let numbers = record.order.map(|order| format!(", {:?}", order.shown())).unwrap_or_default();
+        format!("it {stage} (token {:?}, attempt {}{numbers})", record.token, record.attempt)
     }
 }

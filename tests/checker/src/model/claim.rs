@@ -1,6 +1,7 @@
 //! The table of claim.
 
-use super::cell::{Cause, Record, Stage, Token};
+use super::cell::{Cause, Origin, Record, Stage, Token};
+use super::revisions::Row;
 use super::settle::passing;
 use super::{After, Cell, Event, Instant, Model, Ref};
 use crate::history::{Claim, Ended, Granted, Mode, Name, Payload, Reply};
@@ -64,29 +65,49 @@ impl<'h> Model<'h> {
         if !may_be_young {
             return;
         }
-        let corrected = cell.without();
-        let may_refuse = self.has_old_nodes && cell.record.is_some_and(|record| record.released_marked);
-        let is_refused = may_refuse && matches!(reply, Reply::Mismatch { .. });
-        let cell = if gives_way(cell, claim) && !is_refused { &corrected } else { cell };
         let Some(record) = cell.record else { return self.granted(cell, claim, reply, event, now, out) };
-        if record.claim.fingerprint != claim.fingerprint {
-            if self.is_mismatch(&record, claim, reply) {
-                out.push((*cell, now));
+        let may_refuse = self.has_old_nodes && record.released_marked && record.order.is_none();
+        let fits = match (record.row(claim), reply) {
+            (Row::Own, _) => return self.same_request(cell, claim, reply, event, now, out),
+            (Row::New, Reply::Granted(_)) => return self.granted(cell, claim, reply, event, now, out),
+            (Row::New, _) => may_refuse && self.is_mismatch(&record, claim, reply),
+            (Row::OtherKind, _) => {
+                *reply == Reply::Mismatch { algorithm: false, fields: Vec::new(), revision: true }
             }
-            return;
+            (Row::OtherRequest, _) => self.is_mismatch(&record, claim, reply),
+            (Row::Superseded, _) => *reply == Reply::Superseded { current: record.current() },
+            (Row::Conflict, Reply::RevisionConflict { current }) => Some(*current) == record.current(),
+            (Row::Conflict, _) => false,
+            (Row::Blocked, _) => {
+                let next = in_flight(cell, &record, reply, event, now);
+                let next = next.or_else(|| in_doubt(cell, &record, reply, false));
+                return out.extend(next.map(|cell| (cell, now)));
+            }
+        };
+        if fits {
+            out.push((*cell, now));
         }
-        let same_nonce = record.claim.nonce == claim.nonce;
+    }
+
+    /// The rows for the request that the record is about.
+    fn same_request(
+        &self,
+        cell: &Cell<'h>,
+        claim: &'h Claim,
+        reply: &'h Reply,
+        event: &Event<'h>,
+        now: Instant,
+        out: &mut Vec<After<'h>>,
+    ) {
+        let Some(record) = cell.record else { return };
+        let same_nonce = record.origin.is_call(claim);
+        let own = same_nonce && record.principal.0 == event.principal;
+        let is_known = !record.origin.is_unknown();
         let next = match (record.stage, reply) {
-            (Stage::Claimed { .. }, Reply::Granted(granted)) => {
-                let own = same_nonce && record.principal.0 == event.principal;
-                if own { self.recovered(cell, &record, granted, event, now) } else { None }
+            (Stage::Claimed { .. }, Reply::Granted(granted)) if own => {
+                self.recovered(cell, &record, granted, event, now)
             }
-            (Stage::Claimed { deadline, .. }, Reply::InFlight { attempt, lease_left_ms }) => {
-                let own = same_nonce && record.principal.0 == event.principal;
-                let fits = !own && *attempt == record.attempt;
-                let deadline = if fits { deadline.left(now, *lease_left_ms, event.exact) } else { None };
-                deadline.map(|deadline| cell.with(with_deadline(&record, deadline)))
-            }
+            (Stage::Claimed { .. }, _) if !own => in_flight(cell, &record, reply, event, now),
             (Stage::Open { .. }, Reply::Granted(_)) if !same_nonce => {
                 return self.granted(cell, claim, reply, event, now, out);
             }
@@ -94,8 +115,11 @@ impl<'h> Model<'h> {
                 let said = if cause == Cause::Lapsed { Ended::Lapsed } else { Ended::Released };
                 (same_nonce && *ended == said).then_some(*cell)
             }
-            (Stage::InDoubt { .. }, Reply::InDoubt { .. }) => self.in_doubt(cell, &record, reply),
-            (Stage::Completed { .. }, Reply::Replayed(_)) => self.replayed(cell, &record, reply),
+            (Stage::InDoubt { .. }, _) => in_doubt(cell, &record, reply, is_known),
+            (Stage::Completed { .. }, _) if is_known => replayed(cell, &record, reply),
+            (Stage::Completed { outcome, since, .. }, Reply::Spent { class, completed_at_ms }) => {
+                since.said(*completed_at_ms).filter(|_| *class == Some(outcome.class)).map(|_| *cell)
+            }
             (Stage::Spent { .. }, Reply::Spent { .. }) => {
                 return self.spent(cell, &record, reply, event, now, out);
             }
@@ -112,10 +136,11 @@ impl<'h> Model<'h> {
     }
 
     fn is_mismatch(&self, record: &Record<'h>, claim: &Claim, reply: &Reply) -> bool {
-        let Reply::Mismatch { algorithm, fields } = reply else { return false };
-        let id = |claim: &Claim| claim.fingerprint.map(|fingerprint| fingerprint.algorithm);
-        let differs = id(&record.claim).unwrap_or_default() != id(claim).unwrap_or_default();
-        let kept: &[_] = if matches!(record.stage, Stage::Spent { .. }) { &[] } else { &record.claim.fields };
+        let Reply::Mismatch { algorithm, fields, revision: false } = reply else { return false };
+        let differs = record.origin.fingerprint().unwrap_or_default().algorithm
+            != claim.fingerprint.unwrap_or_default().algorithm;
+        let kept: &[_] =
+            if matches!(record.stage, Stage::Spent { .. }) { &[] } else { record.origin.fields() };
         let is_named = |name: &&Name| {
             let asked = claim.fields.iter().find(|field| field.name == **name);
             let kept = kept.iter().find(|field| field.name == **name);
@@ -144,6 +169,7 @@ impl<'h> Model<'h> {
         let mark_fits = granted.prior_mark == prior_mark || granted.prior_mark == (prior_mark || marked);
         let fits = granted.recovered
             && granted.attempt == record.attempt
+            && granted.previous == record.current()
             && granted.takeover == (record.attempt > 1)
             && mark_fits
             && same_payload(checkpoint.map(|checkpoint| checkpoint.0), granted.checkpoint.as_ref());
@@ -172,6 +198,7 @@ impl<'h> Model<'h> {
             && !granted.recovered
             && granted.token > cell.floor
             && granted.attempt == record.attempt
+            && granted.previous == record.current()
             && granted.lease_ms == lease_ms
             && granted.lease_left_ms == lease_ms
             && granted.takeover == (record.attempt > 1)
@@ -191,17 +218,12 @@ impl<'h> Model<'h> {
         now: Instant,
         out: &mut Vec<After<'h>>,
     ) {
-        let corrected = cell.without();
-        let cell = if gives_way(cell, claim) { &corrected } else { cell };
-        let free = match cell.record {
-            None => true,
-            Some(Record { stage: Stage::Open { .. }, claim: last, .. }) => {
-                last.fingerprint == claim.fingerprint && last.nonce != claim.nonce
-            }
-            Some(_) => false,
-        };
+        let free = cell.record.is_none_or(|record| match record.row(claim) {
+            Row::Own => matches!(record.stage, Stage::Open { .. }) && !record.origin.is_call(claim),
+            row => matches!(row, Row::New),
+        });
         if free && self.age(claim, now).1 {
-            let token = Token::Unknown { indexes: event.indexes };
+            let token = Token::Unknown { places: event.places };
             out.push((cell.with(self.grant(cell, claim, token, event, now)), now));
         }
     }
@@ -214,7 +236,13 @@ impl<'h> Model<'h> {
         event: &Event<'h>,
         now: Instant,
     ) -> Record<'h> {
-        let (checkpoint, prior_mark) = match cell.record.map(|record| record.stage) {
+        // The attempt before this one, unless it is a new request.
+        let before = cell.record.filter(|record| matches!(record.row(claim), Row::Own));
+        let order = match &before {
+            Some(before) => self.order_of_next(before),
+            None => claim.revision.map(|revision| self.order_of_new(cell.record.as_ref(), revision, now)),
+        };
+        let (checkpoint, prior_mark) = match before.map(|record| record.stage) {
             Some(Stage::Open { checkpoint, marked, .. }) => (checkpoint, marked),
             _ => (None, false),
         };
@@ -228,14 +256,16 @@ impl<'h> Model<'h> {
             prior_mark,
         };
         Record {
-            claim: Ref(claim),
+            origin: Origin::Claim(Ref(claim)),
             principal: Ref(event.principal),
-            first: cell.record.map_or(Ref(claim), |record| record.first),
+            trace: before.map_or(claim.trace.as_ref().map(Ref), |record| record.trace),
             token,
-            attempt: cell.record.map_or(1, |record| record.attempt + 1),
-            vouched: cell.record.is_none_or(|record| record.vouched),
-            released_marked: cell.record.is_some_and(|record| record.released_marked),
+            attempt: before.map_or(1, |record| record.attempt + 1),
+            vouched: before.is_none_or(|record| record.vouched),
+            released_marked: before.is_some_and(|record| record.released_marked),
             verdict: None,
+            memory_ms: self.policy.memory_ms,
+            order,
             stage,
         }
     }
@@ -248,30 +278,6 @@ impl<'h> Model<'h> {
     /// The lease asked for, as policy clamps it.
     pub(super) fn clamped_lease(&self, asked_ms: Option<u64>) -> u64 {
         asked_ms.unwrap_or(self.policy.lease_ms).max(self.policy.lease_min_ms).min(self.policy.lease_max_ms)
-    }
-
-    fn in_doubt(&self, cell: &Cell<'h>, record: &Record<'h>, reply: &Reply) -> Option<Cell<'h>> {
-        let Reply::InDoubt { token, attempt, since_ms, checkpoint: said } = reply else { return None };
-        let Stage::InDoubt { since, checkpoint, marked } = record.stage else { return None };
-        let cell = cell.bound(*token)?;
-        let fits = *attempt == record.attempt
-            && same_payload(checkpoint.map(|checkpoint| checkpoint.0), said.as_ref());
-        let since = if fits { since.said(*since_ms)? } else { return None };
-        let stage = Stage::InDoubt { since, checkpoint, marked };
-        Some(cell.with(Record { token: Token::Known(*token), stage, ..*record }))
-    }
-
-    fn replayed(&self, cell: &Cell<'h>, record: &Record<'h>, reply: &Reply) -> Option<Cell<'h>> {
-        let Reply::Replayed(replayed) = reply else { return None };
-        let Stage::Completed { outcome, since, expires } = record.stage else { return None };
-        let trace = self.policy.mode != Mode::Off && replayed.first_trace == record.first.trace;
-        let fits = *outcome == replayed.outcome && replayed.attempt == record.attempt && trace;
-        if !fits {
-            return None;
-        }
-        let since = since.said(replayed.completed_at_ms)?;
-        let expires = expires.said(replayed.expires_at_ms)?;
-        Some(cell.with(Record { stage: Stage::Completed { outcome, since, expires }, ..*record }))
     }
 
     /// Told that it ran. In the second half of the memory that is more than a look: the memory begins
@@ -289,43 +295,84 @@ impl<'h> Model<'h> {
         let Stage::Spent { class, outcome, since, late_from, forgotten } = record.stage else { return };
         let since = if *said == class { since.said(*completed_at_ms) } else { None };
         let Some(since) = since else { return };
-        let spent = |late_from, forgotten| {
-            let stage = Stage::Spent { class, outcome, since, late_from, forgotten };
-            cell.with(Record { stage, ..*record })
+        let spent = |late_from| Record {
+            stage: Stage::Spent { class, outcome, since, late_from, forgotten },
+            ..*record
         };
         if self.policy.mode != Mode::Enforce {
-            return out.push((spent(late_from, forgotten), now));
+            return out.push((cell.with(spent(late_from)), now));
         }
         let passing = passing(late_from, now);
         if let Some((now, late_from)) = passing.ahead {
-            out.push((spent(late_from, forgotten), now));
+            out.push((cell.with(spent(late_from)), now));
         }
         if let (Some((now, _)), true) = (passing.passed, event.exact) {
-            let (late_from, forgotten) = self.memory(now);
-            out.push((spent(late_from, forgotten), now));
+            out.push((cell.with(reminded(&spent(late_from), now)), now));
         }
     }
 
     /// A retry that nobody heard the answer of may have begun the memory again.
     fn reminded_unseen(&self, cell: &Cell<'h>, claim: &Claim, now: Instant, out: &mut Vec<After<'h>>) {
         let Some(record) = cell.record else { return };
-        let Stage::Spent { class, outcome, since, late_from, .. } = record.stage else { return };
-        let asks = record.claim.fingerprint == claim.fingerprint && self.age(claim, now).1;
+        let Stage::Spent { late_from, .. } = record.stage else { return };
+        let asks = matches!(record.row(claim), Row::Own) && self.age(claim, now).1;
         if let (Some((now, _)), true) = (passing(late_from, now).passed, asks) {
-            let (late_from, forgotten) = self.memory(now);
-            let stage = Stage::Spent { class, outcome, since, late_from, forgotten };
-            out.push((cell.with(Record { stage, ..record }), now));
+            out.push((cell.with(reminded(&record, now)), now));
         }
     }
 }
 
-/// Whether a released record makes room for another request: nobody who held it leaves a doubt that
-/// something happened.
-fn gives_way(cell: &Cell<'_>, claim: &Claim) -> bool {
-    cell.record.is_some_and(|record| {
-        let released = matches!(record.stage, Stage::Open { cause: Cause::Released, .. });
-        released && record.vouched && record.claim.fingerprint != claim.fingerprint
-    })
+fn in_flight<'h>(
+    cell: &Cell<'h>,
+    record: &Record<'h>,
+    reply: &Reply,
+    event: &Event<'h>,
+    now: Instant,
+) -> Option<Cell<'h>> {
+    let Reply::InFlight { attempt, lease_left_ms, revision } = reply else { return None };
+    let Stage::Claimed { deadline, .. } = record.stage else { return None };
+    let deadline = deadline.left(now, *lease_left_ms, event.exact)?;
+    (*attempt == record.attempt && *revision == record.last())
+        .then(|| cell.with(with_deadline(record, deadline)))
+}
+
+/// Only the request that is in doubt is shown its checkpoint.
+fn in_doubt<'h>(cell: &Cell<'h>, record: &Record<'h>, reply: &Reply, is_own: bool) -> Option<Cell<'h>> {
+    let Reply::InDoubt { token, attempt, since_ms, checkpoint: said, revision } = reply else { return None };
+    let Stage::InDoubt { since, checkpoint, marked } = record.stage else { return None };
+    let cell = cell.bound(*token)?;
+    let fits = *attempt == record.attempt
+        && *revision == record.last()
+        && same_payload(checkpoint.as_deref().filter(|_| is_own), said.as_ref());
+    let since = if fits { since.said(*since_ms)? } else { return None };
+    let stage = Stage::InDoubt { since, checkpoint, marked };
+    Some(cell.with(Record { token: Token::Known(*token), stage, ..*record }))
+}
+
+fn replayed<'h>(cell: &Cell<'h>, record: &Record<'h>, reply: &Reply) -> Option<Cell<'h>> {
+    let Reply::Replayed(replayed) = reply else { return None };
+    let Stage::Completed { outcome, since, expires } = record.stage else { return None };
+    let fits = *outcome == replayed.outcome
+        && replayed.attempt == record.attempt
+        && replayed.first_trace.as_ref() == record.trace.as_deref();
+    if !fits {
+        return None;
+    }
+    let since = since.said(replayed.completed_at_ms)?;
+    let expires = expires.said(replayed.expires_at_ms)?;
+    Some(cell.with(Record { stage: Stage::Completed { outcome, since, expires }, ..*record }))
+}
+
+/// A Spent record whose memory begins again.
+fn reminded<'h>(record: &Record<'h>, now: Instant) -> Record<'h> {
+    let mut next = *record;
+    if let Stage::Spent { late_from, forgotten, .. } = &mut next.stage {
+        (*late_from, *forgotten) = record.memory(now);
+        if let Some(order) = &mut next.order {
+            order.keep_until(*forgotten);
+        }
+    }
+    next.staged(next.stage)
 }
 
 /// The record with its deadline known better.

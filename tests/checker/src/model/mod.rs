@@ -9,11 +9,13 @@
 
 mod cell;
 mod claim;
+mod import;
 mod read;
+mod revisions;
 mod settle;
 mod verbs;
 
-pub(crate) use cell::{Cell, Instant, Ref};
+pub(crate) use cell::{Cell, Instant, Ref, place};
 
 use crate::history::{Call, Name, Policy, Reply, View};
 use cell::Token;
@@ -31,8 +33,8 @@ pub(crate) struct Event<'h> {
     pub(crate) exact: bool,
     /// Whether everybody may read details.
     pub(crate) everyone_reads: bool,
-    /// Between which log indexes a grant that was not answered lies.
-    pub(crate) indexes: (u64, u64),
+    /// Between which places of the log it lies; see [`place`].
+    pub(crate) places: (u64, u64),
 }
 
 /// What was asked.
@@ -93,6 +95,7 @@ impl<'h> Model<'h> {
                     self.view(cell, view, Some((fingerprint, event.everyone_reads)), now, true, out);
                 }
             }
+            Ask::Call(Call::Import(import)) => self.import(cell, import, event, now, out),
             Ask::Call(Call::List(_)) => (),
             Ask::Call(call) => self.token_verb(cell, call, event, now, out),
         }
@@ -104,7 +107,10 @@ impl<'h> Model<'h> {
         match record.token {
             Token::Known(known) if known == token => (Some(*cell), None),
             Token::Known(_) => (None, Some(*cell)),
-            Token::Unknown { .. } => (cell.bound(token), Some(*cell)),
+            Token::Unknown { places } => {
+                let own = cell.bound(token);
+                (own, (own.is_none() || places.0 != places.1).then_some(*cell))
+            }
         }
     }
 }

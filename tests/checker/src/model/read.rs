@@ -27,7 +27,8 @@ impl<'h> Model<'h> {
         out: &mut Vec<After<'h>>,
     ) {
         let Some(record) = cell.record else {
-            if view.state == StateKind::Absent && view.token == 0 && view.detail.is_none() {
+            let is_bare = view.detail.is_none() && view.revisions.is_none() && !view.imported;
+            if view.state == StateKind::Absent && view.token == 0 && is_bare {
                 out.push((*cell, now));
             }
             return;
@@ -37,11 +38,16 @@ impl<'h> Model<'h> {
         }
         let Some(cell) = cell.bound(view.token) else { return };
         let may_read = access.is_none_or(|(fingerprint, everyone)| {
-            everyone || fingerprint.is_some() && fingerprint == record.claim.fingerprint.as_ref()
+            everyone
+                || fingerprint.is_some()
+                    && record.origin.is_request(fingerprint.copied())
+                    && !record.origin.is_unknown()
         });
         let shown = shown(&record.stage);
         let says_class = matches!(shown.kind, StateKind::Completed | StateKind::Spent);
         let fits = view.state == shown.kind
+            && view.revisions == record.order.map(|order| order.shown())
+            && view.imported == record.origin.is_import()
             && (says_class || view.marked == shown.marked)
             && view.class == shown.class.filter(|_| may_read)
             && (view.detail.is_some() == may_read || !whole);
@@ -99,8 +105,8 @@ fn shown<'a>(stage: &'a Stage<'_>) -> Shown<'a> {
 
 fn fits_detail(detail: &Detail, shown: &Shown<'_>, record: &Record<'_>) -> bool {
     let erased = shown.kind == StateKind::Spent;
-    let label = record.claim.label.as_ref().filter(|_| !erased);
-    let trace = record.first.trace.as_ref().filter(|_| !erased);
+    let label = record.origin.label().filter(|_| !erased);
+    let trace = record.trace.as_deref().filter(|_| !erased);
     detail.outcome.as_ref() == shown.outcome
         && same_payload(detail.checkpoint.as_ref(), shown.checkpoint)
         && detail.label.as_ref() == label

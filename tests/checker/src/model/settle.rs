@@ -38,13 +38,13 @@ impl<'h> Model<'h> {
                     out.push((cell.with(Record { stage, ..record }), now));
                 }
                 let Some((now, expires)) = passing.passed else { return };
-                if self.policy.memory_ms == 0 {
+                if record.memory_ms == 0 && record.order.is_none() {
                     return out.push((cell.without(), now));
                 }
-                let (late_from, forgotten) = self.memory(expires);
+                let (late_from, forgotten) = record.memory(expires);
                 let class = Some(outcome.class);
                 let stage = Stage::Spent { class, outcome: Some(outcome), since, late_from, forgotten };
-                self.settle(cell.with(Record { stage, ..record }), now, out);
+                self.settle(cell.with(record.staged(stage)), now, out);
             }
             Stage::Spent { class, outcome, since, late_from, forgotten } => {
                 let passing = passing(forgotten, now);
@@ -85,9 +85,9 @@ impl<'h> Model<'h> {
         let stage = if in_doubt {
             Stage::InDoubt { since, checkpoint, marked }
         } else {
-            self.open(Cause::Lapsed, since, checkpoint, marked)
+            self.open(&record, Cause::Lapsed, since, checkpoint, marked)
         };
-        self.settle(cell.with(Record { stage, vouched: false, ..record }), now, out);
+        self.settle(cell.with(Record { vouched: false, ..record.staged(stage) }), now, out);
     }
 
     fn settle_open(
@@ -125,24 +125,26 @@ impl<'h> Model<'h> {
     /// Nobody holds it from `since` on.
     pub(super) fn open(
         &self,
+        record: &Record<'h>,
         cause: Cause,
         since: Instant,
         checkpoint: super::cell::Checkpoint<'h>,
         marked: bool,
     ) -> Stage<'h> {
         let abandoned = since.after(self.policy.abandoned_ms);
-        let ends = if cause == Cause::Lapsed { self.remembered(since) } else { abandoned };
+        let ends = if cause == Cause::Lapsed { self.remembered(record, since) } else { abandoned };
         Stage::Open { cause, since, ends, checkpoint, checkpoint_ends: abandoned, marked }
     }
 
+    /// Until when it is remembered of an attempt that ended then without an outcome that it may have run.
+    pub(super) fn remembered(&self, record: &Record<'h>, since: Instant) -> Instant {
+        since.after(self.policy.retention_success_ms.saturating_add(record.memory_ms))
+    }
+}
+
+impl Record<'_> {
     /// The second half and the end of a memory that begins then.
     pub(super) fn memory(&self, from: Instant) -> (Instant, Instant) {
-        let memory_ms = self.policy.memory_ms;
-        (from.after(memory_ms - memory_ms / 2), from.after(memory_ms))
-    }
-
-    /// Until when it is remembered of an attempt that ended then without an outcome that it may have run.
-    pub(super) fn remembered(&self, since: Instant) -> Instant {
-        since.after(self.policy.retention_success_ms.saturating_add(self.policy.memory_ms))
+        (from.after(self.memory_ms - self.memory_ms / 2), from.after(self.memory_ms))
     }
 }

@@ -31,7 +31,7 @@ impl<'h> Model<'h> {
             Call::Release(release) => release.token,
             Call::Resolve(resolve) => resolve.token,
             Call::Forget(forget) => forget.token,
-            Call::Claim(_) | Call::Get(_) | Call::List(_) => return,
+            Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
         };
         if token == 0 {
             return accept(event, Effect::Keep(Reply::Ignored), cell, now, out);
@@ -46,8 +46,16 @@ impl<'h> Model<'h> {
         }
         let (own, other) = Self::owners(cell, token);
         if let Some(cell) = other {
-            let reply = if matches!(call, Call::Forget(_)) { Reply::Changed } else { Reply::Fenced };
-            accept(event, Effect::Keep(reply), &cell, now, out);
+            // The token that set `current` is still told what became of its complete.
+            let by = cell.record.and_then(|record| record.order?.current?.by);
+            let effect = match (call, by) {
+                (Call::Complete(complete), Some(by)) if by.token.may_be(token) => {
+                    compare(Some(&by.outcome), &complete.outcome)
+                }
+                (Call::Forget(_), _) => Effect::Keep(Reply::Changed),
+                _ => Effect::Keep(Reply::Fenced),
+            };
+            accept(event, effect, &cell, now, out);
         }
         if let Some((cell, record)) = own.and_then(|cell| Some((cell, cell.record?))) {
             let effect = match call {
@@ -56,7 +64,7 @@ impl<'h> Model<'h> {
                 Call::Release(release) => self.release(&cell, &record, release, now),
                 Call::Resolve(resolve) => self.resolve(&cell, &record, resolve, now),
                 Call::Forget(forget) => self.forget(&cell, &record, forget, now),
-                Call::Claim(_) | Call::Get(_) | Call::List(_) => return,
+                Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
             };
             accept(event, effect, &cell, now, out);
         }
@@ -112,8 +120,17 @@ impl<'h> Model<'h> {
                 return compare(outcome.map(|outcome| outcome.0), &complete.outcome);
             }
         };
+        // An error may have changed the entity: it is in doubt, and the reply says since when.
+        let doubt = match record.stage {
+            _ if !leaves_doubt(record, &complete.outcome) => None,
+            Stage::InDoubt { since, checkpoint, marked } => Some((since, checkpoint, marked)),
+            Stage::Claimed { checkpoint, .. } | Stage::Open { checkpoint, .. } => {
+                Some((now, checkpoint, true))
+            }
+            Stage::Completed { .. } | Stage::Spent { .. } => None,
+        };
         let retention_ms = self.retention(complete.outcome.class, complete.retention_ms);
-        let mut expires = now.after(retention_ms);
+        let mut expires = doubt.map_or(now.after(retention_ms), |(since, ..)| since);
         match event.reply {
             None => (),
             Some(Reply::Completed { late: said, expires_at_ms }) if *said == late => {
@@ -124,8 +141,12 @@ impl<'h> Model<'h> {
             }
             Some(_) => return Effect::Matched(None),
         }
-        let stage = Stage::Completed { outcome: Ref(&complete.outcome), since: now, expires };
-        Effect::Matched(Some(cell.with(Record { stage, ..*record })))
+        Effect::Matched(Some(cell.with(match doubt {
+            Some((_, checkpoint, marked)) => {
+                record.staged(Stage::InDoubt { since: expires, checkpoint, marked })
+            }
+            None => Self::kept(record, &complete.outcome, now, expires),
+        })))
     }
 
     fn release(&self, cell: &Cell<'h>, record: &Record<'h>, release: &Release, now: Instant) -> Effect<'h> {
@@ -143,10 +164,10 @@ impl<'h> Model<'h> {
             let stage = Stage::InDoubt { since: now, checkpoint, marked: true };
             return Effect::Leave(Reply::Released, cell.with(Record { stage, vouched: false, ..*record }));
         }
-        let stage = self.open(Cause::Released, now, checkpoint, marked);
+        let stage = self.open(record, Cause::Released, now, checkpoint, marked);
         let vouched = record.vouched && !(marked && checkpoint.is_some());
         let released_marked = record.released_marked || marked;
-        Effect::Leave(Reply::Released, cell.with(Record { stage, vouched, released_marked, ..*record }))
+        Effect::Leave(Reply::Released, cell.with(Record { vouched, released_marked, ..record.staged(stage) }))
     }
 
     fn resolve(
@@ -156,18 +177,15 @@ impl<'h> Model<'h> {
         resolve: &'h Resolve,
         now: Instant,
     ) -> Effect<'h> {
-        let kept = |outcome: &'h Outcome| {
+        let kept = |outcome: &'h Outcome, at_least: Instant| {
             let expires = now.after(self.retention(outcome.class, resolve.retention_ms));
-            (Ref(outcome), expires)
+            Self::kept(record, outcome, now, expires.max(at_least))
         };
-        let stage = match (record.stage, &resolve.outcome) {
+        let next = match (record.stage, &resolve.outcome) {
             (Stage::InDoubt { checkpoint, marked, .. }, None) => {
-                self.open(Cause::Resolved, now, checkpoint, marked)
+                record.staged(self.open(record, Cause::Resolved, now, checkpoint, marked))
             }
-            (Stage::InDoubt { .. }, Some(outcome)) => {
-                let (outcome, expires) = kept(outcome);
-                Stage::Completed { outcome, since: now, expires }
-            }
+            (Stage::InDoubt { .. }, Some(outcome)) => kept(outcome, now),
             (Stage::Claimed { .. }, _) => return Effect::Keep(Reply::NotInDoubt),
             (stage, outcome) => {
                 let Some(last) = record.verdict else { return Effect::Keep(Reply::NotInDoubt) };
@@ -178,15 +196,18 @@ impl<'h> Model<'h> {
                 let named = resolve.replaces.is_some() && resolve.replaces == last.name;
                 match (stage, outcome) {
                     (Stage::Completed { expires: before, .. }, Some(outcome)) if named => {
-                        let (outcome, expires) = kept(outcome);
-                        Stage::Completed { outcome, since: now, expires: expires.max(before) }
+                        kept(outcome, before)
                     }
                     _ => return Effect::Keep(Reply::NotInDoubt),
                 }
             }
         };
+        if resolve.outcome.as_ref().is_some_and(|outcome| leaves_doubt(record, outcome)) {
+            // It decides nothing, and is refused.
+            return Effect::Matched(None);
+        }
         let verdict = Some(Ref(resolve));
-        Effect::Leave(Reply::Resolved, cell.with(Record { verdict, stage, ..*record }))
+        Effect::Leave(Reply::Resolved, cell.with(Record { verdict, ..next }))
     }
 
     fn forget(&self, cell: &Cell<'h>, record: &Record<'h>, forget: &Forget, now: Instant) -> Effect<'h> {
@@ -199,22 +220,19 @@ impl<'h> Model<'h> {
         let stage = match record.stage {
             Stage::Spent { .. } => record.stage,
             Stage::Completed { outcome, since, expires } => {
-                let (late_from, forgotten) =
-                    if self.policy.memory_ms == 0 { (expires, expires) } else { self.memory(expires) };
+                let (late_from, forgotten) = record.memory(expires);
                 let class = Some(outcome.class);
                 Stage::Spent { class, outcome: Some(outcome), since, late_from, forgotten }
             }
             Stage::Claimed { .. } | Stage::Open { .. } | Stage::InDoubt { .. } => {
-                let forgotten = self.remembered(now);
-                let first_ms = self.policy.memory_ms - self.policy.memory_ms / 2;
-                let late_from = now.after(self.policy.retention_success_ms.saturating_add(first_ms));
+                let (late_from, forgotten) = record.memory(now.after(self.policy.retention_success_ms));
                 Stage::Spent { class: None, outcome: None, since: now, late_from, forgotten }
             }
         };
-        Effect::Leave(Reply::Forgotten, cell.with(Record { stage, ..*record }))
+        Effect::Leave(Reply::Forgotten, cell.with(record.staged(stage)))
     }
 
-    fn retention(&self, class: Class, asked_ms: Option<u64>) -> u64 {
+    pub(super) fn retention(&self, class: Class, asked_ms: Option<u64>) -> u64 {
         let usual_ms = match class {
             Class::Success => self.policy.retention_success_ms,
             Class::Rejected => self.policy.retention_rejected_ms,
@@ -222,6 +240,10 @@ impl<'h> Model<'h> {
         };
         asked_ms.unwrap_or(usual_ms).max(self.policy.retention_min_ms).min(self.policy.retention_max_ms)
     }
+}
+
+fn leaves_doubt(record: &Record<'_>, outcome: &Outcome) -> bool {
+    record.order.is_some() && outcome.class == Class::Error
 }
 
 fn compare<'h>(kept: Option<&Outcome>, sent: &Outcome) -> Effect<'h> {

@@ -11,12 +11,19 @@ use std::collections::BTreeSet;
 pub(crate) struct FinalScan {
     /// Whether there was one at all.
     pub(crate) was_made: bool,
-    /// Addresses with an acknowledged outcome.
+    /// Addresses with an acknowledged outcome or import.
     pub(crate) acknowledged: u64,
     /// Of those, the ones read from every node that took part.
     pub(crate) scanned: u64,
     /// One that was missed.
     pub(crate) missed: Option<String>,
+}
+
+fn is_acknowledged(operation: &Operation) -> bool {
+    match (&operation.call, &operation.reply) {
+        (Call::Import(import), Reply::Imported { .. }) => !import.dry_run,
+        (_, reply) => matches!(reply, Reply::Completed { .. }),
+    }
 }
 
 impl FinalScan {
@@ -26,7 +33,7 @@ impl FinalScan {
             index.history.operations.iter().filter(is_final).map(|operation| operation.node).collect();
         let mut scan = Self { was_made: !nodes.is_empty(), ..Self::default() };
         for group in &index.groups {
-            if !group.calls().any(|operation| matches!(operation.reply, Reply::Completed { .. })) {
+            if !group.calls().any(is_acknowledged) {
                 continue;
             }
             scan.acknowledged += 1;

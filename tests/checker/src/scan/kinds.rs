@@ -15,14 +15,24 @@ pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
 
 fn wrong_kind(operation: &Operation) -> Found {
     let own: &[&str] = match operation.call {
-        Call::Claim(_) => {
-            &["granted", "in_flight", "mismatch", "ended", "in_doubt", "replayed", "spent", "too_old"]
-        }
+        Call::Claim(_) => &[
+            "granted",
+            "in_flight",
+            "mismatch",
+            "ended",
+            "in_doubt",
+            "replayed",
+            "spent",
+            "too_old",
+            "superseded",
+            "revision_conflict",
+        ],
         Call::Renew(_) => &["renewed", "fenced", "ignored"],
         Call::Complete(_) => &["completed", "already_completed", "conflict", "fenced", "ignored"],
         Call::Release(_) => &["released", "fenced", "ignored"],
         Call::Resolve(_) => &["resolved", "not_in_doubt", "fenced", "ignored"],
         Call::Forget(_) => &["forgotten", "changed", "ignored"],
+        Call::Import(_) => &["imported", "exists", "too_old"],
         Call::Get(_) => &["state"],
         Call::List(_) => &["page"],
     };
@@ -71,6 +81,7 @@ fn wrong_witness(operation: &Operation) -> Found {
     let basis = operation.witness?.basis;
     let changes = match &operation.reply {
         Reply::Completed { .. } => true,
+        Reply::Imported { .. } => !matches!(&operation.call, Call::Import(import) if import.dry_run),
         Reply::Granted(granted) => granted.token != 0 && !granted.recovered,
         _ => false,
     };

@@ -1,6 +1,7 @@
 //! S6, S7: no byte of a record reaches a caller with another fingerprint or tenant.
 //!
-//! Results and checkpoints say in their own bytes whose they are.
+//! Results and checkpoints say in their own bytes whose they are. Where a record was imported for any request, only the
+//! replay can tell which fingerprint may see them.
 
 use super::Found;
 use crate::history::{Call, Name, Operation, Outcome, Payload, Reply, Row};
@@ -21,11 +22,11 @@ pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
     let (outcome, checkpoint) = shown(&operation.reply);
     // What was not kept cannot say whose it was.
     let result = outcome.filter(|outcome| !outcome.omitted).map(|outcome| &outcome.result);
-    let everyone_reads = index.history.header.everyone_reads;
-    result.into_iter().chain(checkpoint).find_map(|payload| wrong_owner(operation, payload, everyone_reads))
+    result.into_iter().chain(checkpoint).find_map(|payload| wrong_owner(index, operation, payload))
 }
 
-fn wrong_owner(operation: &Operation, payload: &Payload, everyone_reads: bool) -> Found {
+fn wrong_owner(index: &Index<'_>, operation: &Operation, payload: &Payload) -> Found {
+    let everyone_reads = index.history.header.everyone_reads;
     let Some(owner) = &payload.owner else {
         return (payload.len > 0).then_some(("S12 damage", "bytes that name no owner"));
     };
@@ -39,7 +40,7 @@ fn wrong_owner(operation: &Operation, payload: &Payload, everyone_reads: bool) -
         Call::Get(get) if !everyone_reads => get.fingerprint,
         _ => return None,
     };
-    let is_other = asked.unwrap_or_default() != owner.fingerprint;
+    let is_other = asked.unwrap_or_default() != owner.fingerprint && !index.unchecked.contains(address);
     is_other.then_some(("S6 fingerprint isolation", "bytes made for another request"))
 }
 

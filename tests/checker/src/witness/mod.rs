@@ -22,7 +22,7 @@ mod search;
 
 use crate::history::{Basis, Operation};
 use crate::index::{Group, Index, Touch, place};
-use crate::model::{Ask, Cell, Event, Instant, Model};
+use crate::model::{self, Ask, Cell, Event, Instant, Model};
 use crate::report::Report;
 use crate::violation::{Tier, Violation, brief};
 use bounds::Bounds;
@@ -102,7 +102,7 @@ impl<'a, 'h> Replay<'a, 'h> {
         }
     }
 
-    fn event(&self, touch: &Touch<'h>, exact: bool, indexes: (u64, u64)) -> Event<'h> {
+    fn event(&self, touch: &Touch<'h>, exact: bool, places: (u64, u64)) -> Event<'h> {
         let operation = touch.operation;
         Event {
             ask: touch.row.map_or(Ask::Call(&operation.call), Ask::Row),
@@ -110,7 +110,7 @@ impl<'a, 'h> Replay<'a, 'h> {
             reply: (!operation.is_indefinite()).then_some(&operation.reply),
             exact,
             everyone_reads: self.index.history.header.everyone_reads,
-            indexes,
+            places,
         }
     }
 
@@ -118,7 +118,8 @@ impl<'a, 'h> Replay<'a, 'h> {
     fn apply(&mut self, state: &Possible<'h>, touch: &Touch<'h>, next: &mut Vec<Possible<'h>>) {
         let Some(witness) = touch.operation.witness else { return };
         let exact = witness.basis == Basis::Applied;
-        let event = self.event(touch, exact, (0, u64::MAX));
+        let here = model::place(witness.index, witness.position);
+        let event = self.event(touch, exact, (here, here));
         let (now, at) = (Instant::exactly(witness.log_time_ms), witness.log_time_ms);
         self.steps.clear();
         self.model.step(&state.cell, &event, now, &mut self.steps);
@@ -142,7 +143,8 @@ impl<'a, 'h> Replay<'a, 'h> {
                 continue;
             }
             let touch = Touch { operation: loose.operation, row: None };
-            let event = self.event(&touch, true, (first, gap.between.1));
+            let event =
+                self.event(&touch, true, (model::place(first, 0), model::place(gap.between.1, u32::MAX)));
             self.steps.clear();
             self.model.step(&state.cell, &event, Instant::between(lo, hi), &mut self.steps);
             let used = state.used | bit(number);

@@ -140,7 +140,7 @@ pub(crate) const ALL: &[(&str, &str, Mistake)] = &[
         let at = site.pick(|it| matches!(&it.reply, Reply::Granted(granted) if granted.recovered))?;
         let (attempt, lease_left_ms) =
             granted(site.at(at)).map(|granted| (granted.attempt, granted.lease_left_ms))?;
-        site.at(at).reply = Reply::InFlight { attempt, lease_left_ms };
+        site.at(at).reply = Reply::InFlight { attempt, lease_left_ms, revision: None };
         Some(())
     }),
     ("a grant handed to another call", "w", |site| {
@@ -180,7 +180,7 @@ pub(crate) const ALL: &[(&str, &str, Mistake)] = &[
     }),
     ("a mismatch for the same request", "w", |site| {
         let at = site.pick(|it| it.reply.kind() == "in_flight")?;
-        site.at(at).reply = Reply::Mismatch { algorithm: false, fields: Vec::new() };
+        site.at(at).reply = Reply::Mismatch { algorithm: false, fields: Vec::new(), revision: false };
         Some(())
     }),
     ("an acknowledged result lost in the final scan", "w", |site| {

@@ -43,5 +43,5 @@ fn told_histories_are_judged_as_they_say() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(good >= 40 && bad >= 75 && void >= 7, "{good} good, {bad} bad, {void} void histories are told");
+    assert!(good >= 70 && bad >= 110 && void >= 7, "{good} good, {bad} bad, {void} void histories are told");
 }

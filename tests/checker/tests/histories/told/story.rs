@@ -21,10 +21,15 @@
 //! - `list [in STATE] -> page [STATE T1 …]`: a page of the tenant, with the record or without; `more` says
 //!   that it goes on, `foreign` that its row is another tenant's.
 //! - `shadow of REPLY`: under observe, what would have been answered.
+//! - `rev N`, `expect N`, `previous N`, `last N`, `current N`, `floor N`: the numbers of claims, replies and views; `mismatch
+//!   revision`. `rejected`, `error`: the class of an outcome. `completed doubt`: an error that leaves a revision in doubt.
+//! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
 //! - lines about the run: `phase NAME`, `node N`, `planned ID KIND`, `fault ID KIND [proved]`, `expect reply
 //!   KIND`, `expect PHASE N`, `final_scan` (must be whole).
 //!
 //! Lease 1000 ms, retention 10 s, memory 20 s, abandoned 5 s; log time is real time plus 1000 s.
+
+mod imports;
 
 use hapax_checker::Tier;
 use hapax_checker::history::*;
@@ -250,14 +255,14 @@ impl Teller {
             } else {
                 fingerprint("f1")
             },
-            token: *self.tokens.get("T1").unwrap_or(&0),
+            token: 0,
         };
         let digest = Hash16::of(name.as_bytes());
         Some(Payload { digest, len: 10, owner: (!name.ends_with('?')).then(|| Box::new(owner)) })
     }
 
     fn outcome(&self, words: &[&str]) -> Option<Outcome> {
-        let class = if words.contains(&"error") { Class::Error } else { Class::Success };
+        let class = class(words);
         let result = self.payload(words, 'r')?;
         let omitted = words.contains(&"omitted");
         Some(Outcome { class, result, metadata: Hash16::default(), omitted })
@@ -279,6 +284,8 @@ impl Teller {
                     nonce: Hash16::of(of('n').unwrap().as_bytes()),
                     lease_ms: number(words, "lease"),
                     first_sent_ms: number(words, "sent").map(|sent| 1_000_000 + sent),
+                    revision: number(words, "rev"),
+                    expect: number(words, "expect"),
                     ..Claim::default()
                 }))
             }
@@ -317,6 +324,7 @@ impl Teller {
                 wait_ms: if words.contains(&"waits") { 1000 } else { 0 },
                 stale: words.contains(&"stale"),
             }),
+            "import" => Call::Import(Box::new(self.import(words))),
             "list" => Call::List(Box::new(List {
                 shard: 0,
                 tenant: "shop".into(),
@@ -333,6 +341,7 @@ impl Teller {
         let attempt = u32::try_from(number(words, "attempt").unwrap_or(1)).unwrap();
         let result = words.iter().find(|word| self.kept.contains_key(**word));
         let (kept_at, kept_until) = result.map_or((now, now), |name| self.kept[*name]);
+        let (revision, current) = (number(words, "rev"), number(words, "current"));
         match words[0] {
             "granted" => {
                 let recovered = words.contains(&"recovered");
@@ -355,6 +364,7 @@ impl Teller {
                     prior_mark: words.contains(&"prior"),
                     recovered,
                     shadow_of: None,
+                    previous: number(words, "previous"),
                 }))
             }
             "shadow" => {
@@ -367,9 +377,15 @@ impl Teller {
                     ..Granted::default()
                 }))
             }
-            "in_flight" => Reply::InFlight { attempt, lease_left_ms: self.deadline_ms.saturating_sub(now) },
+            "in_flight" => {
+                Reply::InFlight { attempt, lease_left_ms: self.deadline_ms.saturating_sub(now), revision }
+            }
+            "superseded" => Reply::Superseded { current },
+            "revision_conflict" => Reply::RevisionConflict { current: current.unwrap() },
+            "imported" | "exists" => self.imported(words, call, witness),
             "mismatch" => Reply::Mismatch {
                 algorithm: words.contains(&"algorithm"),
+                revision: words.contains(&"revision"),
                 fields: words
                     .iter()
                     .filter(|word| FIELDS.contains(word))
@@ -381,6 +397,7 @@ impl Teller {
                 token: self.token(words),
                 attempt,
                 since_ms: self.deadline_ms,
+                revision,
                 checkpoint: self.payload(&words[1..], 'c'),
             },
             "replayed" => Reply::Replayed(Box::new(Replayed {
@@ -391,7 +408,7 @@ impl Teller {
                 first_trace: None,
             })),
             "spent" => Reply::Spent {
-                class: (!words.contains(&"unended")).then_some(Class::Success),
+                class: (!words.contains(&"unended")).then_some(class(words)),
                 completed_at_ms: kept_at,
             },
             "renewed" => {
@@ -400,6 +417,10 @@ impl Teller {
                 let deadline_ms = self.deadline_ms - number(words, "less").unwrap_or(0);
                 let marked = words.contains(&"marked");
                 Reply::Renewed { deadline_ms, lease_left_ms: deadline_ms - now, marked }
+            }
+            "completed" if words.contains(&"doubt") => {
+                self.deadline_ms = self.deadline_ms.min(now);
+                Reply::Completed { late: words.contains(&"late"), expires_at_ms: self.deadline_ms }
             }
             "completed" => {
                 let Call::Complete(complete) = call else { panic!("completed what is no complete") };
@@ -463,8 +484,10 @@ impl Teller {
             since_ms: completed.then_some(kept.0),
             until_ms: completed.then_some(kept.1),
             marked: words.contains(&"marked"),
-            class: (completed && shown).then_some(Class::Success),
+            class: ((completed || state == StateKind::Spent) && shown).then_some(class(words)),
             detail: shown.then(|| Box::new(detail)),
+            revisions: revisions(words, "last"),
+            imported: words.contains(&"imported"),
         }
     }
 }
@@ -475,6 +498,20 @@ const FIELDS: [&str; 3] = ["amount", "currency", "secret"];
 fn field(word: &str) -> Option<Field> {
     let (name, digest) = word.split_once('=')?;
     Some(Field { name: name.into(), digest: Hash16::of(digest.as_bytes()) })
+}
+
+fn class(words: &[&str]) -> Class {
+    let named = words.iter().find_map(|word| serde_json::from_value((*word).into()).ok());
+    named.unwrap_or(Class::Success)
+}
+
+/// The numbers of an entity, if its last revision follows this word.
+fn revisions(words: &[&str], name: &str) -> Option<Revisions> {
+    Some(Revisions {
+        last: number(words, name)?,
+        current: number(words, "current"),
+        floor: number(words, "floor"),
+    })
 }
 
 /// The state that is named right after a word.
