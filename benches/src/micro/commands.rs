@@ -82,6 +82,7 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         value: None,
         name_fields: true,
         terms,
+        revision: None,
     }
 }
 

@@ -48,6 +48,7 @@ fn claim(n: u64) -> Request {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     };
     Request { not_after: None, ask: Ask::Claim(ask) }
 }

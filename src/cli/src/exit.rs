@@ -1,7 +1,7 @@
 //! Exit statuses, for use in scripts. They never change.
 //!
 //! `hapax run` exits with the status of its command, so its own failures need statuses that commands do not use: 124 to
-//! 127, as in `timeout` and `env`. The replies to a claim (10 to 18) keep their statuses there too, because scripts
+//! 127, as in `timeout` and `env`. The replies to a claim (10 to 20) keep their statuses there too, because scripts
 //! depend on them; `--json` distinguishes them from a command's own exit status.
 
 use hapax_core::{Answer, Reply};
@@ -34,6 +34,10 @@ pub enum Exit {
     Ended,
     /// `too_old`: the request was first sent longer ago than keys are remembered; it may or may not have run.
     TooOld,
+    /// `superseded`: a later revision has happened, or may have.
+    Superseded,
+    /// `revision_conflict`: the current revision is not the expected one.
+    RevisionConflict,
     /// `hapax run` lost its lease, and stopped the command.
     LeaseLost,
     /// `hapax run` itself failed, and the key is not in doubt.
@@ -63,6 +67,8 @@ impl Exit {
             Self::Conflict => 16,
             Self::Ended => 17,
             Self::TooOld => 18,
+            Self::Superseded => 19,
+            Self::RevisionConflict => 20,
             Self::LeaseLost => 124,
             Self::RunFailed => 125,
             Self::NotExecutable => 126,
@@ -84,7 +90,10 @@ impl Exit {
             | Reply::Ignored
             | Reply::Forgotten
             | Reply::State(_)
-            | Reply::Page(_) => Self::Ok,
+            | Reply::Page(_)
+            | Reply::Imported(_)
+            | Reply::Exists(_)
+            | Reply::Exported(_) => Self::Ok,
             Reply::Replayed(_) => Self::Replayed,
             Reply::InFlight(_) => Self::InFlight,
             Reply::InDoubt(_) => Self::InDoubt,
@@ -94,6 +103,8 @@ impl Exit {
             Reply::Conflict => Self::Conflict,
             Reply::Ended(_) => Self::Ended,
             Reply::TooOld => Self::TooOld,
+            Reply::Superseded(_) => Self::Superseded,
+            Reply::RevisionConflict(_) => Self::RevisionConflict,
             Reply::NotInDoubt | Reply::Changed | Reply::Error(_) => Self::Error,
         }
     }

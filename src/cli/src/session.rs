@@ -5,7 +5,7 @@ use crate::init::ask_each;
 use crate::render::{Screen, Shown, span};
 use anyhow::Context as _;
 use hapax_client::{Client, ClientConfig, Inspector};
-use hapax_core::{Answer, Ask, Nonce, Request};
+use hapax_core::{Answer, Ask, Nonce};
 use hapax_server::telemetry::report::Question;
 use hapax_wire::client::init::{InitReply, InitRequest};
 use hapax_wire::founding::FoundingId;
@@ -53,11 +53,7 @@ impl Session {
 
     /// Sends a request; an error reply is returned as an error. The wait may be longer than a node's limit.
     pub(crate) async fn call(&self, ask: Ask) -> Result<Answer, hapax_client::Error> {
-        match ask {
-            Ask::Claim(ask) => Ok(self.client.claim(ask.into()).await?.into_answer()),
-            Ask::Get(ask) => Ok(self.client.get(ask).await?.into_answer()),
-            ask => self.client.call(Request { not_after: None, ask }).await,
-        }
+        self.client.send_waiting(ask).await
     }
 
     /// Asks any node for a report of the whole cluster.

@@ -5,9 +5,11 @@ use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::fingerprint::Print;
 use crate::reply::{ClaimReply, Replied};
-use crate::verbs::unexpected_reply;
+use crate::verbs::typed;
 use hapax_core::request::ClaimAsk;
-use hapax_core::{Address, Ask, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Trace, Witness};
+use hapax_core::{
+    Address, Ask, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Reply, Revision, Trace, Witness,
+};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -42,6 +44,7 @@ pub struct ClaimRequest {
     pub(crate) label: Option<Label>,
     pub(crate) trace: Option<Trace>,
     pub(crate) value: Option<Money>,
+    pub(crate) revision: Option<Revision>,
 }
 
 impl ClaimRequest {
@@ -59,6 +62,7 @@ impl ClaimRequest {
             label: None,
             trace: None,
             value: None,
+            revision: None,
         }
     }
 
@@ -122,8 +126,11 @@ impl ClaimRequest {
         self
     }
 
-    fn forms(&self) -> Option<Forms> {
-        self.fingerprint.map(|fingerprint| Forms::of(fingerprint, &self.fields))
+    /// The request under which the cache has its result. A revision has none: a later one ends its replays at any time.
+    fn cached_forms(&self) -> Option<Forms> {
+        self.fingerprint
+            .filter(|_| self.revision.is_none())
+            .map(|fingerprint| Forms::of(fingerprint, &self.fields))
     }
 
     pub(crate) fn ask(&self, nonce: Nonce) -> ClaimAsk {
@@ -139,13 +146,20 @@ impl ClaimRequest {
             label: self.label.clone(),
             trace: self.trace.clone(),
             value: self.value,
+            revision: self.revision,
         }
     }
 }
 
 /// Converts the protocol's own structure. Its wait may exceed the 60 s that a node lets a call wait.
-impl From<ClaimAsk> for ClaimRequest {
-    fn from(ask: ClaimAsk) -> Self {
+impl From<crate::request::ClaimAsk> for ClaimRequest {
+    fn from(ask: crate::request::ClaimAsk) -> Self {
+        Self::of(ask.into())
+    }
+}
+
+impl ClaimRequest {
+    pub(crate) fn of(ask: ClaimAsk) -> Self {
         let ClaimAsk {
             address,
             fingerprint,
@@ -157,6 +171,7 @@ impl From<ClaimAsk> for ClaimRequest {
             label,
             trace,
             value,
+            revision,
         } = ask;
         Self {
             address,
@@ -169,6 +184,7 @@ impl From<ClaimAsk> for ClaimRequest {
             label,
             trace,
             value,
+            revision,
         }
     }
 }
@@ -179,12 +195,17 @@ impl Client {
     /// # Errors
     /// The error returned by the node, or a timeout error.
     pub async fn claim(&self, claim: ClaimRequest) -> Result<Replied<ClaimReply>, Error> {
+        self.claim_reply(claim).await?.try_map(typed)
+    }
+
+    /// Claims until the wait is over, and returns the protocol's own reply.
+    pub(crate) async fn claim_reply(&self, claim: ClaimRequest) -> Result<Replied<Reply>, Error> {
         // All copies come from this process: a forked one must not be granted the same claim.
         let inner = self.inner();
         let sent = inner.env.now();
-        if let Some((replayed, witness)) = inner.cache.get(&claim.address, claim.forms(), sent) {
+        if let Some((replayed, witness)) = inner.cache.get(&claim.address, claim.cached_forms(), sent) {
             inner.counts.cached.fetch_add(1, Ordering::Relaxed);
-            return Ok(Replied { reply: ClaimReply::Replayed(replayed), witness, cached: true, sent });
+            return Ok(Replied { reply: Reply::Replayed(replayed), witness, cached: true, sent });
         }
         let nonce = claim.nonce.map_or_else(|| inner.env.nonce(), Ok)?;
         let ask = Ask::Claim(claim.ask(nonce));
@@ -193,10 +214,10 @@ impl Client {
         loop {
             let asked = inner.env.now();
             let answer = inner.call(self.request(ask.clone()), until, &mut in_doubt).await?;
-            let reply = ClaimReply::try_from(answer.reply).map_err(unexpected_reply)?;
+            let reply = answer.reply;
             let left =
                 until.wait.map_or(Duration::ZERO, |wait| wait.saturating_duration_since(inner.env.now()));
-            if let ClaimReply::InFlight(running) = &reply
+            if let Reply::InFlight(running) = &reply
                 && !left.is_zero()
             {
                 let pause = Duration::from_millis(running.retry_after_ms);
@@ -208,10 +229,10 @@ impl Client {
         }
     }
 
-    fn keep(&self, claim: &ClaimRequest, reply: &ClaimReply, witness: Option<Witness>, asked: Instant) {
-        if let ClaimReply::Replayed(replayed) = reply {
+    fn keep(&self, claim: &ClaimRequest, reply: &Reply, witness: Option<Witness>, asked: Instant) {
+        if let Reply::Replayed(replayed) = reply {
             let wall_ms = self.inner().env.wall_ms();
-            self.inner().cache.put(&claim.address, claim.forms(), replayed, witness, asked, wall_ms);
+            self.inner().cache.put(&claim.address, claim.cached_forms(), replayed, witness, asked, wall_ms);
         }
     }
 }

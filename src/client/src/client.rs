@@ -192,8 +192,8 @@ impl Client {
         Self { not_after: Some(time), ..self.clone() }
     }
 
-    /// The same client, whose gets and lists also return [why a claim was released](hapax_core::View::release_reason).
-    /// Read the outcomes of its views with [`View::outcome`](hapax_core::View::outcome).
+    /// The same client, whose gets and lists also return [why a claim was released](crate::View::release_reason).
+    /// Read the outcomes of its views with [`View::outcome`](crate::View::outcome).
     #[must_use]
     pub fn with_release_reasons(&self) -> Self {
         Self { shows_release_reasons: true, ..self.clone() }
@@ -212,7 +212,30 @@ impl Client {
     ///
     /// # Errors
     /// The error returned by the node, or a timeout error.
-    pub async fn call(&self, request: Request) -> Result<Answer, Error> {
+    pub async fn call(&self, request: crate::Request) -> Result<crate::Answer, Error> {
+        self.send(request.into()).await.map(Into::into)
+    }
+
+    /// For Hapax's own programs: like [`Client::send`], but claims and gets wait as long as the typed verbs do.
+    ///
+    /// # Errors
+    /// As for [`Client::call`].
+    #[doc(hidden)]
+    pub async fn send_waiting(&self, ask: hapax_core::Ask) -> Result<Answer, Error> {
+        let replied = match ask {
+            hapax_core::Ask::Claim(ask) => self.claim_reply(crate::ClaimRequest::of(ask)).await?,
+            hapax_core::Ask::Get(ask) => self.get_reply(ask).await?,
+            ask => return self.send(Request { not_after: self.not_after, ask }).await,
+        };
+        Ok(Answer { reply: replied.reply, witness: replied.witness })
+    }
+
+    /// For Hapax's own programs: [`Client::call`] with the core's types, which change with the protocol.
+    ///
+    /// # Errors
+    /// As for [`Client::call`].
+    #[doc(hidden)]
+    pub async fn send(&self, request: Request) -> Result<Answer, Error> {
         let wait = Duration::from_millis(match &request.ask {
             hapax_core::Ask::Claim(ask) => ask.wait_ms,
             hapax_core::Ask::Get(ask) => ask.wait_ms,

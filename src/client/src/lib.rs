@@ -39,6 +39,7 @@
 //! |---|---|
 //! | running an operation once | [`Client::execute`], [`Execution`], [`Ending`], [`Executed`] |
 //! | the individual verbs | [`Client::claim`], [`Client::renew`], [`Client::complete`], [`Client::release`], [`Client::get`], [`Client::list`], [`Client::resolve`], [`Client::forget`], [`Client::batch`] |
+//! | an entity that only moves forwards | [`Execute::revision`], [`Client::claim_revision`], [`Revised`] |
 //! | a good key | [`keys`] |
 //! | recognising the same request | [`fingerprint`] |
 //! | errors | [`Error`]: definite or indefinite |
@@ -90,7 +91,9 @@ pub mod layer;
 mod link;
 mod listing;
 mod pool;
+mod released;
 mod reply;
+mod revised;
 mod routes;
 mod security;
 #[cfg(feature = "testing")]
@@ -104,7 +107,7 @@ pub use config::{CACHE_KEEP_MAX, CacheConfig, ClientConfig};
 pub use error::Error;
 pub use execute::{
     AttachedExecute, Doubt, Ending, Execute, ExecuteError, Executed, Execution, Finding, Fresh, HoldError,
-    Raw, Reconcile, Reconciled, RecoveringExecute, Replay,
+    Raw, Reconcile, Reconciled, RecoveringExecute, Replay, RevisedExecute,
 };
 #[doc(hidden)]
 pub use inspect::Inspector;
@@ -112,15 +115,20 @@ pub use listing::{ListRequest, Listing, ShardPage};
 pub use reply::{
     ClaimReply, CompleteReply, ForgetReply, GetReply, ReleaseReply, RenewReply, Replied, ResolveReply,
 };
+pub use revised::{Revised, RevisionClaim};
 
+pub use hapax_core::limits;
 pub use hapax_core::{
-    Address, Answer, Ask, Basis, Blob, ErrorCode, FieldDigest, Fields, Fingerprint, Invalid, Key, Label,
-    LogTime, Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Reason, Refusal,
-    Reply, Request, StateKind, Tenant, Token, Trace, TraceParent, View, Witness,
+    Address, Basis, Blob, ErrorCode, FieldDigest, Fields, Fingerprint, Invalid, Key, Label, LogTime,
+    Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Reason, Refusal, Revision,
+    Revisions, StateKind, Tenant, Token, Trace, TraceParent, Witness,
 };
-pub use hapax_core::{command, limits, reply as replies, request, view};
 pub use hapax_wire::client::{ShardTable, admin};
 pub use hapax_wire::{ClusterId, map, status};
+pub use released::replies::{Answer, Reply};
+pub use released::request::{Ask, Request};
+pub use released::view::View;
+pub use released::{command, replies, request, view};
 
 /// A placeholder for a result that is not stored: its length and SHA-256, which identify the result if it is stored
 /// elsewhere.
@@ -143,6 +151,8 @@ pub fn address(tenant: &str, operation: &str, key: impl Into<Vec<u8>>) -> Result
 mod guides {
     #[doc = include_str!("../../../docs/guides/rust.md")]
     struct Rust;
+    #[doc = include_str!("../../../docs/guides/revisions.md")]
+    struct Revisions;
     #[doc = include_str!("../../../docs/guides/layer.md")]
     struct Layer;
     #[doc = include_str!("../../../docs/guides/testing.md")]

@@ -3,9 +3,10 @@
 use crate::client::Client;
 use crate::error::Error;
 use crate::verbs::unexpected_reply;
+use crate::view::Row;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use hapax_core::request::ListAsk;
-use hapax_core::view::{Page, Row};
+use hapax_core::view::Page;
 use hapax_core::{Address, Ask, Operation, Reply, StateKind, Tenant, Witness, limits};
 use std::collections::VecDeque;
 use std::future::Future;
@@ -75,6 +76,8 @@ pub struct ShardPage {
     pub rows: Vec<Row>,
 }
 
+type CoreRows = (u32, Option<Witness>, Vec<hapax_core::view::Row>);
+
 type Asking = Pin<Box<dyn Future<Output = (u32, Result<(Page, Option<Witness>), Error>)> + Send>>;
 
 /// A running listing: returns pages of all shards as they arrive, in order within a shard.
@@ -98,6 +101,15 @@ impl Client {
 impl Listing {
     /// The next non-empty page; `None` at the end. After an error, that shard is skipped and the others continue.
     pub async fn next(&mut self) -> Option<Result<ShardPage, (u32, Error)>> {
+        Some(self.next_rows().await?.map(|(shard, witness, rows)| ShardPage {
+            shard,
+            witness,
+            rows: rows.into_iter().map(Into::into).collect(),
+        }))
+    }
+
+    /// The same with the protocol's own rows, after their shard and witness.
+    pub(crate) async fn next_rows(&mut self) -> Option<Result<CoreRows, (u32, Error)>> {
         loop {
             while self.asked.len() < ASKED_AT_ONCE
                 && let Some((shard, after)) = self.to_ask.pop_front()
@@ -114,7 +126,7 @@ impl Listing {
                 self.to_ask.push_front((shard, Some(next)));
             }
             if !rows.is_empty() {
-                return Some(Ok(ShardPage { shard, witness, rows }));
+                return Some(Ok((shard, witness, rows)));
             }
         }
     }

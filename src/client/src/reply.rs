@@ -1,10 +1,10 @@
 //! The replies of each verb, and their common envelope.
 
 use crate::env::{self, Instant};
-use hapax_core::reply::{
+use crate::replies::{
     CompletedReply, Ended, Granted, InDoubtReply, InFlight, Mismatch, Renewed, Replayed, SpentReply,
 };
-use hapax_core::{Answer, Reply, View, Witness};
+use crate::{Answer, Reply, View, Witness};
 use std::time::Duration;
 
 /// The part of a lease in which its holder may act, in tenths: the rest covers clocks that run at different rates.
@@ -51,6 +51,14 @@ impl Replied<RenewReply> {
             RenewReply::Renewed(renewed) => Some(act_until(self.sent, renewed.lease_left_ms)),
             _ => None,
         }
+    }
+}
+
+impl<T> Replied<T> {
+    /// The same context for the reply in another form.
+    pub(crate) fn try_map<U, E>(self, convert: impl FnOnce(T) -> Result<U, E>) -> Result<Replied<U>, E> {
+        let Self { reply, witness, cached, sent } = self;
+        Ok(Replied { reply: convert(reply)?, witness, cached, sent })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The verbs other than claim, each with its own replies.
 //!
-//! The requests are the protocol's own structures; see [`hapax_core::request`].
+//! The requests are the protocol's own structures; see [`crate::request`].
 
 use crate::client::Client;
 use crate::env;
@@ -90,34 +90,36 @@ impl Client {
     /// # Errors
     /// The error returned by the node, or a timeout error.
     pub async fn get(&self, get: GetAsk) -> Result<Replied<GetReply>, Error> {
+        self.get_reply(get).await?.try_map(typed)
+    }
+
+    /// Reads until the wait is over, and returns the protocol's own reply.
+    pub(crate) async fn get_reply(&self, get: GetAsk) -> Result<Replied<Reply>, Error> {
         let sent = self.inner().env.now();
         let until = self.until(sent, Duration::from_millis(get.wait_ms));
         loop {
             let request = self.request(Ask::Get(get.clone()));
             let answer = self.inner().call(request, until, &mut false).await.map_err(Error::made_definite)?;
             let answer = self.shown(answer);
-            let GetReply::State(view) = GetReply::try_from(answer.reply).map_err(unexpected_reply)?;
-            if view.state == StateKind::Claimed
+            if matches!(&answer.reply, Reply::State(view) if view.state == StateKind::Claimed)
                 && until.wait.is_some_and(|wait| self.inner().env.now() < wait)
             {
                 env::sleep(GET_RESEND_BACKOFF).await;
                 continue;
             }
-            return Ok(Replied {
-                reply: GetReply::State(view),
-                witness: answer.witness,
-                cached: false,
-                sent,
-            });
+            return Ok(Replied { reply: answer.reply, witness: answer.witness, cached: false, sent });
         }
     }
 
-    async fn verb<T: TryFrom<Reply, Error = Reply>>(&self, ask: Ask) -> Result<Replied<T>, Error> {
+    async fn verb<T: TryFrom<crate::Reply, Error = crate::Reply>>(
+        &self,
+        ask: Ask,
+    ) -> Result<Replied<T>, Error> {
         let inner = self.inner();
         let sent = inner.env.now();
         let until = self.until(sent, Duration::ZERO);
         let answer = inner.call(self.request(ask), until, &mut false).await?;
-        let reply = T::try_from(answer.reply).map_err(unexpected_reply)?;
+        let reply = typed(answer.reply)?;
         Ok(Replied { reply, witness: answer.witness, cached: false, sent })
     }
 }
@@ -131,6 +133,11 @@ pub(crate) fn check_outcome(outcome: &Outcome) -> Result<(), Error> {
         return Err(Error::too_large("metadata", limits::METADATA_BYTES));
     }
     Ok(())
+}
+
+/// A reply as the type of its verb's replies.
+pub(crate) fn typed<T: TryFrom<crate::Reply, Error = crate::Reply>>(reply: Reply) -> Result<T, Error> {
+    T::try_from(reply.into()).map_err(|reply| unexpected_reply(reply.into()))
 }
 
 /// The error for a reply that belongs to another verb: it is unknown whether the node did anything.

@@ -15,7 +15,7 @@ use crate::command::ForgetMode;
 use crate::error::{ErrorCode, Refusal};
 use crate::record::ViewLevel;
 use crate::reply::Reply;
-use crate::request::Ask;
+use crate::request::{Ask, ListAsk};
 use crate::text::Principal;
 use crate::view::StateKind;
 use foldhash::fast::FixedState;
@@ -30,9 +30,9 @@ pub enum Role {
     Caller,
     /// List the records in doubt; resolve, but not correct.
     Resolver,
-    /// Get with payload; list.
+    /// Get with payload; list; export.
     Reader,
-    /// Get without payload; list; resolve; erase.
+    /// Get without payload; list; resolve; erase; import.
     Operator,
     /// Forget with `reset` or `force`: the operation may run again.
     Admin,
@@ -89,6 +89,9 @@ const LISTERS: &[(Role, ReadRights)] =
 /// The roles that may list the records in doubt.
 const DOUBT_LISTERS: &[(Role, ReadRights)] =
     &[(Role::Resolver, ReadRights::OPERATOR), LISTERS[0], LISTERS[1]];
+/// The roles that may export.
+const EXPORTERS: &[(Role, ReadRights)] = &[(Role::Reader, ReadRights::READER)];
+
 /// The roles that may resolve.
 const RESOLVERS: &[(Role, ReadRights)] =
     &[(Role::Resolver, ReadRights::CALLER), (Role::Operator, ReadRights::CALLER)];
@@ -163,6 +166,11 @@ impl<'a> AccessTarget<'a> {
     fn of(address: &'a Address) -> Self {
         let (tenant, operation) = address.tenant_and_operation();
         Self { tenant, operation: Some(operation) }
+    }
+
+    fn of_range(range: &'a ListAsk) -> Self {
+        let operation = range.operation.as_ref().map(|operation| operation.as_str().as_bytes());
+        Self { tenant: range.tenant.as_str().as_bytes(), operation }
     }
 }
 
@@ -323,9 +331,9 @@ impl Grants<'_> {
     /// # Errors
     /// As for [`Access::check`].
     pub fn check(self, ask: &Ask) -> Result<Permit, Refusal> {
-        let is_reserved = match ask {
-            Ask::List(ask) => ask.tenant.is_reserved() && !ask.is_of_all_tenants(),
-            _ => ask.address().is_some_and(Address::is_reserved),
+        let is_reserved = match ask.range() {
+            Some(range) => range.tenant.is_reserved() && !range.is_of_all_tenants(),
+            None => ask.address().is_some_and(Address::is_reserved),
         };
         let client = match self {
             Self::Node => return Ok(Permit::OPEN),
@@ -370,13 +378,12 @@ impl Grants<'_> {
                     .any_of(&AccessTarget::EVERYTHING, listers(ask.state))
                     .map_err(|_| forbidden("tenant", why))
             }
-            Ask::List(ask) => {
-                let target = AccessTarget {
-                    tenant: ask.tenant.as_str().as_bytes(),
-                    operation: ask.operation.as_ref().map(|operation| operation.as_str().as_bytes()),
-                };
-                client.any_of(&target, listers(ask.state))
-            }
+            Ask::List(ask) => client.any_of(&AccessTarget::of_range(ask), listers(ask.state)),
+            Ask::Import(ask) => needs(Role::Operator, &ask.address),
+            Ask::Export(ask) if ask.list.is_of_all_tenants() => client
+                .any_of(&AccessTarget::EVERYTHING, EXPORTERS)
+                .map_err(|_| forbidden("tenant", "an export of all tenants needs the role reader for `*`")),
+            Ask::Export(ask) => client.any_of(&AccessTarget::of_range(&ask.list), EXPORTERS),
         }
     }
 }

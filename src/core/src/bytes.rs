@@ -91,15 +91,24 @@ impl<'de, C> BorrowDecode<'de, C> for Blob {
 /// Implements the byte format of an enum with explicit, frozen tags.
 ///
 /// Each variant is either a unit (`1 => Name`) or holds one value (`2 => Name(Type)`).
+///
+/// A released structure gains a field through a second tag, after `extended`: `3 => Name(Type).field`. While the field has
+/// its default, the value keeps its first tag and its bytes. Otherwise the second tag is followed by the field, and then by
+/// those bytes. [`fields_except!`](crate::fields_except) leaves the field out of them.
 #[macro_export]
 macro_rules! tagged {
-    ($enum:ident { $($tag:literal => $variant:ident $(($inner:ty))?),+ $(,)? }) => {
+    ($enum:ident { $($tag:literal => $variant:ident $(($inner:ty))?),+ $(,)? }
+     $(extended { $($second:literal => $extended:ident($holder:ty).$field:ident),+ $(,)? })?) => {
         impl ::bincode::enc::Encode for $enum {
             fn encode<E: ::bincode::enc::Encoder>(
                 &self,
                 encoder: &mut E,
             ) -> ::core::result::Result<(), ::bincode::error::EncodeError> {
                 match self {
+                    $($(Self::$extended(inner) if !$crate::bytes::is_default(&inner.$field) => {
+                        let tag: u8 = $second;
+                        ::bincode::enc::Encode::encode(&(tag, &inner.$field, inner), encoder)?;
+                    })+)?
                     $($crate::tagged!(@pattern $variant inner $(($inner))?) => {
                         let tag: u8 = $tag;
                         ::bincode::enc::Encode::encode(&tag, encoder)?;
@@ -117,6 +126,15 @@ macro_rules! tagged {
                 let tag: u8 = ::bincode::de::Decode::decode(decoder)?;
                 match tag {
                     $($tag => Ok($crate::tagged!(@decode decoder $variant $(($inner))?)),)+
+                    $($($second => {
+                        let $field = ::bincode::de::Decode::decode(decoder)?;
+                        if $crate::bytes::is_default(&$field) {
+                            return Err(::bincode::error::DecodeError::Other(stringify!($field)));
+                        }
+                        let mut inner = <$holder as ::bincode::de::Decode<Context>>::decode(decoder)?;
+                        inner.$field = $field;
+                        Ok(Self::$extended(inner))
+                    })+)?
                     _ => Err(::bincode::error::DecodeError::Other(concat!("unknown tag of ", stringify!($enum)))),
                 }
             }
@@ -137,6 +155,44 @@ macro_rules! tagged {
     (@decode $decoder:ident $variant:ident ($ty:ty)) => {
         Self::$variant(<$ty as ::bincode::de::Decode<Context>>::decode($decoder)?)
     };
+}
+
+/// Whether a field has its default, and so takes no bytes.
+#[doc(hidden)]
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Implements the byte format of a structure without the field that its [second tag](crate::tagged) carries.
+#[macro_export]
+macro_rules! fields_except {
+    ($type:ident { $($field:ident $(by $decode:path)?),+ $(,)? } $except:ident) => {
+        impl ::bincode::enc::Encode for $type {
+            fn encode<E: ::bincode::enc::Encoder>(
+                &self,
+                encoder: &mut E,
+            ) -> ::core::result::Result<(), ::bincode::error::EncodeError> {
+                let Self { $($field,)+ $except: _ } = self;
+                $(::bincode::enc::Encode::encode($field, encoder)?;)+
+                Ok(())
+            }
+        }
+
+        impl<Context> ::bincode::de::Decode<Context> for $type {
+            fn decode<D: ::bincode::de::Decoder<Context = Context>>(
+                decoder: &mut D,
+            ) -> ::core::result::Result<Self, ::bincode::error::DecodeError> {
+                Ok(Self {
+                    $($field: $crate::fields_except!(@decode decoder $($decode)?),)+
+                    $except: ::core::default::Default::default(),
+                })
+            }
+        }
+
+        ::bincode::impl_borrow_decode!($type);
+    };
+    (@decode $decoder:ident) => { ::bincode::de::Decode::decode($decoder)? };
+    (@decode $decoder:ident $decode:path) => { $decode($decoder)? };
 }
 
 /// Implements the byte format of a validated type through its plain form: decoding runs the constructor, so an invalid

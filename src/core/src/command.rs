@@ -10,10 +10,12 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
 use crate::policy::Terms;
-use crate::tagged;
+use crate::record::Record;
+use crate::revision::Revision;
 use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
+use crate::{fields_except, tagged};
 use bincode::{Decode, Encode};
 
 /// The newest command format that this code can apply. A replica that reads a newer one stops.
@@ -22,7 +24,7 @@ use bincode::{Decode, Encode};
 /// |---|---|
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
-/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected |
+/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -73,11 +75,13 @@ pub enum Verb {
     Forget(Forget),
     /// End a claim whose effect may or may not have happened: it becomes in doubt at once.
     ReleaseUnknown(Release),
+    /// Make a record for what ran elsewhere.
+    Import(Box<Import>),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
-    5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release),
-});
+    5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
+} extended { 8 => Claim(Claim).revision });
 
 impl Verb {
     /// The stable name.
@@ -90,6 +94,7 @@ impl Verb {
             Self::Release(_) | Self::ReleaseUnknown(_) => "release",
             Self::Resolve(_) => "resolve",
             Self::Forget(_) => "forget",
+            Self::Import(_) => "import",
         }
     }
 
@@ -97,6 +102,7 @@ impl Verb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
+            Self::Claim(Claim { revision: Some(_), .. }) | Self::Import(_) => 3,
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
             Self::Complete(complete) => complete.outcome.format(),
             Self::Resolve(resolve) => match &resolve.verdict {
@@ -110,7 +116,7 @@ impl Verb {
 }
 
 /// A claim as proposed by the leader.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     /// Identifies the request.
     pub fingerprint: Fingerprint,
@@ -132,7 +138,12 @@ pub struct Claim {
     pub name_fields: bool,
     /// The policy values under which the claim is granted; the mode decides whether it is a shadow.
     pub terms: Terms,
+    /// The revision to apply, if the address names an entity.
+    pub revision: Option<Revision>,
 }
+fields_except!(Claim {
+    fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
+} revision);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -244,4 +255,13 @@ pub struct Forget {
     pub force: bool,
     /// The reason, for the audit log.
     pub reason: Reason,
+}
+
+/// Makes a record for what ran elsewhere.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Import {
+    /// The record under the leader's policy, without a token.
+    pub record: Record,
+    /// Only answer, and change nothing.
+    pub dry_run: bool,
 }

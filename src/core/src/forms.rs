@@ -9,12 +9,13 @@
 //! [paired](Fingerprint::paired) fingerprint.
 
 use crate::fingerprint::{Fields, Fingerprint};
+use bincode::{Decode, Encode};
 
 /// The first half of the digest of a request's exact form.
 pub type Exact = [u8; 16];
 
 /// The forms of one request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Forms {
     /// The first form.
     pub fingerprint: Fingerprint,

@@ -7,7 +7,8 @@
 //! Reading order: [`address`] (identifies a record), [`record`] (stored state), [`command`] (changes to it), [`reply`]
 //! (answers), [`policy`] (parameters); then [`mod@transition`] (applies one command), [`shard_state`] (applies one
 //! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`],
-//! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after).
+//! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after). [`revision`] orders the changes to an
+//! entity, and [`portable`] carries records into and out of a cluster.
 
 pub mod access;
 pub mod address;
@@ -23,6 +24,7 @@ pub mod money;
 pub mod nonce;
 pub mod outcome;
 pub mod policy;
+pub mod portable;
 pub mod prepare_request;
 pub mod prevented;
 pub mod protect;
@@ -32,6 +34,7 @@ pub mod record;
 pub mod reply;
 pub mod request;
 mod resolution;
+pub mod revision;
 pub mod shard_state;
 pub mod text;
 pub mod time;
@@ -53,6 +56,7 @@ pub use money::Money;
 pub use nonce::Nonce;
 pub use outcome::{Metadata, Omitted, Outcome, OutcomeClass, Payload};
 pub use policy::{Mode, OnLapse, Policies, Policy, PolicyError, PolicyTable, Terms};
+pub use portable::Portable;
 pub use prepare_request::{Prepared, prepare_request};
 pub use prevented::{CountedPairs, Event};
 pub use quota::{QuotaLedger, QuotaLimits, Quotas};
@@ -60,6 +64,7 @@ pub use read::{ReadAt, read_get, read_lost, read_verb};
 pub use record::{Record, Settled, State, ViewLevel};
 pub use reply::{Answer, Basis, Reply, Witness};
 pub use request::{Ask, Request};
+pub use revision::{Revision, Revisions};
 pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with};
 pub use text::{Label, Principal, Reason, Trace};
 pub use time::LogTime;

@@ -9,6 +9,9 @@ use bincode::Encode;
 pub struct Nonce([u8; 16]);
 
 impl Nonce {
+    /// The nonce of an imported record, which no call was granted.
+    pub(crate) const OF_IMPORT: Self = Self([0xff; 16]);
+
     /// The bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8; 16] {

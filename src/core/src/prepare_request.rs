@@ -5,7 +5,7 @@
 use crate::access::ReadRights;
 use crate::address::{Address, META_SHARD, Operation};
 use crate::bytes::Blob;
-use crate::command::{Claim, Command, Complete, Correction, Forget, Release, Renew, Resolve};
+use crate::command::{Claim, Command, Complete, Correction, Forget, Import, Release, Renew, Resolve};
 use crate::command::{Verb, Verdict, VerdictComplete};
 use crate::error::{Invalid, Refusal};
 use crate::fingerprint::Fingerprint;
@@ -14,7 +14,8 @@ use crate::outcome::{Outcome, OutcomeClass};
 use crate::policy::{FingerprintRule, Mode, Policies, Policy};
 use crate::quota::QuotaLimits;
 use crate::reply::Reply;
-use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ListAsk, RenewAsk, Request, ResolveAsk};
+use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
+use crate::request::{Request, ResolveAsk};
 use crate::text::Principal;
 use crate::verbs::claim::shadow;
 
@@ -45,6 +46,8 @@ pub enum Prepared {
     },
     /// A read of a range of one shard; the limit is at least 1 and at most 1000.
     List(ListAsk),
+    /// The same for an export.
+    Export(ExportAsk),
     /// Already answered: the shadow of a refusal that needs no record.
     Answer(Reply),
 }
@@ -98,6 +101,11 @@ pub fn prepare_request(
             });
         }
         Ask::List(ask) => return Ok(Prepared::List(list(ask)?)),
+        Ask::Import(ask) => {
+            let record = ask.record.record(policy(&ask.address), ask.remember_ms, principal)?;
+            Verb::Import(Box::new(Import { record, dry_run: ask.dry_run }))
+        }
+        Ask::Export(ask) => return Ok(Prepared::Export(ExportAsk { list: list(&ask.list)?, ..*ask })),
     };
     let address = request.ask.address().ok_or(Invalid::new("address", "missing"))?.clone();
     let (wait_ms, quota) = match &request.ask {
@@ -133,6 +141,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
         value: ask.value,
         name_fields: policy.name_fields,
         terms: policy.terms(),
+        revision: ask.revision,
     }
 }
 
@@ -218,7 +227,7 @@ impl Policy {
         asked_ms.unwrap_or(self.lease_ms).max(self.lease_min_ms).min(self.lease_max_ms)
     }
 
-    fn clamp_retention(&self, class: OutcomeClass, asked_ms: Option<u64>) -> u64 {
+    pub(crate) fn clamp_retention(&self, class: OutcomeClass, asked_ms: Option<u64>) -> u64 {
         let usual_ms = match class {
             OutcomeClass::Success => self.retention_success_ms,
             OutcomeClass::Rejected => self.retention_rejected_ms,

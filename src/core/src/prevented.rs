@@ -9,6 +9,7 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::record::{Record, State};
 use crate::reply::{Granted, Reply};
+use crate::revision::Revision;
 use crate::time::LogTime;
 use crate::token::Token;
 use std::collections::{BTreeSet, VecDeque};
@@ -81,7 +82,11 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
     let record = settled.as_deref();
     match &command.verb {
         Verb::Claim(claim) => {
-            let prevented = record.map(|record| Prevented {
+            // Another revision only waits for its turn: it is no second run.
+            let is_retry = |record: &&Record| {
+                record.revisions().map(|kept| kept.last) == claim.revision.map(Revision::number)
+            };
+            let prevented = record.filter(is_retry).map(|record| Prevented {
                 incarnation: record.incarnation,
                 nonce: claim.nonce,
                 value: record.value,
@@ -89,7 +94,8 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
             });
             claim_event(reply, prevented)
         }
-        Verb::Complete(_) => complete_event(reply, record),
+        Verb::Import(_) => None,
+        Verb::Complete(complete) => complete_event(reply, record.filter(|it| it.token == complete.token)),
         Verb::Resolve(resolve) if is_correction(resolve, reply, record) => Some(Event::Corrected),
         Verb::Renew(_) | Verb::Release(_) | Verb::ReleaseUnknown(_) | Verb::Resolve(_) | Verb::Forget(_) => {
             matches!(reply, Reply::Fenced).then_some(Event::Fenced)

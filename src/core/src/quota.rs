@@ -54,11 +54,11 @@ impl QuotaLimits {
         *self == Self::default()
     }
 
-    /// The quotas that a grant on a record in this state counts against: a takeover starts a run, but creates no
-    /// record.
-    fn on(&self, found: StateKind) -> Self {
+    /// The quotas that a grant on a record in this state counts against: a takeover or a further revision starts a
+    /// run, but creates no record.
+    fn on(&self, found: StateKind, has_revisions: bool) -> Self {
         let grows = found == StateKind::Absent;
-        let starts = grows || found == StateKind::Open;
+        let starts = grows || found == StateKind::Open || has_revisions;
         Self {
             max_inflight: self.max_inflight.filter(|_| starts),
             max_records: self.max_records.filter(|_| grows),
@@ -220,7 +220,7 @@ impl QuotaLedger {
         }
         let prefix = &address.canonical()[..address.canonical().len() - address.key().len()];
         let usage = self.usage_of_prefix(prefix);
-        let limits = limits.on(self.kind(found));
+        let limits = self.limits_on(found, limits);
         let is_full = |used: u64, max: Option<u64>| max.is_some_and(|max| used >= share(max, shards));
         if is_full(usage.inflight, limits.max_inflight) {
             return Err(Refusal::definite(ErrorCode::Quota, "max_inflight is reached"));
@@ -231,9 +231,10 @@ impl QuotaLedger {
         Ok(())
     }
 
-    /// The current state of a stored record.
-    fn kind(&self, found: Option<&Record>) -> StateKind {
-        found.map_or(StateKind::Absent, |record| record.kind_at(self.now))
+    /// The quotas that a grant on a stored record counts against now.
+    fn limits_on(&self, found: Option<&Record>, limits: QuotaLimits) -> QuotaLimits {
+        let kind = found.map_or(StateKind::Absent, |record| record.kind_at(self.now));
+        limits.on(kind, found.is_some_and(|record| record.history.is_some()))
     }
 
     fn usage_of_prefix(&self, prefix: &[u8]) -> Usage {

@@ -5,9 +5,11 @@
 
 mod bytes;
 mod expiry;
+mod history;
 mod show;
 
 pub use expiry::Settled;
+pub use history::{History, Success};
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;
@@ -57,6 +59,10 @@ pub struct Record {
     pub release_reason: Option<Reason>,
     /// Whether its value has been counted as [protected](crate::protect) in this incarnation.
     pub is_protected: bool,
+    /// The revisions of the entity, if its claims have them.
+    pub history: Option<Box<History>>,
+    /// Which claims are retries of its request, if it was imported and nothing has been granted since.
+    pub imported: Option<Matching>,
     /// The state.
     pub state: State,
 }
@@ -69,6 +75,18 @@ impl Record {
         Forms { exact: self.exact.or(sent.exact), ..sent }
     }
 }
+
+/// Which claims are retries of an imported record's request. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Matching {
+    /// Those with its fingerprint.
+    Fingerprint,
+    /// Any of them may be: none runs, and none gets the result.
+    Unknown,
+    /// All of them.
+    Any,
+}
+tagged!(Matching { 1 => Fingerprint, 2 => Unknown, 3 => Any });
 
 /// The state of a stored record. The tags are frozen.
 #[derive(Clone, Debug, PartialEq, Eq)]

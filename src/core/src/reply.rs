@@ -3,11 +3,12 @@
 use crate::bytes::Blob;
 use crate::error::Refusal;
 use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload, encode_parts};
-use crate::tagged;
+use crate::portable::ExportPage;
 use crate::text::Trace;
 use crate::time::LogTime;
 use crate::token::Token;
-use crate::view::{Page, View};
+use crate::view::{Page, StateKind, View};
+use crate::{fields_except, tagged};
 use bincode::de::Decoder;
 use bincode::de::read::Reader;
 use bincode::enc::Encoder;
@@ -87,7 +88,7 @@ pub enum Reply {
     Replayed(Replayed),
     /// claim: it ran; its result has expired.
     Spent(SpentReply),
-    /// claim: first sent longer ago than the store remembers keys.
+    /// claim: first sent longer ago than the store remembers keys. import: it ran longer ago than that.
     TooOld,
     /// renew: the lease was extended.
     Renewed(Renewed),
@@ -117,6 +118,16 @@ pub enum Reply {
     Page(Page),
     /// An error with its code.
     Error(Refusal),
+    /// claim: a later revision has happened, or may have.
+    Superseded(Superseded),
+    /// claim: the current revision is not the expected one.
+    RevisionConflict(RevisionConflict),
+    /// import: the record was made or changed, and is in this state.
+    Imported(StateKind),
+    /// import: there is a record, and it stays.
+    Exists(Exists),
+    /// export: one page of one shard.
+    Exported(ExportPage),
 }
 tagged!(Reply {
     1 => Granted(Granted), 2 => InFlight(InFlight), 3 => Mismatch(Mismatch), 4 => Ended(Ended),
@@ -124,10 +135,15 @@ tagged!(Reply {
     9 => Renewed(Renewed), 10 => Completed(CompletedReply), 11 => AlreadyCompleted, 12 => Conflict,
     13 => Released, 14 => Resolved, 15 => NotInDoubt, 16 => Fenced, 17 => Ignored, 18 => Forgotten,
     19 => Changed, 20 => State(Box<View>), 21 => Page(Page), 22 => Error(Refusal),
+    27 => Superseded(Superseded), 28 => RevisionConflict(RevisionConflict), 29 => Imported(StateKind),
+    30 => Exists(Exists), 31 => Exported(ExportPage),
+} extended {
+    23 => Granted(Granted).previous, 24 => InFlight(InFlight).revision, 25 => Mismatch(Mismatch).revision,
+    26 => InDoubt(InDoubtReply).revision,
 });
 
-/// The tag of [`Reply::Granted`] above.
-const GRANTED_TAG: u8 = 1;
+/// The tags of [`Reply::Granted`] above.
+const GRANTED_TAGS: [u8; 2] = [1, 23];
 
 impl Reply {
     /// The stable name in snake_case, as used in JSON, metrics and the command line.
@@ -156,12 +172,30 @@ impl Reply {
             Self::State(_) => "state",
             Self::Page(_) => "page",
             Self::Error(_) => "error",
+            Self::Superseded(_) => "superseded",
+            Self::RevisionConflict(_) => "revision_conflict",
+            Self::Imported(_) => "imported",
+            Self::Exists(_) => "exists",
+            Self::Exported(_) => "exported",
+        }
+    }
+
+    /// Removes what a client without revisions and imports cannot read. Its claims have no revision, so a record with
+    /// revisions gives it a mismatch.
+    pub fn hide_revisions(&mut self) {
+        let hide = |view: &mut View| (view.revisions, view.imported) = (None, false);
+        match self {
+            Self::Granted(Granted { shadow_of: Some(reply), .. }) => reply.hide_revisions(),
+            Self::Mismatch(mismatch) => mismatch.revision = false,
+            Self::State(view) => hide(view),
+            Self::Page(page) => page.rows.iter_mut().for_each(|row| hide(&mut row.view)),
+            _ => {}
         }
     }
 }
 
 /// The right to run.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Granted {
     /// The fencing token; [`Token::NONE`] for a shadow grant.
     pub token: Token,
@@ -181,24 +215,12 @@ pub struct Granted {
     pub recovered: bool,
     /// For a shadow under observe: the reply under enforce; never a grant itself.
     pub shadow_of: Option<Box<Reply>>,
+    /// For a claim with a revision: the highest one that succeeded before, if the record has one.
+    pub previous: Option<u64>,
 }
-
-impl<Context> Decode<Context> for Granted {
-    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
-        Ok(Self {
-            token: Decode::decode(decoder)?,
-            attempt: Decode::decode(decoder)?,
-            lease_ms: Decode::decode(decoder)?,
-            lease_left_ms: Decode::decode(decoder)?,
-            checkpoint: Decode::decode(decoder)?,
-            takeover: Decode::decode(decoder)?,
-            prior_mark: Decode::decode(decoder)?,
-            recovered: Decode::decode(decoder)?,
-            shadow_of: decode_shadow_of(decoder)?,
-        })
-    }
-}
-bincode::impl_borrow_decode!(Granted);
+fields_except!(Granted {
+    token, attempt, lease_ms, lease_left_ms, checkpoint, takeover, prior_mark, recovered, shadow_of by decode_shadow_of,
+} previous);
 
 /// Decodes the reply of a shadow. A grant is rejected by its tag before it is decoded: otherwise, endlessly nested
 /// replies could exhaust the decoder's stack.
@@ -207,13 +229,13 @@ fn decode_shadow_of<D: Decoder>(decoder: &mut D) -> Result<Option<Box<Reply>>, D
         return Ok(None);
     }
     match decoder.reader().peek_read(1) {
-        Some([GRANTED_TAG]) | None => Err(DecodeError::Other("shadow_of")),
-        Some(_) => Ok(Some(Box::new(Reply::decode(decoder)?))),
+        Some([tag]) if !GRANTED_TAGS.contains(tag) => Ok(Some(Box::new(Reply::decode(decoder)?))),
+        _ => Err(DecodeError::Other("shadow_of")),
     }
 }
 
 /// Another caller is running the operation.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InFlight {
     /// The number of the running attempt.
     pub attempt: u32,
@@ -221,15 +243,44 @@ pub struct InFlight {
     pub lease_left_ms: u64,
     /// When a retry makes sense, ms from now.
     pub retry_after_ms: u64,
+    /// The revision that is running, which may be another than the caller's.
+    pub revision: Option<u64>,
 }
+fields_except!(InFlight { attempt, lease_left_ms, retry_after_ms } revision);
 
 /// This key was used for a different request.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
     /// Whether the fingerprints were made by different algorithms.
     pub algorithm: bool,
     /// The caller's own named fields that differ, if policy allows naming them.
     pub fields: Vec<String>,
+    /// Whether only one of claim and record has revisions.
+    pub revision: bool,
+}
+fields_except!(Mismatch { algorithm, fields } revision);
+
+/// A later revision has happened, or may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Superseded {
+    /// The highest revision that succeeded, if any.
+    pub current: Option<u64>,
+}
+
+/// The current revision is not the expected one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RevisionConflict {
+    /// The highest revision that succeeded.
+    pub current: u64,
+}
+
+/// The record that an import found, and left as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Exists {
+    /// Its state.
+    pub state: StateKind,
+    /// Whether request and outcome agree with the imported ones. If not, the operation may have run twice.
+    pub same: bool,
 }
 
 /// How a call's own claim ended.
@@ -243,7 +294,7 @@ pub enum Ended {
 tagged!(Ended { 1 => Released, 2 => Lapsed });
 
 /// The operation may have happened.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InDoubtReply {
     /// The token in doubt, needed to resolve it.
     pub token: Token,
@@ -251,9 +302,12 @@ pub struct InDoubtReply {
     pub attempt: u32,
     /// When the lease lapsed, or the holder reported that it does not know the outcome.
     pub since: LogTime,
-    /// The recovery point; empty if there is none.
+    /// The recovery point; empty if there is none, or if it belongs to another revision than the caller's.
     pub checkpoint: Blob,
+    /// The revision in doubt, which may be another than the caller's.
+    pub revision: Option<u64>,
 }
+fields_except!(InDoubtReply { token, attempt, since, checkpoint } revision);
 
 /// The operation ran; this is its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -325,6 +379,6 @@ pub struct Renewed {
 pub struct CompletedReply {
     /// The lease had lapsed, but no other caller had taken over.
     pub late: bool,
-    /// Until when the outcome is replayed.
+    /// Until when the outcome is replayed. The error of a revision never is: it leaves the record in doubt since then.
     pub expires_at: LogTime,
 }

@@ -9,11 +9,13 @@ use crate::limits;
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
-use crate::tagged;
+use crate::portable::Portable;
+use crate::revision::Revision;
 use crate::text::{Label, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::view::StateKind;
+use crate::{fields_except, tagged};
 use bincode::{Decode, Encode};
 
 /// One verb as sent by a caller.
@@ -48,12 +50,16 @@ pub enum Ask {
     ReleaseUnknown(ReleaseAsk),
     /// Replace the outcome decided by an earlier resolve.
     Correct(CorrectAsk),
+    /// Make a record for what ran elsewhere.
+    Import(ImportAsk),
+    /// Read a range of one shard, with all that an import needs.
+    Export(ExportAsk),
 }
 tagged!(Ask {
     1 => Claim(ClaimAsk), 2 => Renew(RenewAsk), 3 => Complete(CompleteAsk), 4 => Release(ReleaseAsk),
     5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
-    9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk),
-});
+    9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk), 12 => Import(ImportAsk), 13 => Export(ExportAsk),
+} extended { 11 => Claim(ClaimAsk).revision });
 
 impl Ask {
     /// The stable name of the verb.
@@ -68,10 +74,12 @@ impl Ask {
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
             Self::List(_) => "list",
+            Self::Import(_) => "import",
+            Self::Export(_) => "export",
         }
     }
 
-    /// The address of the record; `None` for a listing.
+    /// The address of the record; `None` for a listing or an export.
     #[must_use]
     pub fn address(&self) -> Option<&Address> {
         match self {
@@ -83,7 +91,17 @@ impl Ask {
             Self::Forget(ask) => Some(&ask.address),
             Self::Get(ask) => Some(&ask.address),
             Self::Correct(ask) => Some(&ask.address),
-            Self::List(_) => None,
+            Self::Import(ask) => Some(&ask.address),
+            Self::List(_) | Self::Export(_) => None,
+        }
+    }
+
+    /// The range of a listing or an export.
+    #[must_use]
+    pub fn range(&self) -> Option<&ListAsk> {
+        match self {
+            Self::List(list) | Self::Export(ExportAsk { list, .. }) => Some(list),
+            _ => None,
         }
     }
 
@@ -95,6 +113,7 @@ impl Ask {
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
             Self::List(ask) if ask.is_of_all_tenants() => 3,
+            Self::Claim(ClaimAsk { revision: Some(_), .. }) | Self::Import(_) | Self::Export(_) => 3,
             Self::Claim(_)
             | Self::Renew(_)
             | Self::Release(_)
@@ -119,15 +138,15 @@ impl Ask {
     /// The shard that answers in a cluster of `shards` data shards.
     #[must_use]
     pub fn shard(&self, shards: u32) -> u32 {
-        match self {
-            Self::List(ask) => ask.shard,
-            ask => ask.address().map_or(0, |address| address.shard(shards)),
+        match self.range() {
+            Some(range) => range.shard,
+            None => self.address().map_or(0, |address| address.shard(shards)),
         }
     }
 }
 
 /// Ask for the right to run.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimAsk {
     /// The record.
     pub address: Address,
@@ -149,7 +168,12 @@ pub struct ClaimAsk {
     pub trace: Option<Trace>,
     /// The value at stake.
     pub value: Option<Money>,
+    /// The revision to apply, if the address names an entity.
+    pub revision: Option<Revision>,
 }
+fields_except!(ClaimAsk {
+    address, fingerprint, fields, nonce, lease_ms, wait_ms, first_sent, label, trace, value,
+} revision);
 
 /// Extend a claim, move its recovery point, set its mark.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -292,4 +316,26 @@ impl ListAsk {
     pub fn is_of_all_tenants(&self) -> bool {
         self.tenant.as_str() == Self::ALL_TENANTS
     }
+}
+
+/// Make a record for what ran elsewhere.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ImportAsk {
+    /// The record's address.
+    pub address: Address,
+    /// The record.
+    pub record: Portable,
+    /// How long the key is remembered after its retention, ms, if that is longer than the policy says.
+    pub remember_ms: Option<u64>,
+    /// Only answer, and change nothing.
+    pub dry_run: bool,
+}
+
+/// Read a range of one shard, with all that an import needs.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ExportAsk {
+    /// The range. Its state is the exported one: a marked claim is in doubt.
+    pub list: ListAsk,
+    /// Export only records whose state began at this time or later.
+    pub since: Option<LogTime>,
 }

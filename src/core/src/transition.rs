@@ -115,6 +115,7 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
         Verb::Resolve(resolve) => verbs::resolve::apply(resolve, &scene),
         Verb::Forget(forget) => verbs::forget::apply(forget, &scene),
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
+        Verb::Import(import) => verbs::import::apply(import, &scene),
     }
 }
 
@@ -136,6 +137,12 @@ impl Scene<'_> {
     /// The log time at which the command is applied.
     pub(crate) fn now(&self) -> LogTime {
         self.at.time
+    }
+
+    /// The token of a record that this command makes. Tokens also increase across incarnations.
+    pub(crate) fn next_token(&self) -> Result<Token, Refusal> {
+        let token = self.at.token().filter(|token| self.found.is_none_or(|record| *token > record.token));
+        token.ok_or_else(|| Refusal::definite(ErrorCode::Unavailable, "the shard's token space is exhausted"))
     }
 }
 

@@ -1,5 +1,6 @@
 //! The parts of a record that get and list return.
 
+mod bytes;
 mod release_reason;
 
 use crate::address::Address;
@@ -7,6 +8,7 @@ use crate::bytes::Blob;
 use crate::money::Money;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::resolution::Resolution;
+use crate::revision::Revisions;
 use crate::tagged;
 use crate::text::{Label, Trace};
 use crate::time::LogTime;
@@ -52,7 +54,7 @@ impl StateKind {
 
 /// A record as returned by get: state, token and times; the rest only for a caller with the same fingerprint or the
 /// reader role.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
     /// The state.
     pub state: StateKind,
@@ -70,6 +72,10 @@ pub struct View {
     pub class: Option<OutcomeClass>,
     /// The part that only authorised callers see.
     pub detail: Option<ViewDetail>,
+    /// Its numbers, if it has revisions.
+    pub revisions: Option<Revisions>,
+    /// Whether an import made it, and nothing has been granted since.
+    pub imported: bool,
 }
 
 /// The part of a record that needs the matching fingerprint or the reader role.

@@ -115,6 +115,7 @@ fn claim(random: u64) -> Result<Claim> {
             retention_success_ms: 86_400_000,
             memory_ms: 86_400_000,
         },
+        revision: None,
     })
 }
 
@@ -129,6 +130,7 @@ fn reply(kind: Kind, claim: &Claim) -> (Reply, Facts) {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     };
     let replayed = Reply::Replayed(Replayed {
         class: OutcomeClass::Success,

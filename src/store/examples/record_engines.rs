@@ -156,6 +156,7 @@ fn claim(key: u64) -> Command {
         value: None,
         name_fields: true,
         terms,
+        revision: None,
     };
     command(key, Verb::Claim(claim))
 }

@@ -2,7 +2,8 @@
 
 use crate::charges::{claim, claim_and_complete};
 use anyhow::{Context as _, Result, ensure};
-use hapax_client::{Address, ClaimReply, Client, ErrorCode, Reply, address, fingerprint};
+use hapax_client::{Address, ClaimReply, Client, ErrorCode, address, fingerprint};
+use hapax_core::Reply;
 use hapax_core::request::{Ask, ClaimAsk};
 use hapax_tests::load::{Caller, Load};
 use hapax_tests::raw::Raw;
@@ -129,6 +130,7 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     });
     let (mut raw, _) = Raw::greeted(addr).await?;
     let answer = raw.ask_all(&[ask], 3000).await?.remove(0);

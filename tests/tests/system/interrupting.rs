@@ -129,6 +129,7 @@ fn granted(token: u64) -> Reply {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     })
 }
 

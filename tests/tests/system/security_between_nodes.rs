@@ -151,6 +151,7 @@ fn claim(client: &Client) -> Result<Ask> {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     };
     Ok(Ask::Claim(claim))
 }

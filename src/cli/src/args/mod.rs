@@ -2,6 +2,9 @@
 
 pub(crate) mod input;
 pub(crate) mod paste;
+mod revision;
+
+pub(crate) use revision::RevisionArgs;
 
 use anyhow::Context as _;
 use clap::Args;

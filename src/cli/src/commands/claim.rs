@@ -1,6 +1,6 @@
 //! `hapax claim`: ask for the right to run.
 
-use crate::args::{Globals, Print, Target, ms};
+use crate::args::{Globals, Print, RevisionArgs, Target, ms};
 use crate::render::clamped::Asked;
 use clap::Args;
 use hapax_core::request::{Ask, ClaimAsk};
@@ -22,12 +22,16 @@ Examples:
       --fields amount=/amount,source=/source/id
       the rest of the body may differ between retries
   hapax claim payments.charge order-991 --wait 30s
-      waits while another caller is running it, and returns its result")]
+      waits while another caller is running it, and returns its result
+  hapax claim profiles.update user-42 --revision 6 --expect 5
+      exit status 19: a later revision has happened; 20: the current one is not 5")]
 pub(super) struct ClaimArgs {
     #[command(flatten)]
     pub(super) target: Target,
     #[command(flatten)]
     print: Print,
+    #[command(flatten)]
+    revision: RevisionArgs,
     /// Identify this call by 32 hex digits: a retry with the same nonce gets the same grant; default: random
     #[arg(long, value_name = "HEX", value_parser = values::nonce)]
     nonce: Option<Nonce>,
@@ -72,6 +76,7 @@ impl ClaimArgs {
             label: self.label.clone(),
             trace: self.trace.clone(),
             value: self.value,
+            revision: self.revision.checked()?,
         }))
     }
 
@@ -83,7 +88,7 @@ impl ClaimArgs {
                 let complete = format!("--token {} --outcome success --result FILE", it.token);
                 Some(format!("run it, then\n  {}", command("complete", &complete)))
             }
-            Reply::InFlight(_) => Some(command("claim", "--wait 30s")),
+            Reply::InFlight(_) => Some(command("claim", &format!("{}--wait 30s", self.revision.typed()))),
             Reply::InDoubt(it) => Some(format!(
                 "find out whether it happened; then one of\n  {}\n  {}",
                 command(

@@ -13,7 +13,14 @@ use hapax_server::text::values::{show_hex, show_money};
 /// An answer: one sentence, its details, and the unmodified result.
 pub(crate) fn answer(answer: &Answer) -> Vec<u8> {
     let mut page = Page::default();
-    reply(&mut page, &answer.reply);
+    match (&answer.reply, &answer.witness) {
+        (Reply::Completed(it), Some(witness)) if it.expires_at <= witness.time => {
+            page.title(
+                "in doubt: the error of a revision is not stored, and the key waits until it is resolved",
+            );
+        }
+        _ => reply(&mut page, &answer.reply),
+    }
     if let Some(witness) = &answer.witness {
         let how = witness.basis.name();
         page.row("witness", format!("shard {}, index {}, {how}", witness.shard, witness.index));
@@ -40,7 +47,9 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
     let first = [columns.tenant.then_some("TENANT"), columns.operation.then_some("OPERATION")];
     let first = first.into_iter().flatten();
     let has_reasons = rows.iter().any(|row| row.view.release_reason().is_some());
+    let has_revisions = rows.iter().any(|row| row.view.revisions.is_some());
     let header = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]);
+    let header = header.chain(["LAST", "CURRENT", "FLOOR"].into_iter().filter(|_| has_revisions));
     let header: Vec<&str> = header.chain(has_reasons.then_some("REASON")).collect();
     let mut table = plain_table(&header);
     for Row { address, view } in rows {
@@ -49,6 +58,10 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
             Some(class) => format!("{} ({})", view.state.name(), class.name()),
             None => view.state.name().to_owned(),
         };
+        let state = if view.imported { format!("{state}, imported") } else { state };
+        let revisions = view.revisions.map_or([None; 3], |it| [Some(it.last), it.current, it.floor]);
+        let revisions =
+            revisions.into_iter().filter(|_| has_revisions).map(|it| digits(it).unwrap_or_default());
         let reason =
             has_reasons.then(|| view.release_reason().map(|it| format!("{it:?}")).unwrap_or_default());
         let tenant = columns.tenant.then(|| address.tenant().to_owned());
@@ -65,6 +78,7 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
                     time(view.since),
                     time(view.until),
                 ])
+                .chain(revisions)
                 .chain(reason),
         );
     }
@@ -81,10 +95,23 @@ fn reply(page: &mut Page, reply: &Reply) {
         Reply::Granted(it) => granted(page, it),
         Reply::InFlight(it) => {
             page.title("in flight: another caller is running it");
+            page.maybe("revision", digits(it.revision));
             page.row("attempt", it.attempt.to_string());
             page.row("lease left", span(it.lease_left_ms));
             page.row("retry after", span(it.retry_after_ms));
         }
+        Reply::Mismatch(it) if it.revision => {
+            page.title("mismatch: a key is used either always with a revision, or never; `hapax get` shows which");
+        }
+        Reply::Superseded(it) => {
+            page.title("superseded: a later revision has happened, or may have");
+            page.maybe("current", digits(it.current));
+        }
+        Reply::RevisionConflict(it) => {
+            page.title("revision conflict: the current revision is not the expected one");
+            page.row("current", it.current.to_string());
+        }
+        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => page.title(reply.name()),
         Reply::Mismatch(it) if it.algorithm => {
             page.title("mismatch: this key was used with another fingerprint algorithm");
             page.row("try", "`hapax get`, or --json-body with the request, as sent by clients in other languages".to_owned());
@@ -154,6 +181,7 @@ fn granted(page: &mut Page, it: &Granted) {
     page.title(title);
     page.row("token", it.token.to_string());
     page.row("attempt", it.attempt.to_string());
+    page.maybe("previous", digits(it.previous));
     page.row("lease", format!("{} ({} left)", span(it.lease_ms), span(it.lease_left_ms)));
     if let Some(checkpoint) = &it.checkpoint {
         page.row("checkpoint", bytes(checkpoint.as_slice()));
@@ -165,6 +193,7 @@ fn granted(page: &mut Page, it: &Granted) {
 
 fn in_doubt(page: &mut Page, it: &InDoubtReply) {
     page.title("in doubt: it may have happened, and will not run again until it is resolved");
+    page.maybe("revision", digits(it.revision));
     page.row("token", it.token.to_string());
     page.row("attempt", it.attempt.to_string());
     page.row("since", utc(it.since.0));
@@ -202,6 +231,12 @@ fn view(page: &mut Page, it: &View) {
     if matches!(it.state, StateKind::Claimed | StateKind::Open | StateKind::InDoubt) {
         page.row("marked", yes(it.marked));
     }
+    if let Some(revisions) = it.revisions {
+        page.row("last revision", revisions.last.to_string());
+        page.maybe("current", digits(revisions.current));
+        page.maybe("floor", digits(revisions.floor));
+    }
+    page.maybe("imported", it.imported.then(|| yes(true)));
     let Some(detail) = &it.detail else { return };
     page.maybe("label", detail.label.as_ref().map(ToString::to_string));
     page.maybe("value", detail.value.as_ref().map(show_money));
@@ -238,6 +273,10 @@ fn metadata(page: &mut Page, it: &Metadata) {
     for (name, value) in &it.headers {
         page.row("header", format!("{name}: {value}"));
     }
+}
+
+fn digits(revision: Option<u64>) -> Option<String> {
+    revision.map(|revision| revision.to_string())
 }
 
 fn yes(so: bool) -> String {

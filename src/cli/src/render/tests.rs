@@ -26,6 +26,7 @@ fn granted() -> Granted {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     }
 }
 
@@ -62,6 +63,8 @@ fn view() -> View {
             value: Some(Money::new(1234, *b"EUR").unwrap()),
             resolution: None,
         }),
+        imported: false,
+        revisions: None,
     }
 }
 
@@ -97,8 +100,11 @@ fn a_result_is_text_only_where_it_is_utf8() {
 fn a_shadow_shows_what_enforce_would_have_said() {
     let mut shadow = granted();
     shadow.token = Token::NONE;
-    shadow.shadow_of =
-        Some(Box::new(Reply::Mismatch(Mismatch { algorithm: false, fields: vec!["amount".into()] })));
+    shadow.shadow_of = Some(Box::new(Reply::Mismatch(Mismatch {
+        algorithm: false,
+        fields: vec!["amount".into()],
+        revision: false,
+    })));
     let json = json_answer(&answer(Reply::Granted(shadow)));
     assert_eq!(json["shadow_of"], json!({"reply": "mismatch", "algorithm": false, "fields": ["amount"]}));
 }
@@ -157,15 +163,20 @@ fn text_for_people() {
 
 /// Every reply, with the exit status that scripts rely on.
 fn every_reply() -> Vec<(Reply, u8)> {
-    let in_doubt =
-        InDoubtReply { token: Token::from(1), attempt: 1, since: LogTime(0), checkpoint: Blob::default() };
+    let in_doubt = InDoubtReply {
+        token: Token::from(1),
+        attempt: 1,
+        since: LogTime(0),
+        checkpoint: Blob::default(),
+        revision: None,
+    };
     let refusal = Refusal::definite(ErrorCode::Quota, "x");
     vec![
         (Reply::Granted(granted()), 0),
         (Reply::Replayed(replayed(b"")), 10),
-        (Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1 }), 11),
+        (Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: None }), 11),
         (Reply::InDoubt(in_doubt), 12),
-        (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] }), 13),
+        (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }), 13),
         (Reply::Spent(SpentReply { class: None, completed_at: LogTime(0) }), 14),
         (Reply::Fenced, 15),
         (Reply::Conflict, 16),

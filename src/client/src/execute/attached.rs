@@ -23,7 +23,7 @@ impl AttachedExecute {
         W: FnOnce(Execution) -> F,
         F: Future<Output = Result<Ending<T>, E>>,
     {
-        self.run_here(&payload::json(), work).await
+        self.0.acquire().await.map_err(ExecuteError::Claim)?.run_here(&payload::json(), work).await
     }
 
     /// Runs `work` unless it has run before, with results as bytes.
@@ -35,11 +35,13 @@ impl AttachedExecute {
         W: FnOnce(Execution) -> F,
         F: Future<Output = Result<Ending<Raw>, E>>,
     {
-        self.run_here(&payload::raw(), work).await
+        self.0.acquire().await.map_err(ExecuteError::Claim)?.run_here(&payload::raw(), work).await
     }
+}
 
-    /// Claims, runs `work` within the caller's own future, and closes the claim with the result.
-    async fn run_here<T, E, W, F>(
+impl Acquired {
+    /// Runs `work` within the caller's own future if the claim was granted, and closes the claim with the result.
+    pub(super) async fn run_here<T, E, W, F>(
         self,
         payload: &Payload<T>,
         work: W,
@@ -48,13 +50,13 @@ impl AttachedExecute {
         W: FnOnce(Execution) -> F,
         F: Future<Output = Result<Ending<T>, E>>,
     {
-        match self.0.acquire().await.map_err(ExecuteError::Claim)? {
-            Acquired::Ours(claim) => {
-                let OwnClaim { execute, granted, running } = *claim;
-                let work = work(Execution::new(granted, Arc::clone(running.holding())));
+        match self {
+            Self::Ours(claim) => {
+                let OwnClaim { execute, granted, previous, running } = *claim;
+                let work = work(Execution::new(granted, previous, Arc::clone(running.holding())));
                 execute.conclude(running, work, payload).await
             }
-            Acquired::Not(replied) => not_granted(*replied, payload),
+            Self::Not(replied) => not_granted(*replied, payload),
         }
     }
 }

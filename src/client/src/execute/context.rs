@@ -2,8 +2,8 @@
 
 use super::ending::HoldError;
 use super::holding::Holding;
-use hapax_core::reply::Granted;
-use hapax_core::{Address, Blob, Invalid, Reply, Token};
+use crate::replies::Granted;
+use crate::{Address, Blob, Invalid, Reply, Token};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -13,12 +13,13 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Execution {
     granted: Arc<Granted>,
+    previous: Option<u64>,
     holding: Arc<Holding>,
 }
 
 impl Execution {
-    pub(super) fn new(granted: Granted, holding: Arc<Holding>) -> Self {
-        Self { granted: Arc::new(granted), holding }
+    pub(super) fn new(granted: Granted, previous: Option<u64>, holding: Arc<Holding>) -> Self {
+        Self { granted: Arc::new(granted), previous, holding }
     }
 
     /// The address that the work runs for.
@@ -38,6 +39,12 @@ impl Execution {
     #[must_use]
     pub fn attempt(&self) -> u32 {
         self.granted.attempt
+    }
+
+    /// For a revision: the highest one that succeeded before, if the cluster knows one.
+    #[must_use]
+    pub fn previous(&self) -> Option<u64> {
+        self.previous
     }
 
     /// Whether an earlier attempt started and did not complete.

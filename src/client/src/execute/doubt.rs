@@ -6,8 +6,8 @@
 use super::payload::omit_result;
 use crate::client::Client;
 use crate::error::Error;
+use crate::replies::InDoubtReply;
 use crate::reply::ResolveReply;
-use hapax_core::reply::InDoubtReply;
 use hapax_core::request::ResolveAsk;
 use hapax_core::view::Row;
 use hapax_core::{
@@ -36,6 +36,8 @@ pub struct Doubt {
     pub value: Option<Money>,
     /// Why its holder gave it up. Only `reconcile` has it.
     pub release_reason: Option<String>,
+    /// Its revision, if the key names an entity.
+    pub revision: Option<u64>,
 }
 
 /// What the application has found out about a [`Doubt`].
@@ -63,6 +65,7 @@ impl Doubt {
             label: None,
             value: None,
             release_reason: None,
+            revision: None,
         }
     }
 
@@ -76,6 +79,7 @@ impl Doubt {
             label: view.detail.as_ref().and_then(|detail| detail.label.clone()),
             value: view.detail.as_ref().and_then(|detail| detail.value),
             release_reason: view.release_reason().map(str::to_owned),
+            revision: view.revisions.map(|revisions| revisions.last),
         })
     }
 

@@ -1,8 +1,8 @@
 //! The ways in which an execution ends.
 
 use crate::error::Error;
-use hapax_core::reply::{InDoubtReply, InFlight, Mismatch, Replayed, SpentReply};
-use hapax_core::{LogTime, Omitted, OutcomeClass, Reply, Token, Trace, Witness};
+use crate::replies::{InDoubtReply, InFlight, Mismatch, Replayed, SpentReply};
+use crate::{LogTime, Omitted, OutcomeClass, Reply, Token, Trace, Witness};
 
 /// The end of the work, as the work reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,7 +11,8 @@ pub enum Ending<T> {
     Success(T),
     /// The operation was definitely refused (a declined card): as final as a success.
     Rejected(T),
-    /// It failed unexpectedly and still must not be repeated; stored for a short time.
+    /// It failed unexpectedly and still must not be repeated; stored for a short time. With a revision it is not
+    /// stored, and leaves the entity in doubt.
     Error(T),
     /// Nothing happened, and the next caller may try: the claim is released with this reason (cut at 512 bytes). After
     /// the mark, this asserts that the effect did not happen.

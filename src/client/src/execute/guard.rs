@@ -6,7 +6,8 @@ use super::slots::Slot;
 use crate::claim::ClaimRequest;
 use crate::client::Client;
 use crate::error::Error;
-use crate::reply::{ClaimReply, Replied};
+use crate::reply::Replied;
+use hapax_core::Reply;
 use hapax_core::request::ReleaseAsk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,7 @@ impl Claiming {
 
     /// Disarms the guard: the claim verb has ended. A claim that may have been granted despite an error is released:
     /// nothing would run under it.
-    pub(super) fn ended(mut self, replied: &Result<Replied<ClaimReply>, Error>) {
+    pub(super) fn ended(mut self, replied: &Result<Replied<Reply>, Error>) {
         if replied.as_ref().map_or_else(Error::is_definite, |_| true) {
             self.0 = None;
         }
@@ -38,8 +39,8 @@ impl Drop for Claiming {
         let env = client.env().clone();
         env.spawn_on(async move {
             let address = claim.address.clone();
-            let Ok(replied) = client.claim(claim).await else { return };
-            if let ClaimReply::Granted(granted) = replied.reply
+            let Ok(replied) = client.claim_reply(claim).await else { return };
+            if let Reply::Granted(granted) = replied.reply
                 && !granted.token.is_none()
             {
                 let ask = ReleaseAsk { address, token: granted.token, reason: None };

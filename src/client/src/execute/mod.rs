@@ -35,6 +35,7 @@ mod holding;
 mod payload;
 mod reconcile;
 mod recover;
+mod revised;
 mod slots;
 
 pub use attached::AttachedExecute;
@@ -48,18 +49,20 @@ pub use payload::Raw;
 pub(crate) use payload::{Stored, omit_result, stored};
 pub use reconcile::{Reconcile, Reconciled};
 pub use recover::RecoveringExecute;
+pub use revised::RevisedExecute;
 pub(crate) use slots::Slots;
 
 use crate::claim::ClaimRequest;
 use crate::client::Client;
 use crate::error::Error;
 use crate::fingerprint::Print;
+use crate::replies::{Granted, Replayed};
 use crate::reply::{ClaimReply, Replied};
+use crate::revised::{Revised, RevisionClaim};
+use crate::{Address, Answer, ErrorCode, Label, LogTime, Money, OutcomeClass, Reply, Trace, Witness};
 use conclusion::Conclusion;
 use guard::{Claiming, Running};
-use hapax_core::reply::{Granted, Replayed};
 use hapax_core::request::CompleteAsk;
-use hapax_core::{Address, Answer, ErrorCode, Label, LogTime, Money, OutcomeClass, Reply, Trace, Witness};
 use holding::Holding;
 use payload::Payload;
 use serde::Serialize;
@@ -230,7 +233,12 @@ impl Execute {
     }
 
     /// Claims until the claim is granted with enough of its lease left to begin, or definitely not granted.
-    pub(crate) async fn acquire(mut self) -> Result<Acquired, Error> {
+    pub(crate) async fn acquire(self) -> Result<Acquired, Error> {
+        without_revision(self.acquire_revised().await?)
+    }
+
+    /// The same for a claim that may have a revision.
+    async fn acquire_revised(mut self) -> Result<Revised<Acquired>, Error> {
         // Other tasks renew and end the claim, so its trace is decided here.
         let claimant = self.client.bound().with_trace(self.client.trace.parent(self.claim.trace.as_ref()));
         // A limit on log time applies to the claim only: a verb that ends or extends it is valid whenever it arrives.
@@ -245,19 +253,23 @@ impl Execute {
             self.claim = self.claim.clone().nonce(nonce);
             let suspended = env.suspended();
             let claiming = Claiming::new(&claimant, &self.claim, &slot);
-            let replied = claimant.claim(self.claim.clone()).await;
+            let replied = claimant.claim_reply(self.claim.clone()).await;
             claiming.ended(&replied);
-            let replied = replied?;
+            let Replied { reply, witness, cached, sent } = replied?;
+            let RevisionClaim { reply, previous } = match Revised::of(reply, self.claim.revision)?.own() {
+                Ok(own) => own,
+                Err(other) => return Ok(other),
+            };
             self.claim.wait = whole_wait.saturating_duration_since(env.now());
-            match replied.reply {
+            match reply {
                 ClaimReply::Granted(granted) => {
-                    let sent = (replied.sent, suspended);
-                    let holding = Holding::begin(&self.client, &self.claim, &granted, sent, replied.witness);
+                    let holding =
+                        Holding::begin(&self.client, &self.claim, &granted, (sent, suspended), witness);
                     let running = Running::new(holding, Arc::clone(&slot));
                     match running.holding().freshen().await {
                         Ok(()) => {
-                            let claim = OwnClaim { execute: self, granted, running };
-                            return Ok(Acquired::Ours(Box::new(claim)));
+                            let claim = OwnClaim { execute: self, granted, previous, running };
+                            return Ok(Revised::Own(Acquired::Ours(Box::new(claim))));
                         }
                         Err(HoldError::Lost) => {
                             // Otherwise the next claim would wait for this one.
@@ -268,7 +280,14 @@ impl Execute {
                     }
                 }
                 ClaimReply::Ended(_) => {}
-                _ => return Ok(Acquired::Not(Box::new(replied))),
+                reply => {
+                    return Ok(Revised::Own(Acquired::Not(Box::new(Replied {
+                        reply,
+                        witness,
+                        cached,
+                        sent,
+                    }))));
+                }
             }
         }
         Err(Error::definite(ErrorCode::Unavailable, "each claim's lease lapsed before its grant arrived"))
@@ -345,6 +364,12 @@ pub(crate) enum Acquired {
     Not(Box<Replied<ClaimReply>>),
 }
 
+/// The result of a claim that had no revision.
+fn without_revision(acquired: Revised<Acquired>) -> Result<Acquired, Error> {
+    let text = "unexpected reply: the claim had no revision";
+    acquired.own::<()>().map_err(|_| Error::indefinite(ErrorCode::Version, text))
+}
+
 impl Acquired {
     /// Runs `work` if the claim was granted.
     async fn run_apart<T, E, W, F>(
@@ -369,6 +394,7 @@ impl Acquired {
 pub(crate) struct OwnClaim {
     execute: Execute,
     granted: Granted,
+    previous: Option<u64>,
     running: Running,
 }
 
@@ -391,8 +417,8 @@ impl OwnClaim {
         W: FnOnce(Execution) -> F,
         F: Future<Output = Result<Ending<T>, E>> + Send + 'static,
     {
-        let Self { execute, granted, running } = self;
-        let work = work(Execution::new(granted, Arc::clone(running.holding())));
+        let Self { execute, granted, previous, running } = self;
+        let work = work(Execution::new(granted, previous, Arc::clone(running.holding())));
         apart::run(execute, running, work, payload).await
     }
 }

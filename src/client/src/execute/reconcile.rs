@@ -115,11 +115,11 @@ impl Reconcile {
     /// Lists to the end before the first lookup: the calls of a listing that is not polled run into their deadlines.
     async fn list_due(&self, counts: &mut Reconciled) -> (Vec<Doubt>, Option<Error>) {
         let (mut listing, mut due, mut unlisted) = (self.client.list(self.doubts.clone()), Vec::new(), None);
-        while let Some(page) = listing.next().await {
+        while let Some(page) = listing.next_rows().await {
             match page {
-                Ok(page) => {
-                    for doubt in page.rows.into_iter().filter_map(Doubt::of_row) {
-                        match doubt.is_due(self.after, page.witness) {
+                Ok((_, witness, rows)) => {
+                    for doubt in rows.into_iter().filter_map(Doubt::of_row) {
+                        match doubt.is_due(self.after, witness) {
                             true => due.push(doubt),
                             false => counts.not_due += 1,
                         }

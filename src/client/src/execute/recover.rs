@@ -5,9 +5,11 @@
 
 use super::doubt::{self, Doubt, Finding};
 use super::payload::{self, Payload};
-use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, Raw};
+use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, Raw, without_revision};
 use crate::error::Error;
 use crate::reply::ClaimReply;
+use crate::revised::Revised;
+use hapax_core::Revision;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Display;
@@ -78,11 +80,17 @@ where
     }
 
     async fn acquire(self, payload: &Payload<T>) -> Result<Acquired, Error> {
+        without_revision(self.acquire_revised(payload).await?)
+    }
+
+    /// The doubt of another revision is left alone: the lookup would answer for the wrong request.
+    pub(super) async fn acquire_revised(self, payload: &Payload<T>) -> Result<Revised<Acquired>, Error> {
         let Self { execute, after, lookup } = self;
-        let first = execute.clone().acquire().await?;
-        let Acquired::Not(replied) = &first else { return Ok(first) };
+        let first = execute.clone().acquire_revised().await?;
+        let Revised::Own(Acquired::Not(replied)) = &first else { return Ok(first) };
         let ClaimReply::InDoubt(reply) = &replied.reply else { return Ok(first) };
-        let doubt = Doubt::of_reply(&execute.claim.address, reply);
+        let revision = execute.claim.revision.map(Revision::number);
+        let doubt = Doubt { revision, ..Doubt::of_reply(&execute.claim.address, reply) };
         if !doubt.is_due(after, replied.witness) {
             return Ok(first);
         }
@@ -92,7 +100,7 @@ where
         ask.retention_ms = ask.outcome.as_ref().and(execute.retention_ms());
         let client = execute.client.with_trace(execute.client.trace.parent(execute.claim.trace.as_ref()));
         doubt.unless_failed(doubt::resolve(&client, ask).await);
-        execute.acquire().await
+        execute.acquire_revised().await
     }
 }
 

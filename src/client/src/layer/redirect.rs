@@ -13,7 +13,7 @@ use crate::claim::ClaimRequest;
 use crate::digest::base32;
 use crate::error::Error;
 use crate::reply::ClaimReply;
-use crate::verbs::{check_outcome, unexpected_reply};
+use crate::verbs::{check_outcome, typed};
 use hapax_core::request::{CompleteAsk, ReleaseAsk};
 use hapax_core::{Address, Ask, Fingerprint, Metadata, Outcome, OutcomeClass, StateKind, Token};
 
@@ -77,7 +77,7 @@ impl Redirect {
 
     async fn claim(&self, calls: &impl Calls) -> Result<ClaimReply, Error> {
         let ask = ClaimRequest::new(self.address.clone()).fingerprint(self.fingerprint).ask(calls.nonce()?);
-        calls.ask(Ask::Claim(ask)).await?.reply.try_into().map_err(unexpected_reply)
+        typed(calls.ask(Ask::Claim(ask)).await?.reply)
     }
 
     async fn release(&self, calls: &impl Calls, token: Token) {

@@ -17,11 +17,12 @@ use super::{REQUEST_BYTES, grpc, key, replay};
 use crate::error::Error;
 use crate::execute::{Ending, omit_result, stored};
 use crate::fingerprint::Print;
+use crate::replies::Granted;
 use crate::reply::ClaimReply;
-use crate::verbs::unexpected_reply;
+use crate::verbs::typed;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
-use hapax_core::reply::{Granted, Mismatch};
+use hapax_core::reply::Mismatch;
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk, ResolveAsk};
 use hapax_core::{
     Address, Answer, Ask, ErrorCode, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
@@ -124,14 +125,16 @@ impl Route {
         let deciding = Deciding { calls, claimant: &Remote { calls, ask }, address, redirect };
         let refusal = |error| Some(Problem::not_claimed(error).into_bytes());
         let (reply, witness, response) = match deciding.decide().await {
-            Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted), witness, None),
+            Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted.into()), witness, None),
             Ok(Decision::Answer(reply, witness)) => {
-                (reply.clone().into(), witness, Some(replay::answer(reply, self)))
+                (crate::Reply::from(reply.clone()).into(), witness, Some(replay::answer(reply, self)))
             }
             // Not the error, which would let a middleware pass the request.
-            Ok(Decision::Undecided(error)) => {
-                (Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new() }), None, refusal(&error))
-            }
+            Ok(Decision::Undecided(error)) => (
+                Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new(), revision: false }),
+                None,
+                refusal(&error),
+            ),
             Err(error) => {
                 let response = refusal(&error).filter(|_| error.code() == ErrorCode::Quota);
                 (Reply::Error(error.to_refusal()), None, response)
@@ -228,7 +231,7 @@ impl<C: Calls> Claimant for Remote<'_, C> {
 
     async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
         let Answer { reply, witness } = self.calls.ask(Ask::Claim(self.ask.clone())).await?;
-        Ok(match ClaimReply::try_from(reply).map_err(unexpected_reply)? {
+        Ok(match typed(reply)? {
             ClaimReply::Granted(granted) => Decision::Run((granted, witness)),
             reply => Decision::Answer(reply, witness),
         })

@@ -4,9 +4,9 @@ use super::headers;
 use super::origins::Own;
 use super::problem::Problem;
 use super::route::Route;
+use crate::replies::{InDoubtReply, InFlight, Replayed, SpentReply};
 use crate::reply::ClaimReply;
 use bytes::Bytes;
-use hapax_core::reply::{InDoubtReply, InFlight, Replayed, SpentReply};
 use hapax_core::{Fields, OutcomeClass, Payload};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 
@@ -108,7 +108,7 @@ fn gone(spent: &SpentReply) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hapax_core::reply::Mismatch;
+    use crate::replies::Mismatch;
     use hapax_core::{Blob, LogTime, Metadata, Token};
 
     fn parts(reply: ClaimReply) -> (u16, HeaderMap, Vec<u8>) {

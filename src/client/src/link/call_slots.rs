@@ -31,7 +31,9 @@ impl Purpose {
             | Ask::Correct(_)
             | Ask::Forget(_)
             | Ask::Get(_)
-            | Ask::List(_) => Self::Call,
+            | Ask::List(_)
+            | Ask::Import(_)
+            | Ask::Export(_) => Self::Call,
         }
     }
 }

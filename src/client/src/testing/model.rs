@@ -55,6 +55,10 @@ impl Model {
                 Err(refusal) => read(Reply::Error(refusal)),
                 Ok(Prepared::Answer(reply)) => read(reply),
                 Ok(Prepared::List(ask)) => read(Reply::Page(self.page(&ask, now))),
+                Ok(Prepared::Export(_)) => read(Reply::Error(Refusal::definite(
+                    ErrorCode::Version,
+                    "a cluster for tests has no export",
+                ))),
                 Ok(Prepared::Get { address, fingerprint, reads, .. }) => {
                     let found = self.records.0.get(&address);
                     let at = ReadAt { applied: now, stamp: now };

@@ -8,9 +8,10 @@ use crate::world::{Act, World, refuse};
 use futures_util::future::join_all;
 use hapax_client::request::{CompleteAsk, ReleaseAsk, RenewAsk};
 use hapax_client::{
-    Ask, Ending, ErrorCode, ExecuteError, Executed, Execution, HoldError, LogTime, Metadata, Outcome,
+    Ending, ErrorCode, ExecuteError, Executed, Execution, HoldError, LogTime, Metadata, Outcome,
     OutcomeClass, Token, address, fingerprint,
 };
+use hapax_core::Ask;
 use hapax_core::Reply;
 use hapax_core::reply::{InFlight, Renewed};
 use serde::{Deserialize, Serialize, Serializer};
@@ -108,7 +109,7 @@ async fn work_does_not_begin_under_a_lease_that_ended_while_it_was_renewed() {
     let (world, client) = holding(move |seen| match seen.request.ask {
         Ask::Claim(_) => {
             claims += 1;
-            let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000 };
+            let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000, revision: None };
             (claims <= 4).then_some(Act::Reply(Reply::InFlight(running)))
         }
         Ask::Renew(_) => {
@@ -267,7 +268,7 @@ async fn a_forgotten_result_is_not_replayed_by_the_cache() {
         force: false,
         reason: hapax_client::Reason::new("asked for by the customer").expect("short"),
     };
-    let answers = client.batch(vec![Ask::Forget(forget)]).await.expect("within the bound");
+    let answers = client.batch(vec![hapax_client::Ask::Forget(forget)]).await.expect("within the bound");
     assert!(answers[0].is_ok());
     assert_eq!(run().await.expect("told").name(), "spent");
 }

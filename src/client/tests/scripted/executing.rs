@@ -3,9 +3,9 @@
 use crate::holder::{LEASE_MS, TOKEN, completes, execute, grant, hold, holding, releases, renewals, verbs};
 use crate::routing::nonces;
 use crate::world::{Act, Event, World};
-use hapax_client::{Ask, Ending, ExecuteError, Executed, Metadata, OutcomeClass, Raw, Token};
+use hapax_client::{Ending, ExecuteError, Executed, Metadata, OutcomeClass, Raw, Token};
 use hapax_core::reply::{Ended, Granted, InDoubtReply, InFlight, Mismatch, Replayed, SpentReply};
-use hapax_core::{Blob, LogTime, Payload, Reply};
+use hapax_core::{Ask, Blob, LogTime, Payload, Reply};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -172,7 +172,7 @@ async fn a_mark_returns_only_once_it_is_kept() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shadow_runs_and_leaves_nothing_behind() {
-    let would = Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5 });
+    let would = Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5, revision: None });
     let shadow =
         Granted { token: Token::NONE, attempt: 0, shadow_of: Some(Box::new(would.clone())), ..grant() };
     let (world, client) = holding(move |seen| {
@@ -190,7 +190,7 @@ async fn a_shadow_runs_and_leaves_nothing_behind() {
     let Executed::Fresh(fresh) = execute(&client).run(work).await.expect("ran") else {
         unreachable!("a shadow is always fresh")
     };
-    assert_eq!((fresh.token, fresh.shadow_of), (Token::NONE, Some(would)));
+    assert_eq!((fresh.token, fresh.shadow_of), (Token::NONE, Some(would.into())));
     assert_eq!(verbs(&world), ["claim"]);
 }
 
@@ -252,13 +252,14 @@ async fn a_result_that_was_not_kept_is_replayed_as_such() {
 #[tokio::test(start_paused = true)]
 async fn every_other_reply_to_the_claim_has_its_name() {
     let replies = [
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5 }),
-        Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] }),
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5, revision: None }),
+        Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }),
         Reply::InDoubt(InDoubtReply {
             token: Token::from(1),
             attempt: 1,
             since: LogTime(1),
             checkpoint: Blob::default(),
+            revision: None,
         }),
         Reply::Spent(SpentReply { class: None, completed_at: LogTime(1) }),
         Reply::TooOld,
@@ -291,7 +292,7 @@ async fn after_a_long_wait_the_lease_is_renewed_before_the_work_begins() {
     let mut claims = 0;
     let (world, client) = holding(move |seen| {
         claims += i32::from(matches!(seen.request.ask, Ask::Claim(_)));
-        let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000 };
+        let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000, revision: None };
         (claims <= 4).then_some(Act::Reply(Reply::InFlight(running)))
     })
     .await;

@@ -1,10 +1,10 @@
 //! What execute is tested with: a node that grants, renews, completes and releases.
 
 use crate::world::{Act, Event, Seen, World};
-use hapax_client::{Ask, Client, Execute, Token, address, fingerprint};
+use hapax_client::{Client, Execute, Token, address, fingerprint};
 use hapax_core::reply::{CompletedReply, Granted, Renewed};
 use hapax_core::request::{CompleteAsk, ReleaseAsk, RenewAsk};
-use hapax_core::{LogTime, Reply};
+use hapax_core::{Ask, LogTime, Reply};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -22,6 +22,7 @@ pub(crate) fn grant() -> Granted {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     }
 }
 

@@ -3,9 +3,9 @@
 use crate::holder::{TOKEN, completes, doubts, execute, holding, is_call, releases, renewals, verbs};
 use crate::routing::nonces;
 use crate::world::{Act, Seen, World, refuse};
-use hapax_client::{Ask, Ending, ErrorCode, ExecuteError, Executed, Execution, HoldError, Token};
+use hapax_client::{Ending, ErrorCode, ExecuteError, Executed, Execution, HoldError, Token};
 use hapax_core::reply::CompletedReply;
-use hapax_core::{LogTime, Reply};
+use hapax_core::{Ask, LogTime, Reply};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -1,9 +1,9 @@
 //! Where calls go: to the leader, to whom it is said to be, and elsewhere when nobody is there.
 
 use crate::world::{Act, Event, World, not_leader, refuse};
-use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, ErrorCode, Reply, address};
+use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, ErrorCode, address};
 use hapax_core::reply::SpentReply;
-use hapax_core::{LogTime, Nonce, Request};
+use hapax_core::{LogTime, Nonce, Reply, Request};
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -235,7 +235,7 @@ async fn a_full_node_is_not_asked_for_the_table_over_and_over() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stale_read_spreads_over_the_replicas_and_ends_at_the_leader() {
-    let view = hapax_client::View {
+    let view = hapax_core::View {
         state: hapax_client::StateKind::Absent,
         token: hapax_client::Token::NONE,
         attempt: 0,
@@ -244,6 +244,8 @@ async fn a_stale_read_spreads_over_the_replicas_and_ends_at_the_leader() {
         marked: false,
         class: None,
         detail: None,
+        imported: false,
+        revisions: None,
     };
     let shown = view.clone();
     let world = World::new(3, 1, move |_| Act::Reply(Reply::State(Box::new(shown.clone()))));

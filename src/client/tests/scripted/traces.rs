@@ -2,7 +2,8 @@
 
 use crate::holder::{execute, hold, holding, verbs};
 use crate::world::{Act, World};
-use hapax_client::{Ask, ClaimRequest, Ending, Execute, Trace, TraceParent, address};
+use hapax_client::{ClaimRequest, Ending, Execute, Trace, TraceParent, address};
+use hapax_core::Ask;
 use hapax_wire::version::VERSION_OF_TRACES;
 use std::convert::Infallible;
 use std::time::Duration;

@@ -88,7 +88,7 @@ async fn answers_may_come_in_any_order() {
         let replied = running.await.expect("no panic").expect("answered");
         let answer = replied.into_answer();
         assert!(
-            matches!(answer.reply, Reply::Granted(granted) if granted.token == Token::from(u64::from(i)))
+            matches!(answer.reply, hapax_client::Reply::Granted(granted) if granted.token == Token::from(u64::from(i)))
         );
     }
 }
@@ -222,7 +222,7 @@ async fn a_batch_keeps_its_order_on_one_address_and_answers_in_place() {
     let client = world.default_client().await;
     let release = |key: &str, token: u64| {
         let address = address("t", "o", key).expect("ok");
-        Ask::Release(ReleaseAsk { address, token: Token::from(token), reason: None })
+        hapax_client::Ask::Release(ReleaseAsk { address, token: Token::from(token), reason: None })
     };
     let asks = vec![release("a", 1), release("b", 2), release("a", 3), release("a", 4)];
     let answers = client.batch(asks).await.expect("within the bound");
@@ -247,13 +247,13 @@ async fn a_batch_sends_nothing_behind_a_verb_in_doubt() {
     let client = world.default_client().await.within(Duration::from_secs(1));
     let release = |token: u64| {
         let address = address("t", "o", "a").expect("ok");
-        Ask::Release(ReleaseAsk { address, token: Token::from(token), reason: None })
+        hapax_client::Ask::Release(ReleaseAsk { address, token: Token::from(token), reason: None })
     };
     let answers = client.batch(vec![release(1), release(2)]).await.expect("within the bound");
     let definite: Vec<bool> =
         answers.iter().map(|answer| answer.as_ref().expect_err("refused").is_definite()).collect();
     assert_eq!(definite, [false, true]);
-    assert!(world.calls().iter().all(|seen| seen.request.ask == release(1)));
+    assert!(world.calls().iter().all(|seen| seen.request.ask == release(1).into()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -305,6 +305,8 @@ async fn a_listing_goes_through_every_page_of_every_shard() {
                 marked: true,
                 class: None,
                 detail: None,
+                imported: false,
+                revisions: None,
             };
             Row { address, view }
         };

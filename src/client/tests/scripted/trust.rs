@@ -160,7 +160,12 @@ async fn a_cancel_names_its_call() {
 }
 
 fn in_flight() -> Act {
-    Act::Reply(Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 500, retry_after_ms: 100 }))
+    Act::Reply(Reply::InFlight(InFlight {
+        attempt: 1,
+        lease_left_ms: 500,
+        retry_after_ms: 100,
+        revision: None,
+    }))
 }
 
 pub(crate) fn granted(token: u64, lease_ms: u64) -> Reply {
@@ -174,6 +179,7 @@ pub(crate) fn granted(token: u64, lease_ms: u64) -> Reply {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     })
 }
 

@@ -7,9 +7,10 @@ use hapax_client::command::ForgetMode;
 use hapax_client::request::{CompleteAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
 use hapax_client::{
     Address, CacheConfig, ClaimReply, Client, CompleteReply, ErrorCode, ForgetReply, GetReply, LogTime,
-    Metadata, Outcome, OutcomeClass, Reason, ReleaseReply, RenewReply, Reply, ResolveReply, StateKind, Token,
-    View, address, fingerprint,
+    Metadata, Outcome, OutcomeClass, Reason, ReleaseReply, RenewReply, ResolveReply, StateKind, Token, View,
+    address, fingerprint,
 };
+use hapax_core::Reply;
 use std::sync::Arc;
 use std::time::Duration;
 

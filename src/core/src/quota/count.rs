@@ -164,7 +164,7 @@ impl Quotas {
         if let Err(refusal) = self.ledger.check(&command.address, found, limits, shards) {
             return Some(refuse_claim(claim, refusal));
         }
-        let counts = !limits.on(self.ledger.kind(found)).is_none();
+        let counts = !self.ledger.limits_on(found, limits).is_none();
         // If quotas are only observed, exceeding one is better than leaving a claim unprotected.
         (counts && !self.is_ready() && claim.terms.mode == Mode::Enforce).then(|| {
             let text = "the records are still being counted for the operation's quota; try again";

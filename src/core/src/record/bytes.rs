@@ -14,6 +14,9 @@ const HAS_EXACT: u8 = 2;
 const HAS_RELEASE_REASON: u8 = 4;
 /// This field is the bit alone.
 const IS_PROTECTED: u8 = 8;
+const HAS_HISTORY: u8 = 16;
+const HAS_IMPORTED: u8 = 32;
+const KNOWN: u8 = HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED | HAS_HISTORY | HAS_IMPORTED;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -33,6 +36,8 @@ impl Encode for Record {
             exact,
             release_reason,
             is_protected,
+            history,
+            imported,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
@@ -40,11 +45,15 @@ impl Encode for Record {
         let present = (u8::from(resolution.is_some()) * HAS_RESOLUTION)
             | (u8::from(exact.is_some()) * HAS_EXACT)
             | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON)
-            | (u8::from(*is_protected) * IS_PROTECTED);
+            | (u8::from(*is_protected) * IS_PROTECTED)
+            | (u8::from(history.is_some()) * HAS_HISTORY)
+            | (u8::from(imported.is_some()) * HAS_IMPORTED);
         present.encode(encoder)?;
         encode_present(resolution.as_ref(), encoder)?;
         encode_present(exact.as_ref(), encoder)?;
         encode_present(release_reason.as_ref(), encoder)?;
+        encode_present(history.as_ref(), encoder)?;
+        encode_present(imported.as_ref(), encoder)?;
         state.encode(encoder)
     }
 }
@@ -54,7 +63,7 @@ impl<C> Decode<C> for Record {
         let (fingerprint, fields, incarnation, token, nonce, attempt) = Decode::decode(decoder)?;
         let (principal, first_trace, value, label, terms) = Decode::decode(decoder)?;
         let present = u8::decode(decoder)?;
-        if present & !(HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED) != 0 {
+        if present & !KNOWN != 0 {
             return Err(DecodeError::Other("unknown field of Record"));
         }
         Ok(Self {
@@ -73,6 +82,8 @@ impl<C> Decode<C> for Record {
             exact: decode_present(present & HAS_EXACT, decoder)?,
             release_reason: decode_present(present & HAS_RELEASE_REASON, decoder)?,
             is_protected: present & IS_PROTECTED != 0,
+            history: decode_present(present & HAS_HISTORY, decoder)?,
+            imported: decode_present(present & HAS_IMPORTED, decoder)?,
             state: Decode::decode(decoder)?,
         })
     }

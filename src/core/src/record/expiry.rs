@@ -99,12 +99,15 @@ impl Record {
             exact: self.exact,
             release_reason: None,
             is_protected: self.is_protected,
+            history: self.history.clone(),
+            imported: self.imported,
             state,
         }
     }
 
     /// This record reduced to the memory that the key was used.
-    pub(crate) fn with_spent(&self, spent: Spent) -> Self {
+    pub(crate) fn with_spent(&self, mut spent: Spent) -> Self {
+        spent.forgotten_at = spent.forgotten_at.max(self.kept_until());
         let fields = Fields::default();
         Self { fields, first_trace: None, label: None, ..self.with_state(State::Spent(spent)) }
     }
@@ -115,13 +118,18 @@ impl Record {
             class: Some(completed.outcome.class),
             digest: completed.digest,
             completed_at: completed.completed_at,
-            forgotten_at: completed.expires_at.after(self.terms.memory_ms),
+            forgotten_at: completed.expires_at.after(self.terms.memory_ms).max(self.kept_until()),
         }
     }
 
     /// Until when an attempt that may have run is remembered, counted from `since`.
     pub(crate) fn remembered_until(&self, since: LogTime) -> LogTime {
         since.after(self.terms.retention_success_ms).after(self.terms.memory_ms)
+    }
+
+    /// Until when its last request is remembered once another has taken its place.
+    pub(crate) fn memory_ends_at(&self) -> LogTime {
+        self.absent_at().unwrap_or_else(|| self.remembered_until(self.state.since()))
     }
 
     /// The state of a claim after its deadline.
@@ -140,14 +148,15 @@ impl Record {
     }
 
     /// When an open record becomes absent: a lapsed attempt may have run and is remembered for as long as a success
-    /// would be; a released or resolved one did not happen.
+    /// would be; a released or resolved one did not happen. Revisions may keep it longer.
     pub(crate) fn open_ends_at(&self, open: &Open) -> LogTime {
-        match open.cause {
+        let end = match open.cause {
             OpenCause::Lapsed => self.remembered_until(open.since),
             OpenCause::Released | OpenCause::Vouched | OpenCause::Resolved => {
                 open.since.after(self.terms.abandoned_ms)
             }
-        }
+        };
+        end.max(self.kept_until())
     }
 
     /// When an open record loses its checkpoint, if it still has one.
@@ -157,6 +166,18 @@ impl Record {
 }
 
 impl State {
+    /// When this state began; for a spent record, when it completed or was forgotten.
+    #[must_use]
+    pub fn since(&self) -> LogTime {
+        match self {
+            Self::Claimed(claimed) => claimed.claimed_at,
+            Self::Open(Open { since, .. }) | Self::InDoubt(InDoubt { since, .. }) => *since,
+            Self::Completed(Completed { completed_at, .. }) | Self::Spent(Spent { completed_at, .. }) => {
+                *completed_at
+            }
+        }
+    }
+
     /// The kind of this state.
     #[must_use]
     pub fn kind(&self) -> StateKind {

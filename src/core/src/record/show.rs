@@ -26,25 +26,24 @@ impl Record {
 
     /// The visible part of a record whose deadlines have already been applied.
     fn view_as_stored(&self, level: ViewLevel) -> View {
-        let (since, until, marked, class) = match &self.state {
-            State::Claimed(claimed) => (claimed.claimed_at, Some(claimed.deadline), claimed.marked, None),
-            State::Open(open) => (open.since, Some(self.open_ends_at(open)), open.marked, None),
-            State::InDoubt(doubt) => (doubt.since, None, doubt.marked, None),
-            State::Completed(completed) => {
-                let class = Some(completed.outcome.class);
-                (completed.completed_at, Some(completed.expires_at), false, class)
-            }
-            State::Spent(spent) => (spent.completed_at, Some(spent.forgotten_at), false, spent.class),
+        let (until, marked, class) = match &self.state {
+            State::Claimed(claimed) => (Some(claimed.deadline), claimed.marked, None),
+            State::Open(open) => (Some(self.open_ends_at(open)), open.marked, None),
+            State::InDoubt(doubt) => (None, doubt.marked, None),
+            State::Completed(completed) => (Some(completed.expires_at), false, Some(completed.outcome.class)),
+            State::Spent(spent) => (Some(spent.forgotten_at), false, spent.class),
         };
         View {
             state: self.state.kind(),
             token: self.token,
             attempt: self.attempt,
-            since: Some(since),
+            since: Some(self.state.since()),
             until,
             marked,
             class: class.filter(|_| level != ViewLevel::Outline),
             detail: self.detail(level),
+            revisions: self.revisions(),
+            imported: self.imported.is_some(),
         }
         .with_release_reason(self.release_reason.as_ref())
     }
@@ -100,6 +99,8 @@ impl View {
             marked: false,
             class: None,
             detail: None,
+            revisions: None,
+            imported: false,
         }
     }
 }

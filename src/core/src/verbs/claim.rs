@@ -5,11 +5,14 @@
 
 use crate::bytes::Blob;
 use crate::command::Claim;
-use crate::error::{ErrorCode, Refusal};
 use crate::forms::Forms;
 use crate::policy::Mode;
-use crate::record::{Claimed, Completed, InDoubt, Open, OpenCause, Prior, Record, Spent, State};
+use crate::record::{
+    Claimed, Completed, History, InDoubt, Matching, Open, OpenCause, Prior, Record, Spent, State,
+};
 use crate::reply::{Ended, Granted, InDoubtReply, InFlight, Mismatch, Replayed, Reply, SpentReply};
+use crate::reply::{RevisionConflict, Superseded};
+use crate::revision::{Revision, Revisions};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{Scene, Transition};
@@ -30,20 +33,36 @@ pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
             None => Transition::keep(reply),
         },
         Some(reply) => Transition::keep(reply),
-        None => grant(claim, found, scene),
+        None => grant(claim, found.filter(|record| is_retry(record, claim, scene)), scene),
     }
 }
 
 /// Whether the record yields to a corrected request: every holder vouched that nothing happened, so a different request
-/// may run.
+/// may run. Revisions have a rule of their own.
 fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
-    scene.format >= 2 && is_vouched && !is_same_request(record, claim, scene)
+    let is_plain = record.history.is_none() && claim.revision.is_none();
+    scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene)
+}
+
+/// Whether the claim is for the record's last revision, if it has revisions, and for its request.
+fn is_retry(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
+    last_revision(record) == claim.revision.map(Revision::number) && is_same_request(record, claim, scene)
+}
+
+fn last_revision(record: &Record) -> Option<u64> {
+    record.revisions().map(|revisions| revisions.last)
+}
+
+fn current_revision(record: &Record) -> Option<u64> {
+    record.revisions()?.current
 }
 
 /// Whether the claim is for the record's request. Before format 3 only the fingerprint counts, byte for byte.
 fn is_same_request(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
-    if scene.format >= 3 {
+    if matches!(record.imported, Some(Matching::Unknown | Matching::Any)) {
+        true
+    } else if scene.format >= 3 {
         record.forms().is_same(&forms(claim))
     } else {
         record.fingerprint == claim.fingerprint
@@ -60,8 +79,14 @@ fn remember(record: &Record, scene: &Scene<'_>) -> Option<Record> {
     let State::Spent(spent) = &record.state else { return None };
     let memory_ms = record.terms.memory_ms;
     let is_late = spent.forgotten_at.left_at(scene.now()) <= memory_ms / 2;
-    (scene.format >= 2 && is_late)
-        .then(|| record.with_spent(Spent { forgotten_at: scene.now().after(memory_ms), ..spent.clone() }))
+    (scene.format >= 2 && is_late).then(|| {
+        let forgotten_at = scene.now().after(memory_ms);
+        let mut record = record.with_spent(Spent { forgotten_at, ..spent.clone() });
+        if let Some(history) = &mut record.history {
+            history.keep_until(forgotten_at);
+        }
+        record
+    })
 }
 
 /// A shadow grant, with the reply that enforce would have given.
@@ -76,6 +101,7 @@ pub(crate) fn shadow(claim: &Claim, shadow_of: Option<Reply>) -> Reply {
         prior_mark: false,
         recovered: false,
         shadow_of: shadow_of.map(Box::new),
+        previous: None,
     })
 }
 
@@ -85,16 +111,58 @@ fn answer(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> Option<Re
         return Some(Reply::TooOld);
     }
     let record = found?;
-    if !is_same_request(record, claim, scene) {
-        return Some(Reply::Mismatch(mismatch(record, claim)));
+    if is_retry(record, claim, scene) {
+        return answer_retry(claim, record, scene);
     }
+    match (claim.revision, record.revisions()) {
+        (Some(asked), Some(kept)) if asked.number() != kept.last || record.is_void() => {
+            answer_revision(asked, kept, record, scene)
+        }
+        (Some(_), None) | (None, Some(_)) => {
+            Some(Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new(), revision: true }))
+        }
+        _ => Some(Reply::Mismatch(mismatch(record, claim))),
+    }
+}
+
+/// The rows for another request than the last one of a record with revisions.
+fn answer_revision(asked: Revision, kept: Revisions, record: &Record, scene: &Scene<'_>) -> Option<Reply> {
+    let (revision, current) = (asked.number(), kept.current);
+    let superseded = Reply::Superseded(Superseded { current });
+    match &record.state {
+        _ if Some(revision) <= current => Some(superseded),
+        State::Claimed(claimed) => Some(in_flight(record, claimed, scene)),
+        // The checkpoint belongs to the other request.
+        State::InDoubt(doubt) => Some(in_doubt(record, doubt, Blob::default())),
+        _ if kept.supersede(revision) || (revision < kept.last && !record.is_void()) => Some(superseded),
+        _ => {
+            let unexpected =
+                current.filter(|current| asked.expect().is_some_and(|expect| expect != *current));
+            unexpected.map(|current| Reply::RevisionConflict(RevisionConflict { current }))
+        }
+    }
+}
+
+/// The rows for the record's own request.
+fn answer_retry(claim: &Claim, record: &Record, scene: &Scene<'_>) -> Option<Reply> {
+    // The claim may be a stranger's.
+    let is_unchecked = record.imported == Some(Matching::Unknown);
     match &record.state {
         State::Claimed(claimed) => {
             let own = record.nonce == claim.nonce && record.principal == *scene.principal;
             Some(if own { recover(record, claimed, scene) } else { in_flight(record, claimed, scene) })
         }
-        State::Open(open) => (record.nonce == claim.nonce).then(|| Reply::Ended(ended(open))),
-        State::InDoubt(doubt) => Some(in_doubt(record, doubt)),
+        State::Open(open) if record.nonce == claim.nonce => Some(Reply::Ended(ended(open))),
+        // An import may have brought a later revision since the last attempt.
+        State::Open(_) => {
+            let overtaken = record.revisions().filter(|kept| kept.supersede(kept.last));
+            overtaken.map(|kept| Reply::Superseded(Superseded { current: kept.current }))
+        }
+        State::InDoubt(doubt) if is_unchecked => Some(in_doubt(record, doubt, Blob::default())),
+        State::InDoubt(doubt) => Some(in_doubt(record, doubt, doubt.checkpoint.clone())),
+        State::Completed(it) if is_unchecked => {
+            Some(Reply::Spent(SpentReply { class: Some(it.outcome.class), completed_at: it.completed_at }))
+        }
         State::Completed(completed) => Some(replay(record, completed)),
         State::Spent(spent) => {
             Some(Reply::Spent(SpentReply { class: spent.class, completed_at: spent.completed_at }))
@@ -122,7 +190,7 @@ fn mismatch(record: &Record, claim: &Claim) -> Mismatch {
             }
         }
     }
-    Mismatch { algorithm, fields }
+    Mismatch { algorithm, fields, revision: false }
 }
 
 /// The same grant again, for a caller whose reply was lost.
@@ -137,6 +205,7 @@ fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         prior_mark: claimed.prior.is_marked() || claimed.marked,
         recovered: true,
         shadow_of: None,
+        previous: current_revision(record),
     })
 }
 
@@ -146,6 +215,7 @@ fn in_flight(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         attempt: record.attempt,
         lease_left_ms,
         retry_after_ms: lease_left_ms.min(RETRY_AFTER_MAX_MS),
+        revision: last_revision(record),
     })
 }
 
@@ -156,12 +226,13 @@ fn ended(open: &Open) -> Ended {
     }
 }
 
-fn in_doubt(record: &Record, doubt: &InDoubt) -> Reply {
+fn in_doubt(record: &Record, doubt: &InDoubt, checkpoint: Blob) -> Reply {
     Reply::InDoubt(InDoubtReply {
         token: record.token,
         attempt: record.attempt,
         since: doubt.since,
-        checkpoint: doubt.checkpoint.clone(),
+        checkpoint,
+        revision: last_revision(record),
     })
 }
 
@@ -179,11 +250,9 @@ fn replay(record: &Record, completed: &Completed) -> Reply {
 
 /// Grants the claim: as the first attempt of an incarnation, or as the next attempt on the open record `last`.
 fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition {
-    // Tokens also increase across incarnations.
-    let token = scene.at.token().filter(|token| scene.found.is_none_or(|record| *token > record.token));
-    let Some(token) = token else {
-        let text = "the shard's token space is exhausted";
-        return Transition::keep(Reply::Error(Refusal::definite(ErrorCode::Unavailable, text)));
+    let token = match scene.next_token() {
+        Ok(token) => token,
+        Err(refusal) => return Transition::keep(Reply::Error(refusal)),
     };
     let now = scene.now();
     let lease_ms = claim.lease_ms.min(claim.terms.max_hold_ms);
@@ -201,6 +270,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         prior_mark: prior.is_marked(),
         recovered: false,
         shadow_of: None,
+        previous: scene.found.and_then(current_revision),
     };
     let claimed = Claimed {
         claimed_at: now,
@@ -232,9 +302,20 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         exact,
         release_reason: None,
         is_protected: last.is_some_and(|record| record.is_protected),
+        history: claim.revision.map(|revision| history(revision.number(), last, scene)),
+        imported: None,
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)
+}
+
+/// The revisions of the entity once this one is granted, as the next attempt on `last` or as a new request.
+fn history(revision: u64, last: Option<&Record>, scene: &Scene<'_>) -> Box<History> {
+    let continued = match last {
+        Some(last) => last.history_of_next_attempt(),
+        None => scene.found.and_then(|found| found.history_of_next_request(revision, scene.now())),
+    };
+    continued.unwrap_or_else(|| Box::new(History::new(Revisions::first(revision))))
 }
 
 /// What the next attempt's record keeps about earlier attempts.

@@ -2,11 +2,14 @@
 //!
 //! A token whose lease lapsed may still complete until another caller takes over: the work was done, and discarding its
 //! result would invite a second run.
+//!
+//! With revisions, an error may have changed the entity. It is not stored: the record is in doubt instead.
 
 use crate::command::Complete;
-use crate::outcome::Outcome;
-use crate::record::{Completed, OpenCause, Record, State};
+use crate::outcome::{Outcome, OutcomeClass};
+use crate::record::{Completed, InDoubt, OpenCause, Record, State};
 use crate::reply::{CompletedReply, Reply};
+use crate::text::Reason;
 use crate::time::LogTime;
 use crate::transition::{Scene, Transition};
 use crate::verbs::Owner;
@@ -14,7 +17,12 @@ use crate::verbs::Owner;
 pub(crate) fn apply(complete: &Complete, scene: &Scene<'_>) -> Transition {
     let record = match scene.owner(complete.token) {
         Owner::Shadow => return Transition::keep(Reply::Ignored),
-        Owner::Absent | Owner::Other => return Transition::keep(Reply::Fenced),
+        Owner::Absent => return Transition::keep(Reply::Fenced),
+        // A later revision may have been granted while the reply to this complete was lost.
+        Owner::Other => {
+            let kept = scene.found.and_then(|record| record.success_of(complete.token));
+            return Transition::keep(kept.map_or(Reply::Fenced, |digest| compare(complete, Some(digest))));
+        }
         Owner::Own(record) => record,
     };
     match &record.state {
@@ -40,9 +48,24 @@ pub(crate) fn completed(outcome: &Outcome, retention_ms: u64, now: LogTime) -> C
 }
 
 fn keep_outcome(complete: &Complete, record: &Record, scene: &Scene<'_>, late: bool) -> Transition {
+    if record.history.is_some() && complete.outcome.class == OutcomeClass::Error {
+        return leave_in_doubt(record, scene, late);
+    }
     let completed = completed(&complete.outcome, complete.retention_ms, scene.now());
     let reply = Reply::Completed(CompletedReply { late, expires_at: completed.expires_at });
-    Transition::put(reply, record.with_state(State::Completed(completed)))
+    Transition::put(reply, record.with_outcome(completed))
+}
+
+fn leave_in_doubt(record: &Record, scene: &Scene<'_>, late: bool) -> Transition {
+    let reply = |since| Reply::Completed(CompletedReply { late, expires_at: since });
+    let checkpoint = match &record.state {
+        State::Claimed(claimed) => claimed.checkpoint.clone(),
+        State::Open(open) => open.checkpoint.clone(),
+        state => return Transition::keep(reply(state.since())),
+    };
+    let doubt = InDoubt { claimed_at: record.state.since(), since: scene.now(), checkpoint, marked: true };
+    let release_reason = Reason::new("completed as error").ok();
+    Transition::put(reply(scene.now()), Record { release_reason, ..record.with_state(State::InDoubt(doubt)) })
 }
 
 /// Compares with the outcome already stored; there is none if the claim was forgotten while it ran.

@@ -3,7 +3,7 @@
 use crate::access::ReadRights;
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::forms::Forms;
-use crate::record::Record;
+use crate::record::{Matching, Record};
 use crate::reply::Reply;
 use crate::time::LogTime;
 use crate::view::View;
@@ -16,8 +16,13 @@ pub(crate) fn answer(
     now: LogTime,
 ) -> Reply {
     let view = found.map_or_else(View::absent, |record| {
-        let is_same =
-            fingerprint.is_some_and(|asked| record.forms().is_same(&Forms::of(*asked, &Fields::default())));
+        let is_same = fingerprint.is_some_and(|asked| match record.imported {
+            None | Some(Matching::Fingerprint) => {
+                record.forms().is_same(&Forms::of(*asked, &Fields::default()))
+            }
+            Some(Matching::Unknown) => false,
+            Some(Matching::Any) => true,
+        });
         record.view(now, if is_same { reads.with_fingerprint } else { reads.always })
     });
     Reply::State(Box::new(view))

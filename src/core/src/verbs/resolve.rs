@@ -8,6 +8,8 @@
 //! closer.
 
 use crate::command::{Resolve, Verdict, VerdictComplete};
+use crate::error::Invalid;
+use crate::outcome::OutcomeClass;
 use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, State};
 use crate::reply::Reply;
 use crate::transition::{Scene, Transition};
@@ -36,6 +38,14 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
             }
         }
     };
+    let record = match state {
+        State::Completed(it) if record.history.is_some() && it.outcome.class == OutcomeClass::Error => {
+            let why = "an error leaves a revision in doubt: resolve it as success, rejected or released";
+            return Transition::keep(Reply::Error(Invalid::new("outcome", why).into()));
+        }
+        State::Completed(completed) => record.with_outcome(completed),
+        state => record.with_state(state),
+    };
     let resolution = Resolution {
         token: resolve.token,
         verdict_digest: resolve.verdict.digest(),
@@ -43,8 +53,7 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
         principal: scene.principal.clone(),
         reason: resolve.reason.clone(),
     };
-    let record = Record { resolution: Some(resolution), ..record.with_state(state) };
-    Transition::put(Reply::Resolved, record)
+    Transition::put(Reply::Resolved, Record { resolution: Some(resolution), ..record })
 }
 
 /// The last resolution, if it was for this token.

@@ -4,23 +4,43 @@
 //! travels in `outcome`, which an open record and one in doubt do not have. Only callers that ask for it receive it:
 //! the node hides it from clients of older versions, and the client from its other callers.
 
-use super::{StateKind, View};
+use super::{StateKind, View, ViewDetail};
 use crate::outcome::{Metadata, Outcome, OutcomeClass};
 use crate::reply::Reply;
 use crate::text::Reason;
+
+impl ViewDetail {
+    /// The reason of the release, in the view of a record in this state.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn release_reason(&self, state: StateKind) -> Option<&str> {
+        let carrier = self.outcome.as_ref().filter(|_| may_carry_reason(state))?;
+        std::str::from_utf8(carrier.result.kept()?.as_slice()).ok()
+    }
+
+    /// The outcome of the operation, in the view of a record in this state.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_outcome(&self, state: StateKind) -> Option<&Outcome> {
+        self.outcome.as_ref().filter(|_| !may_carry_reason(state))
+    }
+}
+
+fn may_carry_reason(state: StateKind) -> bool {
+    matches!(state, StateKind::Open | StateKind::InDoubt)
+}
 
 impl View {
     /// Why the last holder released its claim, if the record is open or in doubt because of that.
     #[must_use]
     pub fn release_reason(&self) -> Option<&str> {
-        let carrier = self.detail.as_ref()?.outcome.as_ref().filter(|_| self.may_carry_reason())?;
-        std::str::from_utf8(carrier.result.kept()?.as_slice()).ok()
+        self.detail.as_ref()?.release_reason(self.state)
     }
 
     /// The outcome of the operation, if it is stored and the caller may see it.
     #[must_use]
     pub fn outcome(&self) -> Option<&Outcome> {
-        self.detail.as_ref()?.outcome.as_ref().filter(|_| !self.may_carry_reason())
+        self.detail.as_ref()?.own_outcome(self.state)
     }
 
     /// Adds the reason, if the view has a detail.
@@ -33,7 +53,7 @@ impl View {
     }
 
     pub(crate) fn may_carry_reason(&self) -> bool {
-        matches!(self.state, StateKind::Open | StateKind::InDoubt)
+        may_carry_reason(self.state)
     }
 
     fn hide_release_reason(&mut self) {

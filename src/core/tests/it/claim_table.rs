@@ -50,7 +50,7 @@ fn any_record_with_another_fingerprint_is_a_mismatch() {
                 granted(&reply);
                 break;
             }
-            let expected = Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] });
+            let expected = Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false });
             assert_eq!((reply, changed), (expected, false), "{at:?}");
         }
     }
@@ -70,11 +70,11 @@ fn a_mismatch_names_only_differing_fields_that_the_caller_named_if_policy_says_s
         })
     };
     let same = Fingerprint::ALGORITHM_SHA256_BYTES;
-    let named = Mismatch { algorithm: false, fields: vec!["amount".to_owned()] };
+    let named = Mismatch { algorithm: false, fields: vec!["amount".to_owned()], revision: false };
     assert_eq!(world.run(1010, &other(true, same)), Reply::Mismatch(named));
-    let unnamed = Mismatch { algorithm: false, fields: vec![] };
+    let unnamed = Mismatch { algorithm: false, fields: vec![], revision: false };
     assert_eq!(world.run(1010, &other(false, same)), Reply::Mismatch(unnamed));
-    let algorithm = Mismatch { algorithm: true, fields: vec![] };
+    let algorithm = Mismatch { algorithm: true, fields: vec![], revision: false };
     assert_eq!(world.run(1010, &other(true, Fingerprint::ALGORITHM_OPAQUE)), Reply::Mismatch(algorithm));
 }
 
@@ -83,7 +83,7 @@ fn the_same_digest_of_another_algorithm_is_a_mismatch() {
     let mut world = World::new();
     world.grant(1000, &claim(1));
     let other = claim_with(2, |claim| claim.fingerprint.algorithm = Fingerprint::ALGORITHM_SHA256_JSON);
-    let expected = Reply::Mismatch(Mismatch { algorithm: true, fields: vec![] });
+    let expected = Reply::Mismatch(Mismatch { algorithm: true, fields: vec![], revision: false });
     assert_eq!(world.run(1001, &other), expected);
 }
 
@@ -125,7 +125,8 @@ fn the_same_nonce_of_another_principal_is_another_call() {
 fn a_running_claim_is_in_flight_until_the_very_deadline() {
     let mut world = World::new();
     world.grant(1000, &claim(1));
-    let in_flight = |lease_left_ms| InFlight { attempt: 1, lease_left_ms, retry_after_ms: lease_left_ms };
+    let in_flight =
+        |lease_left_ms| InFlight { attempt: 1, lease_left_ms, retry_after_ms: lease_left_ms, revision: None };
     assert_eq!(world.step(1020, &claim(2)), (Reply::InFlight(in_flight(80)), false));
     assert_eq!(world.step(1099, &claim(2)), (Reply::InFlight(in_flight(1)), false));
     assert_eq!(granted(&world.run(1100, &claim(2))).attempt, 2);

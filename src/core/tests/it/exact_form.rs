@@ -36,7 +36,7 @@ fn the_newest_form_that_both_have_decides() {
             assert_eq!(world.run(1020, &same).name(), "replayed", "{stored:?}, then {same:?}");
         }
         for other in [with_forms(2, 2, None), with_forms(2, 1, Some(8)), paired(2, 1, 8)] {
-            let mismatch = Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] });
+            let mismatch = Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false });
             assert_eq!(world.run(1020, &other), mismatch, "{stored:?}, then {other:?}");
         }
     }

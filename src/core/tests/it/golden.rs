@@ -199,7 +199,10 @@ fn the_bytes_of_small_values() {
     assert_eq!(encode(Batch { time: LogTime(7), commands: vec![] }), "0700");
     assert_eq!(encode(ShardState::new(3, 1)), "0301000000");
     assert_eq!(encode(Reply::Ended(Ended::Lapsed)), "0402");
-    assert_eq!(encode(Reply::Mismatch(Mismatch { algorithm: true, fields: vec!["a".into()] })), "0301010161");
+    assert_eq!(
+        encode(Reply::Mismatch(Mismatch { algorithm: true, fields: vec!["a".into()], revision: false })),
+        "0301010161"
+    );
     assert_eq!(encode(Token::from(1 << 56)), "fd0000000000000001");
     assert_eq!(StateKind::ALL.map(encode), ["01", "02", "03", "04", "05", "06"]);
     let codes: Vec<String> = (1..=12u8).map(|number| format!("{number:02x}")).collect();

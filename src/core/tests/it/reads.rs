@@ -79,7 +79,10 @@ fn a_deadline_between_applied_time_and_stamp_goes_through_the_log() {
 fn what_is_left_of_a_lease_is_counted_from_the_stamp() {
     let staged = stage(Stage::Claimed);
     let reply = read_verb(staged.world.record(), &claim(2), between(1030, 1060)).unwrap();
-    assert_eq!(reply, Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40 }));
+    assert_eq!(
+        reply,
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40, revision: None })
+    );
     let reply = read_verb(staged.world.record(), &claim(1), between(1030, 1060)).unwrap();
     assert_eq!(granted(&reply).lease_left_ms, 40);
 }
@@ -98,7 +101,10 @@ fn a_renewal_that_moves_nothing_is_answered_by_a_read() {
 fn a_stamp_behind_the_applied_time_counts_as_the_applied_time() {
     let staged = stage(Stage::Claimed);
     let reply = read_verb(staged.world.record(), &claim(2), between(1060, 1030)).unwrap();
-    assert_eq!(reply, Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40 }));
+    assert_eq!(
+        reply,
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40, revision: None })
+    );
 }
 
 /// A read answers a verb only with what applying it at the stamp would say, and only if that

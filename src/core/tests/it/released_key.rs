@@ -12,7 +12,7 @@ fn corrected(n: u8) -> Command {
 }
 
 fn mismatch() -> (Reply, bool) {
-    (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] }), false)
+    (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }), false)
 }
 
 /// A world in which the last holder has just released its claim, at 1050.

@@ -58,6 +58,7 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     }
 }
 

@@ -149,6 +149,7 @@ impl Script {
             value: None,
             name_fields: self.policy.name_fields,
             terms: self.policy.terms(),
+            revision: None,
         })
     }
 

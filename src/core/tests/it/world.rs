@@ -173,6 +173,7 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         value: None,
         name_fields: true,
         terms: terms(),
+        revision: None,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

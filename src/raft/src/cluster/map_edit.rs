@@ -178,6 +178,7 @@ async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     };
     match ask(router, Ask::Claim(claim)).await.reply {
         Reply::Granted(grant) => {

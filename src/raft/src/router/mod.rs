@@ -9,7 +9,7 @@ use crate::base::call::{Call, Caller};
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
-use crate::shard::serve::call::{QueuedCall, Work};
+use crate::shard::serve::call::{QueuedCall, RangeRead, Work};
 use crate::shard::serve::outbox::Outbox;
 use crate::shard::serve::scheduler::refusals;
 use crate::shard::serve::stale::{self, Stale};
@@ -109,8 +109,8 @@ impl Router {
                     continue;
                 }
             };
-            // Listings show which keys may have run twice.
-            if is_stopped && !matches!(call.request.ask, hapax_core::Ask::List(_)) {
+            // Listings and exports show which keys may have run twice.
+            if is_stopped && call.request.ask.range().is_none() {
                 let refusal = Refusal::definite(ErrorCode::Unavailable, SECOND_CLUSTER);
                 self.answer_now(caller, shard, &call, Reply::Error(refusal));
                 continue;
@@ -184,7 +184,8 @@ impl Router {
             Ok(Prepared::Get { address, fingerprint, wait_ms, reads, stale: _ }) => {
                 (Work::Get { address, fingerprint, reads }, wait_ms)
             }
-            Ok(Prepared::List(ask)) => (Work::List(Box::new(ask)), 0),
+            Ok(Prepared::List(ask)) => (Work::List(Box::new(RangeRead::List(ask))), 0),
+            Ok(Prepared::Export(ask)) => (Work::List(Box::new(RangeRead::Export(ask))), 0),
             Ok(Prepared::Answer(reply)) => {
                 self.answer_now(caller, shard, &call, reply);
                 return None;

@@ -132,6 +132,7 @@ pub(crate) fn claim_for(key: &str, n: u64, wait_ms: u64, lease_ms: Option<u64>) 
         label: None,
         trace: None,
         value: None,
+        revision: None,
     })
 }
 

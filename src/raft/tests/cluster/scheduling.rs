@@ -20,7 +20,7 @@ use hapax_core::{
 use hapax_raft::base::call::{Caller, ReplySink};
 use hapax_raft::base::types::{Applied, Proposal};
 use hapax_raft::shard::consensus::leadership::Unconfirmed;
-use hapax_raft::shard::serve::call::{QueuedCall, Work};
+use hapax_raft::shard::serve::call::{QueuedCall, RangeRead, Work};
 use hapax_raft::shard::serve::group_commit::{Backlog, GroupCommit};
 use hapax_raft::shard::serve::scheduler::decide::Seen;
 use hapax_raft::shard::serve::scheduler::waiting::CallId;
@@ -175,6 +175,11 @@ impl Story {
                 ask.value = Some(hapax_core::Money::new(1234, *b"EUR")?);
                 Ask::Claim(ask)
             }
+            _ if let Some(number) = verb.strip_prefix("revision-") => {
+                let Ask::Claim(mut ask) = claim_for(key, id, wait_ms, Some(5_000)) else { unreachable!() };
+                ask.revision = Some(hapax_core::Revision::new(number.parse()?, None)?);
+                Ask::Claim(ask)
+            }
             "get" => get(key, wait_ms),
             "complete" => complete(key, token, "done"),
             "complete-large" => complete(key, token, &"x".repeat(60_000)),
@@ -196,7 +201,8 @@ impl Story {
         let work = match prepared.map_err(|refusal| refusal.to_string())? {
             Prepared::Command { command, quota, .. } => Work::Command { command: Box::new(command), quota },
             Prepared::Get { address, fingerprint, reads, .. } => Work::Get { address, fingerprint, reads },
-            Prepared::List(ask) => Work::List(Box::new(ask)),
+            Prepared::List(ask) => Work::List(Box::new(RangeRead::List(ask))),
+            Prepared::Export(ask) => Work::List(Box::new(RangeRead::Export(ask))),
             Prepared::Answer(reply) => return Err(format!("answered at once: {}", reply.name()).into()),
         };
         self.names.push(name.to_owned());

@@ -3,6 +3,7 @@
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use hapax_core::command::ForgetMode;
+use hapax_core::request::{ExportAsk, ImportAsk};
 use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token};
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::Denied;
@@ -67,8 +68,10 @@ pub(crate) struct Entry {
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    revision: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
-    /// The requested decision or kind of forget: `complete`, `release`, `erase`, `reset`.
+    /// The requested decision or kind of forget: `complete`, `release`, `erase`, `reset`; or `dry_run`.
     #[serde(skip_serializing_if = "Option::is_none")]
     what: Option<&'static str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -85,6 +88,9 @@ pub(crate) struct Entry {
     why: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) count: Option<u64>,
+    /// For a batch of imports: how many got each reply.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    replies: BTreeMap<&'static str, u64>,
     #[serde(flatten)]
     pub(super) digests: BTreeMap<String, String>,
 }
@@ -106,6 +112,7 @@ impl Entry {
             key: None,
             key_hex: None,
             token: None,
+            revision: None,
             reason: None,
             what: None,
             force: false,
@@ -115,6 +122,7 @@ impl Entry {
             index: None,
             why: None,
             count: None,
+            replies: BTreeMap::new(),
             digests: BTreeMap::new(),
         }
     }
@@ -132,6 +140,23 @@ impl Entry {
     /// A call that is about to run.
     pub(crate) fn asked(principal: &Principal, origin: &Origin, ask: &Ask) -> Self {
         Self::asked_by(principal, origin).about(ask)
+    }
+
+    /// A batch of `count` imports like this one, which are about to run.
+    pub(super) fn imports(principal: &Principal, origin: &Origin, ask: &ImportAsk, count: u64) -> Self {
+        Self {
+            verb: Some("import"),
+            tenant: Some(ask.address.tenant().to_owned()),
+            operation: Some(ask.address.operation().to_owned()),
+            what: ask.dry_run.then_some("dry_run"),
+            count: Some(count),
+            ..Self::asked_by(principal, origin)
+        }
+    }
+
+    /// The replies to a batch of imports.
+    pub(super) fn imported(asked: Self, replies: BTreeMap<&'static str, u64>) -> Self {
+        Self { event: Event::Answered, replies, ..asked }
     }
 
     /// Changes of the cluster's map that are about to be made, with details of them.
@@ -216,7 +241,8 @@ impl Entry {
         let text = |reason: &Reason| Some(reason.as_str().to_owned()).filter(|reason| !reason.is_empty());
         let number = |token: &Token| Some(token.to_string());
         match ask {
-            Ask::Claim(_) | Ask::Get(_) => {}
+            Ask::Claim(ask) => self.revision = ask.revision.map(|revision| revision.number().to_string()),
+            Ask::Get(_) | Ask::Import(_) => {}
             Ask::Renew(ask) => self.token = number(&ask.token),
             Ask::Complete(ask) => {
                 (self.token, self.result_sha256) = (number(&ask.token), Some(result(&ask.outcome)));
@@ -238,7 +264,7 @@ impl Entry {
                 self.what = Some(if ask.mode == ForgetMode::Erase { "erase" } else { "reset" });
                 self.force = ask.force;
             }
-            Ask::List(ask) => {
+            Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => {
                 self.tenant =
                     Some(if ask.is_of_all_tenants() { "*" } else { ask.tenant.as_str() }.to_owned());
                 self.operation = ask.operation.as_ref().map(|operation| operation.as_str().to_owned());

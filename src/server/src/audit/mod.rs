@@ -8,6 +8,7 @@
 mod audited_calls;
 pub mod chain;
 mod file;
+mod import_batches;
 mod init;
 mod inspection;
 mod line_format;
@@ -18,6 +19,7 @@ mod witness;
 
 pub(crate) use audited_calls::Care;
 pub use file::DAMAGED;
+pub(crate) use import_batches::ImportBatches;
 pub(crate) use line_format::{Entry, Event};
 
 use crate::config::{AuditSection, Config};

@@ -86,6 +86,12 @@ pub(crate) fn payload_bytes(answer: &Answer) -> usize {
             detail.checkpoint.len() + detail.outcome.as_ref().map_or(0, hapax_core::Outcome::size_bytes)
         }),
         Reply::Page(it) => it.rows.iter().map(|row| REPLY_BYTES + row.address.canonical().len()).sum(),
+        Reply::Exported(it) => {
+            let row_bytes = |(address, record): &(hapax_core::Address, hapax_core::Portable)| {
+                REPLY_BYTES + address.canonical().len() + record.payload_bytes()
+            };
+            it.rows.iter().map(row_bytes).sum()
+        }
         Reply::Granted(it) => it.checkpoint.as_ref().map_or(0, hapax_core::Blob::len),
         Reply::InDoubt(it) => it.checkpoint.len(),
         _ => 0,

@@ -4,9 +4,10 @@
 //! only those calls are refused. Their answers are logged even if the caller has gone.
 
 use crate::audit::Entry;
-use crate::audit::{Audit, Care};
+use crate::audit::{Audit, Care, ImportBatches};
 use crate::config::policies::differences;
 use crate::service::{MapChange, Service};
+use hapax_core::request::ImportAsk;
 use hapax_core::{Answer, Ask, ErrorCode, Principal, Refusal, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::backup::recovery;
@@ -48,6 +49,14 @@ fn report_refusal(node: &Node, asked: (&Ask, Option<TraceParent>), answer: &Answ
     context.observer.refused(&[caller.served(asked.0.shard(context.shards), asked, answer)]);
 }
 
+/// The import that a call asks for, if it will run: it is logged with its batch.
+fn batched(call: &Call, care: Care) -> Option<&ImportAsk> {
+    match &call.request.ask {
+        Ask::Import(ask) if care == Care::First => Some(ask),
+        _ => None,
+    }
+}
+
 impl Service for NodeService {
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
         let Some(audit) = &self.audit else { return self.node.submit(calls, caller) };
@@ -67,7 +76,7 @@ impl Service for NodeService {
                 twice.push((call.id, Answer::refused(refusal)));
                 continue;
             }
-            if care != Care::Nothing {
+            if care != Care::Nothing && batched(&call, care).is_none() {
                 let entry = Entry::asked(caller.principal(), caller.origin(), &call.request.ask);
                 asked.insert(call.id, entry.clone());
                 match care {
@@ -80,8 +89,11 @@ impl Service for NodeService {
         if !twice.is_empty() {
             caller.deliver(twice);
         }
-        let answered =
-            Answered { caller: Arc::clone(caller), audit: Arc::clone(audit), asked: Mutex::new(asked) };
+        let imports = taken.iter().filter_map(|(call, care)| Some((call.id, batched(call, *care)?)));
+        let imports = ImportBatches::new(caller.principal(), caller.origin(), imports);
+        first.extend(imports.asked());
+        let (asked, imports) = (Mutex::new(asked), Mutex::new(imports));
+        let answered = Answered { caller: Arc::clone(caller), audit: Arc::clone(audit), asked, imports };
         let noting = caller.with_sink(Box::new(answered));
         if first.is_empty() {
             let calls = taken.into_iter().map(|(call, _)| call).collect();
@@ -249,15 +261,18 @@ struct Answered {
     caller: Arc<Caller>,
     audit: Arc<Audit>,
     asked: Mutex<HashMap<u64, Entry>>,
+    imports: Mutex<ImportBatches>,
 }
 
 impl ReplySink for Answered {
     fn deliver(&self, answers: Vec<(u64, Answer)>) {
         {
-            let mut asked = self.asked.lock();
+            let (mut asked, mut imports) = (self.asked.lock(), self.imports.lock());
             for (id, answer) in &answers {
                 if let Some(asked) = asked.remove(id) {
                     self.audit.note(Entry::answered(&asked, answer));
+                } else if let Some(batch) = imports.answer(*id, &answer.reply) {
+                    self.audit.note(batch);
                 }
             }
         }

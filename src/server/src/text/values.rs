@@ -117,6 +117,16 @@ pub fn key_hex(text: &str) -> Result<Key, String> {
     Key::new(bytes.ok_or("not pairs of hex digits")?).map_err(|invalid| invalid.to_string())
 }
 
+/// A revision: decimal digits, up to 2^63-1.
+///
+/// # Errors
+/// The text says what is expected.
+pub fn revision(text: &str) -> Result<u64, String> {
+    let number = text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
+    let number = number.filter(|number| *number <= hapax_core::Revision::MAX);
+    number.ok_or_else(|| "expected a whole number from 0 to 2^63-1".to_owned())
+}
+
 /// Parses the stable name of a state.
 pub fn state(text: &str) -> Result<StateKind, String> {
     StateKind::ALL.into_iter().find(|state| state.name() == text && *state != StateKind::Absent).ok_or_else(

@@ -4,7 +4,8 @@
 
 use super::{CodecError, VERSION, decode_first, decode_plain, encode_plain, versioned};
 use bytes::Bytes;
-use hapax_core::{Batch, Blob, Command, LogTime, Outcome, Verb, limits};
+use hapax_core::command::Import;
+use hapax_core::{Batch, Blob, Command, LogTime, Outcome, State, Verb, limits};
 
 /// The maximum size of an entry, bytes. It is far below the decoding limit, because an entry that cannot be decoded
 /// would permanently stop every replica that receives it.
@@ -38,6 +39,12 @@ fn size_hint(command: &Command) -> usize {
 /// The maximum encoded size of all fixed-length fields of a command and of the length prefixes of the others, bytes.
 const FIXED_BYTES_MAX: usize = 256;
 
+/// The maximum encoded size of a revision and the one that it expects, bytes.
+const REVISION_BYTES_MAX: usize = 20;
+
+/// How much the fixed-length fields of an import may exceed [`FIXED_BYTES_MAX`], bytes.
+const IMPORT_BYTES_MAX: usize = 64;
+
 /// An upper bound on the encoded size of a command in an entry, bytes; close to the real size.
 #[must_use]
 pub fn command_bytes_max(command: &Command) -> usize {
@@ -51,7 +58,7 @@ fn variable_bytes(command: &Command) -> usize {
             let label = claim.label.as_ref().map_or(0, |label| label.as_str().len());
             let trace = claim.trace.as_ref().map_or(0, |trace| trace.as_str().len());
             let fields = claim.fields.entries().iter().map(|field| field.name.len() + field.digest.len() + 2);
-            label + trace + fields.sum::<usize>()
+            label + trace + fields.sum::<usize>() + claim.revision.map_or(0, |_| REVISION_BYTES_MAX)
         }
         Verb::Renew(renew) => renew.checkpoint.as_ref().map_or(0, Blob::len),
         Verb::Complete(complete) => outcome_bytes(&complete.outcome),
@@ -62,8 +69,19 @@ fn variable_bytes(command: &Command) -> usize {
             resolve.verdict.outcome().map_or(0, outcome_bytes) + resolve.reason.as_str().len()
         }
         Verb::Forget(forget) => forget.reason.as_str().len(),
+        Verb::Import(import) => import_bytes(import),
     };
     command.principal.as_str().len() + command.address.canonical().len() + of_verb
+}
+
+fn import_bytes(Import { record, .. }: &Import) -> usize {
+    let payload = match &record.state {
+        State::Completed(completed) => outcome_bytes(&completed.outcome),
+        State::InDoubt(doubt) => doubt.checkpoint.len(),
+        State::Claimed(_) | State::Open(_) | State::Spent(_) => 0,
+    };
+    let label = record.label.as_ref().map_or(0, |label| label.as_str().len());
+    IMPORT_BYTES_MAX + record.principal.as_str().len() + label + payload
 }
 
 /// For each header, [`Metadata::size_bytes`](hapax_core::Metadata::size_bytes) includes something for the two length

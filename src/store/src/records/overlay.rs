@@ -304,6 +304,8 @@ pub(super) mod tests {
             release_reason: None,
             is_protected: false,
             state: State::Open(open),
+            history: None,
+            imported: None,
         })
     }
 

@@ -227,6 +227,8 @@ mod tests {
             release_reason: None,
             is_protected: false,
             state,
+            history: None,
+            imported: None,
         }
     }
 

@@ -54,6 +54,8 @@ fn record(state: State) -> Record {
             reason: Reason::new("seen").expect("valid"),
         }),
         state,
+        history: None,
+        imported: None,
     }
 }
 
@@ -306,6 +308,7 @@ fn filled(length: usize) -> Vec<Command> {
             memory_ms: u64::MAX,
             ..terms()
         },
+        revision: None,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

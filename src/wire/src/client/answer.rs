@@ -17,11 +17,13 @@ message!(Answer, ANSWER, CLIENT_FRAME_BYTES, id, answer);
 
 impl Answer {
     /// Converts the answer for a client that speaks `version`. Version 1 has no omitted results: such a client is
-    /// informed that the operation ran and that its result has expired. Versions below 4 have no reasons of releases.
+    /// informed that the operation ran and that its result has expired. Versions below 4 have no reasons of releases,
+    /// no revisions and no imports.
     #[must_use]
     pub fn spoken_in(mut self, version: u16) -> Self {
         if version < 4 {
             self.answer.reply.hide_release_reasons();
+            self.answer.reply.hide_revisions();
         }
         if version < 2 {
             without_omitted(&mut self.answer.reply);

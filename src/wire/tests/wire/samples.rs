@@ -537,6 +537,7 @@ fn claim_ask() -> ClaimAsk {
         label: Some(Label::new("checkout").unwrap()),
         trace: Some(Trace::new("00-4bf9-00f0-01").unwrap()),
         value: Some(Money::new(1_234, *b"EUR").unwrap()),
+        revision: None,
     }
 }
 
@@ -662,6 +663,7 @@ fn granted() -> Granted {
         prior_mark: true,
         recovered: false,
         shadow_of: Some(Box::new(Reply::TooOld)),
+        previous: None,
     }
 }
 
@@ -700,6 +702,8 @@ fn view() -> View {
                 reason: reason(),
             }),
         }),
+        imported: false,
+        revisions: None,
     }
 }
 
@@ -714,6 +718,8 @@ pub(crate) fn bare_row() -> Row {
         marked: false,
         class: None,
         detail: None,
+        imported: false,
+        revisions: None,
     };
     let tenant = Tenant::new("a").unwrap();
     let operation = Operation::new("b").unwrap();
@@ -724,10 +730,16 @@ pub(crate) fn replies() -> Vec<Reply> {
     let time = LogTime(1_795_000_000_000);
     vec![
         Reply::Granted(granted()),
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 300 }),
-        Reply::Mismatch(Mismatch { algorithm: false, fields: vec!["amount".into()] }),
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 300, revision: None }),
+        Reply::Mismatch(Mismatch { algorithm: false, fields: vec!["amount".into()], revision: false }),
         Reply::Ended(Ended::Lapsed),
-        Reply::InDoubt(InDoubtReply { token: token(), attempt: 1, since: time, checkpoint: "step 2".into() }),
+        Reply::InDoubt(InDoubtReply {
+            token: token(),
+            attempt: 1,
+            since: time,
+            checkpoint: "step 2".into(),
+            revision: None,
+        }),
         Reply::Replayed(replayed()),
         Reply::Spent(SpentReply { class: Some(OutcomeClass::Error), completed_at: time }),
         Reply::TooOld,

@@ -114,6 +114,7 @@ fn claim() -> impl Strategy<Value = Ask> {
             label,
             trace,
             value,
+            revision: None,
         })
     })
 }
@@ -216,6 +217,8 @@ fn view() -> impl Strategy<Value = View> {
             marked,
             class,
             detail,
+            imported: false,
+            revisions: None,
         },
     )
 }
@@ -240,13 +243,13 @@ fn bare_reply() -> impl Strategy<Value = Reply> {
 /// Every reply but a grant.
 fn refusing_reply() -> BoxedStrategy<Reply> {
     let in_flight = any::<(u32, u64, u64)>().prop_map(|(attempt, lease_left_ms, retry_after_ms)| {
-        Reply::InFlight(InFlight { attempt, lease_left_ms, retry_after_ms })
+        Reply::InFlight(InFlight { attempt, lease_left_ms, retry_after_ms, revision: None })
     });
     let mismatch = (any::<bool>(), vec("[a-z]{1,64}", 0..16))
-        .prop_map(|(algorithm, fields)| Reply::Mismatch(Mismatch { algorithm, fields }));
+        .prop_map(|(algorithm, fields)| Reply::Mismatch(Mismatch { algorithm, fields, revision: false }));
     let in_doubt =
         (token(), any::<u32>(), time(), blob(4096)).prop_map(|(token, attempt, since, checkpoint)| {
-            Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint })
+            Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision: None })
         });
     let replayed = (outcome(), time(), time(), any::<u32>(), of(trace())).prop_map(
         |(Outcome { class, result, metadata }, completed_at, expires_at, attempt, first_trace)| {
@@ -305,6 +308,7 @@ fn granted() -> impl Strategy<Value = Reply> {
             prior_mark,
             recovered,
             shadow_of,
+            previous: None,
         })
     })
 }

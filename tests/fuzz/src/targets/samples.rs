@@ -104,6 +104,7 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             value: Some(Money::new(1_234, *b"EUR").unwrap()),
             name_fields: true,
             terms: terms(),
+            revision: None,
         }),
     )
 }

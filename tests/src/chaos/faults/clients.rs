@@ -9,9 +9,10 @@ use crate::until;
 use crate::workload::Targets;
 use anyhow::{Result, bail, ensure};
 use hapax_client::{
-    Address, Ask, ClaimReply, ClaimRequest, Client, CompleteReply, Error, Metadata, Nonce, Outcome,
-    OutcomeClass, ReleaseReply, RenewReply, Replied, Token, address, fingerprint,
+    Address, ClaimReply, ClaimRequest, Client, CompleteReply, Error, Metadata, Nonce, Outcome, OutcomeClass,
+    ReleaseReply, RenewReply, Replied, Token, address, fingerprint,
 };
+use hapax_core::Ask;
 use hapax_core::request::{ClaimAsk, CompleteAsk, GetAsk, ReleaseAsk, RenewAsk};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -191,6 +192,7 @@ impl Field {
                 label: None,
                 trace: None,
                 value: None,
+                revision: None,
             });
             sent += u64::from(raw.send(&call(1, 5000, ask)?).await.is_ok());
         }

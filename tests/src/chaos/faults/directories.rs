@@ -9,7 +9,8 @@ use crate::raw::Raw;
 use crate::rng::Rng;
 use crate::until;
 use anyhow::{Context as _, Result, ensure};
-use hapax_client::{Ask, Nonce, address, fingerprint};
+use hapax_client::{Nonce, address, fingerprint};
+use hapax_core::Ask;
 use hapax_core::Reply;
 use hapax_core::request::ClaimAsk;
 use rustix::process::Signal;
@@ -241,6 +242,7 @@ async fn grants_nothing(twin: &Twin) -> Result<()> {
         label: None,
         trace: None,
         value: None,
+        revision: None,
     });
     let answers = raw.ask_all(&[ask], ANSWERED_WITHIN_MS).await?;
     ensure!(matches!(answers[0].reply, Reply::Error(_)), "the copy has answered a claim: {answers:?}");

@@ -86,8 +86,8 @@ async fn who_says_nothing_or_half_is_closed_in_time() -> Result<()> {
     cluster.finish()
 }
 
-fn get() -> hapax_client::Ask {
-    hapax_client::Ask::List(hapax_core::request::ListAsk {
+fn get() -> hapax_core::Ask {
+    hapax_core::Ask::List(hapax_core::request::ListAsk {
         shard: 0,
         tenant: hapax_client::Tenant::new("acme").expect("it keeps the rules"),
         operation: None,

@@ -2,8 +2,9 @@
 
 use super::{charge, complete as complete_with, keep};
 use anyhow::{Result, ensure};
-use hapax_client::{Ask, Blob, ErrorCode, Reply, Token};
+use hapax_client::{Blob, ErrorCode, Token};
 use hapax_core::request::{GetAsk, RenewAsk};
+use hapax_core::{Ask, Reply};
 use hapax_tests::raw::Raw;
 use hapax_tests::{Spec, TestCluster, program};
 

@@ -3,8 +3,9 @@
 use super::{charge, complete, granted, keep, kept};
 use anyhow::{Context as _, Result, ensure};
 use bytes::BytesMut;
-use hapax_client::{Ask, CompleteReply, Request, fingerprint};
+use hapax_client::{CompleteReply, fingerprint};
 use hapax_core::request::GetAsk;
+use hapax_core::{Ask, Request};
 use hapax_tests::raw::Raw;
 use hapax_tests::{Spec, TestCluster, note, program};
 use hapax_wire::client::CallsFrame;

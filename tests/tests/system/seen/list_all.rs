@@ -2,9 +2,9 @@
 
 use crate::charges::{claim, claim_and_complete, granted};
 use anyhow::{Context as _, Result, bail, ensure};
-use hapax_client::{Address, ClaimReply, Client, Request, address};
+use hapax_client::{Address, ClaimReply, Client, address};
 use hapax_core::request::{Ask, ListAsk, ReleaseAsk, RenewAsk};
-use hapax_core::{Reply, StateKind};
+use hapax_core::{Reply, Request, StateKind};
 use hapax_tests::command::Hapax;
 use hapax_tests::{Spec, TestCluster, program, until};
 use std::time::Duration;
@@ -13,7 +13,7 @@ const SHARDS: u32 = 3;
 const SEEN_TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn call(client: &Client, ask: Ask) -> Result<Reply> {
-    Ok(client.call(Request { not_after: None, ask }).await?.reply)
+    Ok(client.send(Request { not_after: None, ask }).await?.reply)
 }
 
 /// Claims with this lease, and sets the mark; again if the lease lapsed in between.

@@ -30,6 +30,8 @@ fn view(state: StateKind, attempt: u32, label: &str) -> View {
         marked: false,
         class: (state == StateKind::Completed).then_some(OutcomeClass::Success),
         detail: Some(detail),
+        imported: false,
+        revisions: None,
     }
 }
 

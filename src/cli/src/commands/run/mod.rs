@@ -10,7 +10,8 @@
 //!
 //! Outcome classes: exit status 0 is a success; any other is a rejection, as final as a success. If the command cannot
 //! be started, the claim is released: nothing happened. With `--retry-on-failure` only a success is final: no mark is
-//! set, and after any other result the claim is released.
+//! set, and after any other result the claim is released. With `--revision` a failure leaves the key in doubt: a
+//! rejection would say that the entity is unchanged, and no exit status says that.
 
 mod capture;
 mod doubt;
@@ -23,16 +24,16 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use crate::args::{Globals, Target, ms};
+use crate::args::{Globals, RevisionArgs, Target, ms};
 use crate::exit::Exit;
 use crate::render::{Screen, Shown, clamped, span, utc};
 use crate::session::Session;
 use capture::Streams;
 use clap::Args;
-use hapax_client::{ClaimReply, ClaimRequest, CompleteReply};
+use hapax_client::CompleteReply;
 use hapax_core::reply::{Granted, Replayed};
-use hapax_core::request::{CompleteAsk, ReleaseAsk};
-use hapax_core::{Answer, ErrorCode, Money, Outcome, OutcomeClass, Reason, Reply, Token};
+use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk};
+use hapax_core::{Ask, ErrorCode, Fields, LogTime, Money, Outcome, OutcomeClass, Reason, Reply, Token};
 use hapax_server::text::values;
 use job::{Attended, Job, Watch};
 use lease::{Lease, Lost, Terms};
@@ -72,6 +73,8 @@ Examples:
   hapax run migrations 0042 --lease 5m -- psql -f 0042.sql
   hapax run reports.send 2026-11 --retry-on-failure -- send-reports 2026-11
       retried by later runs until one succeeds
+  hapax run schema.migrate shop --revision 42 --expect 41 -- psql -f 0042.sql
+      only forwards, and only from 41; a failure leaves the key in doubt
 
   while read -r id sum; do hapax run --no-stdin payouts.pay \"$id\" -- pay \"$id\" \"$sum\"; done < payouts
       one key for each payment: if restarted, it makes only the missing ones
@@ -97,10 +100,13 @@ Exit status: that of the command, 128+N if signal N ended it; or one of hapax it
   12 in doubt: an earlier run, or this one, whose result could not be stored
   14 it ran, and its result has expired    16 a different outcome is stored
   18 --first-sent is longer ago than keys are remembered
+  19 a later --revision has happened       20 the current revision is not --expect
 A command may exit with one of these itself; --json distinguishes them.")]
 pub(super) struct RunArgs {
     #[command(flatten)]
     target: Target,
+    #[command(flatten)]
+    revision: RevisionArgs,
     /// Let the claim last this long after a crash of this run, such as 30s; it is renewed while the command runs;
     /// default: from the policy
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
@@ -183,39 +189,42 @@ enum Ended {
 impl RunArgs {
     /// Claims, runs and completes; or replays.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let revision = self.revision.checked()?;
         let input = match (self.stdin, self.no_stdin) {
             (true, _) => Input::own(|| self.say_waiting(screen)).await?,
             (_, true) => Input::none(),
             _ => Input::unasked().await?,
         };
-        let mut claim = ClaimRequest::new(self.target.address(globals))
-            .fingerprint(hapax_client::fingerprint::bytes(&self.request(input.digest)));
-        if let Some(lease) = self.lease {
-            claim = claim.lease(lease);
-        }
-        if let Some(ms) = self.first_sent {
-            claim = claim.first_sent(hapax_core::LogTime(ms));
-        }
-        if let Some(value) = self.value {
-            claim = claim.value(value);
-        }
+        let fingerprint = hapax_client::fingerprint::bytes(&self.request(input.digest));
         let run = Run { args: self, globals, screen, session: Session::open(globals, screen).await? };
         let (mut signals, mut turn) = (None, Turn::new(self.wait));
         loop {
-            let replied = tokio::select! {
-                replied = run.session.client().claim(claim.clone().wait(turn.wait)) => replied?,
+            let claim = ClaimAsk {
+                address: self.target.address(globals),
+                fingerprint: Some(fingerprint),
+                fields: Fields::default(),
+                nonce: run.session.nonce()?,
+                lease_ms: self.lease.map(ms),
+                wait_ms: ms(turn.wait),
+                first_sent: self.first_sent.map(LogTime),
+                label: None,
+                trace: None,
+                value: self.value,
+                revision,
+            };
+            let answer = tokio::select! {
+                answer = run.session.call(Ask::Claim(claim)) => answer?,
                 signal = signals::end(&mut signals) => return Ok(Exit::Command(status_of(signal.as_raw()))),
             };
-            match replied.reply {
-                ClaimReply::Granted(granted) => {
-                    if let Ended::With(exit) = run.granted(&granted, &input, &mut signals).await? {
+            match &answer.reply {
+                Reply::Granted(granted) => {
+                    if let Ended::With(exit) = run.granted(granted, &input, &mut signals).await? {
                         return Ok(exit);
                     }
                 }
-                ClaimReply::Replayed(replayed) => return run.replayed(&replayed),
-                ClaimReply::InFlight(_) if turn.should_retry(|| run.say(OTHER_RUN)) => {}
-                reply => {
-                    let answer = Answer { reply: reply.into(), witness: replied.witness };
+                Reply::Replayed(replayed) => return run.replayed(replayed),
+                Reply::InFlight(_) if turn.should_retry(|| run.say(OTHER_RUN)) => {}
+                _ => {
                     screen.answer(&answer, run.next(&answer.reply).as_deref())?;
                     return Ok(Exit::of(&answer));
                 }
@@ -367,6 +376,12 @@ impl Run<'_> {
             self.leave_in_doubt(&interrupted_by(&by), granted, lease, signals).await;
             return ran.ended(self.screen, "interrupted", granted.attempt);
         }
+        if self.args.revision.number().is_some() && ran.status != 0 {
+            let what =
+                format!("the command failed (exit status {}), and may have changed something", ran.status);
+            self.leave_in_doubt(&what, granted, lease, signals).await;
+            return ran.ended(self.screen, "in_doubt", granted.attempt);
+        }
         tokio::select! {
             exit = self.complete(granted, &ran, lease, signals) => exit,
             // The claim is held for as long as necessary; even a late result may be accepted.
@@ -477,6 +492,14 @@ impl Run<'_> {
 
     fn next(&self, reply: &Reply) -> Option<String> {
         match reply {
+            Reply::InDoubt(it) if it.revision != self.args.revision.number() => {
+                let text =
+                    "this revision has not run, and waits until the one in doubt is resolved. For that one";
+                Some(format!("{text}\n{}", self.to_resolve(it.token)))
+            }
+            Reply::Mismatch(it) if it.revision => None,
+            // A reset would forget the revisions as well.
+            Reply::Spent(_) if self.args.revision.number().is_some() => None,
             Reply::InDoubt(it) => {
                 let text = "an earlier run was interrupted, crashed or lost its lease; its command may even be running still, \
                             where `hapax run` was killed (SIGKILL). Find out what it did, then";

@@ -211,6 +211,7 @@ fn the_arguments_and_the_input_are_the_fingerprint() {
             stdin: false,
             no_stdin: false,
             command: command.iter().map(OsString::from).collect(),
+            revision: Default::default(),
         };
         args.request(input)
     };

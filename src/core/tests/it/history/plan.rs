@@ -378,5 +378,6 @@ fn claim(
             retention_success_ms: 400,
             memory_ms: rules.memory_ms,
         },
+        revision: None,
     }
 }

@@ -19,6 +19,7 @@ pub(super) fn claim(claim: &Claim, q: &Question<'_>) -> Answered {
             prior_mark: false,
             recovered: false,
             shadow_of: of.map(Box::new),
+            previous: None,
         })
     };
     if claim.terms.mode == Mode::Off {
@@ -61,6 +62,7 @@ fn enforce(claim: &Claim, q: &Question<'_>) -> Answered {
             attempt: last.attempt,
             since: LogTime(*since),
             checkpoint: checkpoint.clone(),
+            revision: None,
         })),
         Status::Done { outcome, at, expires } => says(Reply::Replayed(Replayed {
             class: outcome.class,
@@ -97,7 +99,7 @@ fn first_trace(q: &Question<'_>) -> Option<Trace> {
 
 fn mismatch(claim: &Claim, last: &Grant, status: &Status) -> Mismatch {
     if last.fingerprint.algorithm != claim.fingerprint.algorithm {
-        return Mismatch { algorithm: true, fields: vec![] };
+        return Mismatch { algorithm: true, fields: vec![], revision: false };
     }
     // With the result the field digests are gone too.
     let known = if matches!(status, Status::Gone { .. }) { &[] } else { last.fields.as_slice() };
@@ -105,7 +107,7 @@ fn mismatch(claim: &Claim, last: &Grant, status: &Status) -> Mismatch {
     let asked = claim.fields.as_slice().iter().filter(|_| claim.name_fields);
     let fields =
         asked.filter(|field| differs(&field.name, field.digest)).map(|field| field.name.clone()).collect();
-    Mismatch { algorithm: false, fields }
+    Mismatch { algorithm: false, fields, revision: false }
 }
 
 fn running(
@@ -127,10 +129,11 @@ fn running(
             prior_mark,
             recovered: true,
             shadow_of: None,
+            previous: None,
         });
     }
     let retry_after_ms = if left < 1000 { left } else { 1000 };
-    Reply::InFlight(InFlight { attempt: last.attempt, lease_left_ms: left, retry_after_ms })
+    Reply::InFlight(InFlight { attempt: last.attempt, lease_left_ms: left, retry_after_ms, revision: None })
 }
 
 /// From the grant or renewal that last moved the deadline until that deadline.
@@ -154,6 +157,7 @@ fn grant(claim: &Claim, q: &Question<'_>, attempt: u32, inherited: Blob, prior_m
         prior_mark,
         recovered: false,
         shadow_of: None,
+        previous: None,
     });
     let grant = Grant {
         format: q.command.format,

@@ -4,8 +4,8 @@ use crate::base::call::Caller;
 use crate::shard::serve::payload_memory::Share;
 use crate::shard::serve::stopwatch::Stopwatch;
 use hapax_core::quota::QuotaLimits;
-use hapax_core::request::ListAsk;
-use hapax_core::{Address, Command, Fingerprint, ReadRights, TraceParent, Verb, protect};
+use hapax_core::request::{ExportAsk, ListAsk};
+use hapax_core::{Address, Command, Fingerprint, ReadRights, Revision, TraceParent, Verb, protect};
 use hapax_store::log::Purpose;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -30,7 +30,16 @@ pub enum Work {
         reads: ReadRights,
     },
     /// A read of a range.
-    List(Box<ListAsk>),
+    List(Box<RangeRead>),
+}
+
+/// A read of a range of one shard.
+#[derive(Clone, Debug)]
+pub enum RangeRead {
+    /// A page of a listing.
+    List(ListAsk),
+    /// A page of an export.
+    Export(ExportAsk),
 }
 
 /// An unanswered call; it is answered exactly once.
@@ -92,6 +101,14 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Claim(_)))
     }
 
+    /// The revision that it claims, if any.
+    #[must_use]
+    pub fn revision(&self) -> Option<u64> {
+        let Work::Command { command, .. } = &self.work else { return None };
+        let Verb::Claim(claim) = &command.verb else { return None };
+        claim.revision.map(Revision::number)
+    }
+
     /// Whether it is the leader's own note that a value was protected, and not a client's call.
     #[must_use]
     pub fn is_note(&self) -> bool {
@@ -106,7 +123,7 @@ impl QueuedCall {
         match &command.verb {
             // The map must be able to change on full disks: that is how a node with free space joins.
             Verb::Claim(_) if command.address.is_reserved() => Purpose::End,
-            Verb::Claim(_) => Purpose::Begin,
+            Verb::Claim(_) | Verb::Import(_) => Purpose::Begin,
             Verb::Renew(_) if protect::is_note(command) => Purpose::Begin,
             Verb::Renew(_)
             | Verb::Complete(_)

@@ -4,12 +4,12 @@
 //! then, whether its call still waits or not; the scheduler enforces the deadline. Every read reports its end.
 
 use crate::shard::consensus::state::ReplicaState;
+use crate::shard::serve::call::RangeRead;
 use crate::shard::serve::list;
 use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::waiting::{CallId, Stage};
 use crate::shard::serve::scheduler::{Event, Loaded, refusals};
 use hapax_core::Address;
-use hapax_core::request::ListAsk;
 use hapax_host::env;
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedSender;
@@ -48,11 +48,11 @@ fn load_record(shard: &ReplicaState, address: &Address) -> Loaded {
     Ok(Seen { found, index: at.position.map_or(0, |position| position.index), time: at.time })
 }
 
-/// Reads a page of a listing.
+/// Reads a page of a listing or an export.
 pub fn load_page(
     shard: &Arc<ReplicaState>,
     (id, deadline): (CallId, Instant),
-    ask: Box<ListAsk>,
+    ask: Box<RangeRead>,
     events: &UnboundedSender<Event>,
 ) {
     let (shard, events) = (Arc::clone(shard), events.clone());

@@ -1,25 +1,72 @@
-//! One page of a listing, from one shard's applied state.
+//! One page of a listing or an export, from one shard's applied state.
 
 use crate::shard::consensus::state::ReplicaState;
-use hapax_core::request::ListAsk;
+use crate::shard::serve::call::RangeRead;
+use hapax_core::portable::{ExportPage, PortableState};
+use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::view::{Page, Row};
-use hapax_core::{Address, Basis, ErrorCode, Refusal, Reply, StateKind, View, Witness, limits};
+use hapax_core::{
+    Address, Basis, ErrorCode, LogTime, Portable, Record, Refusal, Reply, StateKind, View, ViewLevel,
+    Witness, limits,
+};
 use hapax_store::codec::meta::AppliedMeta;
 use hapax_store::records::StoreError;
 
 /// Maximum number of records scanned for one page: a selective filter continues with the next page.
 const SCANNED_RECORDS_MAX: usize = 4 * limits::LIST_ROWS as usize;
 
-/// Estimated limit of the rows in one page, bytes: a page must fit into a client's frame.
+/// Estimated limit of the rows in one page, bytes: with one more row of the largest size, a page must fit into a client's
+/// frame.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
-/// The page that `ask` requests. Every record is shown as of the log time of the position that was read, which also
+/// The rows of a page, where the next one starts, and the position that was read.
+type Rows<T> = (Vec<T>, Option<Address>, Witness);
+
+/// The page that `read` requests. Every record is shown as of the log time of the position that was read, which also
 /// labels the page, and not as of the leader's stamp: if a claim's deadline lies between the two, another leader might
 /// still find it running. May wait for the disk.
 ///
 /// # Errors
 /// When the store cannot be read; the refusal is definite.
-pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Refusal> {
+pub fn page(shard: &ReplicaState, read: &RangeRead) -> Result<(Reply, Witness), Refusal> {
+    match read {
+        RangeRead::List(ask) => {
+            let (rows, next, witness) = listed(shard, ask)?;
+            Ok((Reply::Page(Page { rows, next }), witness))
+        }
+        RangeRead::Export(ask) => {
+            let (rows, next, witness) = exported(shard, ask)?;
+            Ok((Reply::Exported(ExportPage { rows, next }), witness))
+        }
+    }
+}
+
+fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
+    rows(shard, ask, ask.state == Some(StateKind::InDoubt), |address, record, now| {
+        let view = record.view(now, ViewLevel::Summary);
+        let is_wanted =
+            view.state != StateKind::Absent && ask.state.is_none_or(|wanted| wanted == view.state);
+        is_wanted.then(|| (size_bytes(address, &view), Row { address: address.clone(), view }))
+    })
+}
+
+fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Portable)>, Refusal> {
+    // Not by the index of doubts: a running claim is exported as one long before it is in doubt.
+    rows(shard, &ask.list, false, |address, record, now| {
+        let portable = record.portable(now)?;
+        let is_wanted = ask.list.state.is_none_or(|wanted| wanted == portable.state.kind())
+            && ask.since <= Some(portable.state.since());
+        is_wanted.then(|| (portable_bytes(address, &portable), (address.clone(), portable)))
+    })
+}
+
+/// Scans the range, or only its doubts. `row` gives the row of a record that is wanted, after its estimated size.
+fn rows<T>(
+    shard: &ReplicaState,
+    ask: &ListAsk,
+    only_doubts: bool,
+    row: impl Fn(&Address, &Record, LogTime) -> Option<(usize, T)>,
+) -> Result<Rows<T>, Refusal> {
     let after = ask.after.as_ref().map(Address::canonical);
     let failed = |error: StoreError| {
         tracing::error!(shard = shard.shard, %error, "a range of records could not be read");
@@ -29,7 +76,7 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
     let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
     // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
     let prefixes = prefixes(ask);
-    let scanned = if ask.state == Some(StateKind::InDoubt) {
+    let scanned = if only_doubts {
         // Only the filter for an operation can reject what the index names.
         let records = if ask.operation.is_some() { SCANNED_RECORDS_MAX } else { limit };
         shard.records.scan_doubts_at(&prefixes, after, records)
@@ -38,24 +85,20 @@ pub fn page(shard: &ReplicaState, ask: &ListAsk) -> Result<(Reply, Witness), Ref
     };
     let (scanned, at) = scanned.map_err(failed)?;
     let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
-    let is_wanted = |address: &Address, view: &View| {
-        view.state != StateKind::Absent
-            && ask.state.is_none_or(|wanted| wanted == view.state)
-            && ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
-    };
     let mut rows = Vec::new();
     let mut bytes = 0;
     for (address, record) in scanned.rows {
-        let view = record.view(at.time, hapax_core::ViewLevel::Summary);
-        if is_wanted(&address, &view) {
-            bytes += size_bytes(&address, &view);
-            rows.push(Row { address: address.clone(), view });
+        if ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
+            && let Some((size, row)) = row(&address, &record, at.time)
+        {
+            bytes += size;
+            rows.push(row);
         }
         if rows.len() == limit || bytes >= PAGE_BYTES_MAX {
-            return Ok((Reply::Page(Page { rows, next: Some(address) }), witness(shard, &at)));
+            return Ok((rows, Some(address), witness(shard, &at)));
         }
     }
-    Ok((Reply::Page(Page { rows, next }), witness(shard, &at)))
+    Ok((rows, next, witness(shard, &at)))
 }
 
 /// The prefixes of the addresses that `ask` covers, in order.
@@ -86,5 +129,15 @@ fn size_bytes(address: &Address, view: &View) -> usize {
                 resolution.reason.as_str().len() + resolution.principal.as_str().len() + 64
             }))
     });
-    address.canonical().len() + detail + view.release_reason().map_or(0, |reason| reason.len() + 16) + 128
+    address.canonical().len() + detail + view.release_reason().map_or(0, |reason| reason.len() + 16) + 160
+}
+
+/// Upper estimate of an exported row's size, bytes.
+fn portable_bytes(address: &Address, portable: &Portable) -> usize {
+    let headers = match &portable.state {
+        PortableState::Completed(completed) => completed.outcome.metadata.headers.len(),
+        _ => 0,
+    };
+    let label = portable.label.as_ref().map_or(0, |label| label.as_str().len());
+    address.canonical().len() + portable.payload_bytes() + 4 * headers + label + 192
 }

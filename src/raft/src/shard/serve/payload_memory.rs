@@ -69,12 +69,14 @@ pub fn size_bytes(ask: &Ask) -> usize {
         Ask::Resolve(ask) => ask.outcome.as_ref().map_or(0, Outcome::size_bytes),
         Ask::Correct(ask) => ask.outcome.size_bytes(),
         Ask::Renew(ask) => ask.checkpoint.as_ref().map_or(0, Blob::len),
+        Ask::Import(ask) => ask.record.payload_bytes(),
         Ask::Claim(_)
         | Ask::Release(_)
         | Ask::ReleaseUnknown(_)
         | Ask::Forget(_)
         | Ask::Get(_)
-        | Ask::List(_) => 0,
+        | Ask::List(_)
+        | Ask::Export(_) => 0,
     }
 }
 

@@ -21,6 +21,7 @@ mod middleware;
 #[cfg(test)]
 mod openapi;
 mod requests;
+mod revision_number;
 mod serve;
 mod shared_fields;
 mod status_codes;

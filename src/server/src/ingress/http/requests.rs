@@ -4,6 +4,7 @@
 //! parser and its schema in the OpenAPI document, so the two cannot differ.
 
 use super::encoding::Encoding;
+use super::revision_number::RevisionNumber;
 use super::shared_fields::{
     ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint,
     outcome, token,
@@ -11,7 +12,7 @@ use super::shared_fields::{
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
 use hapax_core::request::{CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
-use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, limits};
+use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, Revision, limits};
 use serde_json::value::RawValue;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -92,6 +93,13 @@ bodies! {
         /// The value at stake, such as `12.34EUR`.
         #[cfg_attr(test, schema(pattern = "^[0-9]+([.][0-9]+)?[A-Z]{3}$"))]
         value: Option<String>,
+        /// Takes the key for an entity, and asks to apply this revision of it: it runs only if it moves the entity forwards.
+        /// Up to 2^63-1 as a string, or 2^53 as a number.
+        #[cfg_attr(test, schema(inline))]
+        revision: Option<RevisionNumber>,
+        /// Needs `revision`, and is below it: runs only if this is the current revision, or none is known.
+        #[cfg_attr(test, schema(inline))]
+        expect: Option<RevisionNumber>,
         /// The call has no effect after this log time, ms since 1970.
         not_after_ms: Option<u64>,
     }
@@ -287,8 +295,10 @@ impl Claim {
         let address = self.address()?;
         let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
         let Self { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value, .. } = self;
-        let ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
+        let revision = Revision::optional(self.revision.map(|it| it.0), self.expect.map(|it| it.0))?;
+        let mut ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
             .ask(address, print, draw)?;
+        ask.revision = revision;
         Ok(Asked { wait_ms: ask.wait_ms, ..at_once(Ask::Claim(ask), self.not_after_ms) })
     }
 }

@@ -209,6 +209,7 @@ impl ClaimTerms {
                 .map(values::money)
                 .transpose()
                 .map_err(|_| invalid("value", no_money))?,
+            revision: None,
         })
     }
 }

@@ -27,7 +27,7 @@ const fn kind(name: &'static str, title: &'static str, advice: &'static str) -> 
 }
 
 /// Every kind of problem.
-pub(super) const KINDS: [Kind; 23] = [
+pub(super) const KINDS: [Kind; 25] = [
     kind(
         "in_flight",
         "another caller is running it",
@@ -47,7 +47,8 @@ pub(super) const KINDS: [Kind; 23] = [
     kind(
         "mismatch",
         "this key was used for a different request",
-        "The request differs from the first one with this key. Use a new key for a new request.",
+        "The request differs from the first one with this key. Use a new key for a new request. With revision: true, \
+         only one of them has a revision.",
     ),
     kind(
         "spent",
@@ -58,6 +59,16 @@ pub(super) const KINDS: [Kind; 23] = [
         "too_old",
         "it was first sent too long ago",
         "first_sent_ms is longer ago than keys are remembered, or before a restore or recovery. Do not run it again.",
+    ),
+    kind(
+        "superseded",
+        "a later revision has happened, or may have",
+        "Drop this revision: it will not run. current is the highest one that succeeded.",
+    ),
+    kind(
+        "revision_conflict",
+        "the current revision is not the expected one",
+        "Read the entity again, and send a change that is based on current.",
     ),
     kind(
         "fenced",
@@ -304,7 +315,10 @@ fn status(reply: &Reply) -> u16 {
         | Reply::Conflict
         | Reply::Fenced
         | Reply::NotInDoubt
-        | Reply::Changed => 409,
+        | Reply::Changed
+        | Reply::Superseded(_) => 409,
+        Reply::RevisionConflict(_) => 412,
+        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => 500,
         Reply::Spent(_) | Reply::TooOld => 410,
         Reply::Mismatch(_) => 422,
         Reply::Error(refusal) if !refusal.definite => 504,

@@ -80,6 +80,7 @@ pub(super) fn is_kept(served: &Served<'_>) -> bool {
         Reply::Granted(granted) => granted.takeover || granted.recovered || granted.shadow_of.is_some(),
         Reply::Completed(completed) => completed.late,
         Reply::Renewed(_) | Reply::Ignored | Reply::State(_) | Reply::Page(_) => false,
+        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => false,
         Reply::InFlight(_)
         | Reply::Mismatch(_)
         | Reply::Ended(_)
@@ -87,6 +88,8 @@ pub(super) fn is_kept(served: &Served<'_>) -> bool {
         | Reply::Replayed(_)
         | Reply::Spent(_)
         | Reply::TooOld
+        | Reply::Superseded(_)
+        | Reply::RevisionConflict(_)
         | Reply::AlreadyCompleted
         | Reply::Conflict
         | Reply::Released
@@ -148,6 +151,11 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
         Reply::Fenced => "its token no longer holds the key",
         Reply::State(view) => view.state.name(),
         Reply::Renewed(_)
+        | Reply::Superseded(_)
+        | Reply::RevisionConflict(_)
+        | Reply::Imported(_)
+        | Reply::Exists(_)
+        | Reply::Exported(_)
         | Reply::AlreadyCompleted
         | Reply::Released
         | Reply::Resolved

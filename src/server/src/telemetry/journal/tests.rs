@@ -58,7 +58,11 @@ fn address(key: &str) -> Address {
 }
 
 fn mismatch(fields: &[&str]) -> Reply {
-    Reply::Mismatch(Mismatch { algorithm: false, fields: fields.iter().map(|it| (*it).to_owned()).collect() })
+    Reply::Mismatch(Mismatch {
+        algorithm: false,
+        fields: fields.iter().map(|it| (*it).to_owned()).collect(),
+        revision: false,
+    })
 }
 
 fn granted() -> Granted {
@@ -72,6 +76,7 @@ fn granted() -> Granted {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     }
 }
 

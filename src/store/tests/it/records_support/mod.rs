@@ -236,6 +236,7 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             value: None,
             name_fields: true,
             terms: terms(),
+            revision: None,
         }),
     )
 }

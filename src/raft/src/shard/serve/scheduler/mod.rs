@@ -28,7 +28,7 @@ pub mod waiting;
 
 use crate::base::types::{Applied, Proposal};
 use crate::shard::consensus::leadership::Unconfirmed;
-use crate::shard::serve::call::{QueuedCall, Work};
+use crate::shard::serve::call::{QueuedCall, RangeRead, Work};
 use crate::shard::serve::group_commit::{GroupCommit, Member};
 use crate::shard::serve::lanes::Lanes;
 use crate::shard::serve::window::Window;
@@ -37,7 +37,6 @@ use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
 use hapax_core::facts::Facts;
 use hapax_core::quota::QuotaLimits;
-use hapax_core::request::ListAsk;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply, Witness,
 };
@@ -100,7 +99,7 @@ pub enum Action {
     /// Read a call's record from disk, unless that cannot begin before its deadline.
     LoadRecord(CallId, Address, Instant),
     /// Read a page of a listing from disk.
-    LoadPage(CallId, Box<ListAsk>, Instant),
+    LoadPage(CallId, Box<RangeRead>, Instant),
     /// Ask a quorum whether this replica still leads in this term.
     ConfirmLeadership(u64, u64),
     /// Wake the schedulers of the node that are delayed: their commands share the sync of the next entry.
@@ -448,8 +447,9 @@ impl Scheduler {
         self.lines.tidy(address);
     }
 
-    /// Continues the calls that wait for a key's holder if the holder has changed, the oldest first. Once one of them
-    /// claims the key, the claims after it keep waiting: they would only find it running.
+    /// Continues the calls that wait for a key's holder if the holder has changed: the lowest revision first, which a
+    /// higher one would supersede, and then the oldest. Once one of them claims the key, the claims after it keep waiting:
+    /// they would only find it running.
     fn look_for_waiters(&mut self, address: &Address, loaded: Option<&Loaded>, now: &Now<'_>) {
         if self.lines.get(address).is_none_or(|line| line.for_holder.is_empty()) {
             return;
@@ -458,14 +458,16 @@ impl Scheduler {
         if self.lines.still_waits_for(address, holder) {
             return;
         }
-        for (arrived, id) in std::mem::take(&mut self.lines.of(address).for_holder) {
+        let mut waiters = Vec::from(std::mem::take(&mut self.lines.of(address).for_holder));
+        waiters.sort_by_key(|(_, id)| self.calls.get(*id).and_then(|waiting| waiting.call.revision()));
+        for (arrived, id) in waiters {
             let Some(waiting) = self.calls.get(id) else { continue };
             let is_claim = waiting.call.is_claim();
             let line = self.lines.of(address);
             // The disk is not read either while a command is in flight.
             let must_stay = line.commands > 0 && (is_claim || now.replica.look(address).is_none());
             if line.stalled.is_some() || must_stay {
-                line.for_holder.push_back((arrived, id));
+                line.wait_for_holder(arrived, id);
             } else if waiting.call.is_wanted() {
                 self.look(id, loaded, now);
             } else {

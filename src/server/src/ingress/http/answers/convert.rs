@@ -2,13 +2,14 @@
 
 use super::{
     Body, Completed, Detail, Ended, ErrorBody, ErrorDetail, Granted, InDoubt, InFlight, Kept, Metadata,
-    Mismatch, Omitted, Page, Renewed, Replayed, Resolution, Row, Spent, State, Witness, Witnessed,
+    Mismatch, Omitted, Page, Renewed, Replayed, Resolution, RevisionConflict, Revisions, Row, Spent, State,
+    Superseded, Witness, Witnessed,
 };
 use crate::ingress::http::encoding;
 use crate::text::values::{show_hex, show_money};
 use hapax_core::outcome::{self, Payload};
 use hapax_core::view::{self, View, ViewDetail};
-use hapax_core::{Answer, LogTime, Refusal, Reply, reply};
+use hapax_core::{Answer, ErrorCode, LogTime, Refusal, Reply, reply};
 
 impl From<&Answer> for Witnessed {
     fn from(answer: &Answer) -> Self {
@@ -31,16 +32,20 @@ impl From<&Reply> for Body {
                 attempt: it.attempt,
                 lease_left_ms: it.lease_left_ms,
                 retry_after_ms: it.retry_after_ms,
+                revision: digits(it.revision),
             }),
-            Reply::Mismatch(it) => {
-                Self::Mismatch(Mismatch { algorithm: it.algorithm, fields: it.fields.clone() })
-            }
+            Reply::Mismatch(it) => Self::Mismatch(Mismatch {
+                algorithm: it.algorithm,
+                fields: it.fields.clone(),
+                revision: it.revision,
+            }),
             Reply::Ended(reply::Ended::Released) => Self::Ended(Ended { cause: "released" }),
             Reply::Ended(reply::Ended::Lapsed) => Self::Ended(Ended { cause: "lapsed" }),
             Reply::InDoubt(it) => {
                 let (checkpoint, checkpoint_encoding) = encoding::text(it.checkpoint.as_slice());
                 let (token, attempt, since_ms) = (it.token.to_string(), it.attempt, it.since.0);
-                Self::InDoubt(InDoubt { token, attempt, since_ms, checkpoint, checkpoint_encoding })
+                let revision = digits(it.revision);
+                Self::InDoubt(InDoubt { token, attempt, since_ms, checkpoint, checkpoint_encoding, revision })
             }
             Reply::Replayed(it) => Self::Replayed(it.into()),
             Reply::Spent(it) => Self::Spent(Spent {
@@ -48,6 +53,10 @@ impl From<&Reply> for Body {
                 completed_at_ms: it.completed_at.0,
             }),
             Reply::TooOld => Self::TooOld,
+            Reply::Superseded(it) => Self::Superseded(Superseded { current: digits(it.current) }),
+            Reply::RevisionConflict(it) => {
+                Self::RevisionConflict(RevisionConflict { current: it.current.to_string() })
+            }
             Reply::Renewed(it) => Self::Renewed(Renewed {
                 deadline_ms: it.deadline.0,
                 lease_left_ms: it.lease_left_ms,
@@ -73,8 +82,16 @@ impl From<&Reply> for Body {
                 next_page: None,
             }),
             Reply::Error(refusal) => Self::Error(refusal.into()),
+            // No route and no single command has these verbs.
+            Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => {
+                Self::Error((&Refusal::indefinite(ErrorCode::Version, "the reply is of another verb")).into())
+            }
         }
     }
+}
+
+fn digits(revision: Option<u64>) -> Option<String> {
+    revision.map(|revision| revision.to_string())
 }
 
 impl Body {
@@ -102,6 +119,7 @@ impl From<&reply::Granted> for Granted {
             checkpoint,
             checkpoint_encoding,
             shadow_of: it.shadow_of.as_ref().map(|reply| Box::new(Body::from(reply.as_ref()))),
+            previous: digits(it.previous),
         }
     }
 }
@@ -149,6 +167,12 @@ impl From<&View> for State {
             until_ms: ms(it.until),
             marked: it.marked,
             outcome: it.class.map(|class| class.name()),
+            revisions: it.revisions.map(|it| Revisions {
+                last: it.last.to_string(),
+                current: digits(it.current),
+                floor: digits(it.floor),
+            }),
+            imported: it.imported,
             detail: it.detail.as_ref().map(|detail| Detail::of(it, detail)),
         }
     }

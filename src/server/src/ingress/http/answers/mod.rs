@@ -1,7 +1,7 @@
 //! Answers as JSON objects, for the HTTP API and for the command line with `--json`.
 //!
 //! Contract: `reply` names the answer in each object, and the other fields are those of the protocol. Times are whole
-//! milliseconds since 1970, durations whole milliseconds. Tokens are strings, because they have up to 63 bits and many
+//! milliseconds since 1970, durations whole milliseconds. Tokens and revisions are strings, because they have up to 63 bits and many
 //! JSON parsers keep only 53. The OpenAPI document is generated from these types.
 
 mod convert;
@@ -33,6 +33,10 @@ pub enum Body {
     Spent(Spent),
     /// claim: first sent longer ago than the store remembers keys.
     TooOld,
+    /// claim: a later revision has happened, or may have.
+    Superseded(Superseded),
+    /// claim: the current revision is not the expected one.
+    RevisionConflict(RevisionConflict),
     /// renew: the lease was extended.
     Renewed(Renewed),
     /// complete: the outcome is stored.
@@ -92,6 +96,9 @@ pub struct Granted {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Object>))]
     shadow_of: Option<Box<Body>>,
+    /// For a claim with a revision: the highest one that succeeded before; absent if none is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    previous: Option<String>,
 }
 
 /// Another caller is running the operation.
@@ -104,6 +111,9 @@ pub struct InFlight {
     lease_left_ms: u64,
     /// When to retry, ms from now.
     retry_after_ms: u64,
+    /// The revision that is running, which may be another than the caller's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    revision: Option<String>,
 }
 
 /// This key was used for a different request.
@@ -114,6 +124,27 @@ pub struct Mismatch {
     algorithm: bool,
     /// The named fields that differ.
     fields: Vec<String>,
+    /// True if only one of claim and record has revisions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, schema(required = false))]
+    revision: bool,
+}
+
+/// A later revision has happened, or may have.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub struct Superseded {
+    /// The highest revision that succeeded; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    current: Option<String>,
+}
+
+/// The current revision is not the expected one.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub struct RevisionConflict {
+    /// The highest revision that succeeded.
+    current: String,
 }
 
 /// This call's own claim has ended.
@@ -139,6 +170,9 @@ pub struct InDoubt {
     checkpoint: Shown,
     /// The encoding of `checkpoint`.
     checkpoint_encoding: Encoding,
+    /// The revision in doubt, which may be another than the caller's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    revision: Option<String>,
 }
 
 /// The operation ran; this is its result.
@@ -229,7 +263,7 @@ pub struct Renewed {
 pub struct Completed {
     /// The lease had lapsed, and no other caller had taken over.
     late: bool,
-    /// Until when the outcome is replayed, ms since 1970.
+    /// Until when the outcome is replayed, ms since 1970. The error of a revision is not: it is in doubt since then.
     expires_at_ms: u64,
 }
 
@@ -251,9 +285,30 @@ pub struct State {
     marked: bool,
     /// `success`, `rejected` or `error`, once there is an outcome.
     outcome: Option<&'static str>,
+    /// Its numbers, if it has revisions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    revisions: Option<Revisions>,
+    /// True if an import made it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, schema(required = false))]
+    imported: bool,
     #[serde(flatten)]
     #[cfg_attr(test, schema(value_type = Detail))]
     detail: Option<Detail>,
+}
+
+/// The numbers of a record with revisions.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub(crate) struct Revisions {
+    /// The revision of the last grant.
+    last: String,
+    /// The highest revision that succeeded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    current: Option<String>,
+    /// The highest revision that gave way to another although it may have happened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    floor: Option<String>,
 }
 
 /// The part of a record that requires the matching fingerprint.

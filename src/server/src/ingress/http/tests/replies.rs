@@ -21,6 +21,7 @@ fn granted() -> Reply {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     })
 }
 
@@ -47,12 +48,14 @@ fn state() -> Reply {
         marked: false,
         class,
         detail,
+        imported: false,
+        revisions: None,
     }))
 }
 
 fn in_doubt() -> Reply {
     let (token, since, checkpoint) = (Token::from(7), LogTime(1), Blob::default());
-    Reply::InDoubt(InDoubtReply { token, attempt: 1, since, checkpoint })
+    Reply::InDoubt(InDoubtReply { token, attempt: 1, since, checkpoint, revision: None })
 }
 
 fn error(code: ErrorCode, definite: bool) -> Reply {
@@ -62,8 +65,9 @@ fn error(code: ErrorCode, definite: bool) -> Reply {
 
 /// Reply, status, its name in the body, seconds to wait.
 fn table() -> Vec<(Reply, u16, &'static str, Option<u64>)> {
-    let in_flight =
-        |retry_after_ms| Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 9, retry_after_ms });
+    let in_flight = |retry_after_ms| {
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 9, retry_after_ms, revision: None })
+    };
     let renewed = Renewed { deadline: LogTime(1), lease_left_ms: 1, marked: true };
     let completed = CompletedReply { late: false, expires_at: LogTime(1) };
     vec![
@@ -89,7 +93,12 @@ fn table() -> Vec<(Reply, u16, &'static str, Option<u64>)> {
         (error(ErrorCode::TooLate, true), 409, "too_late", None),
         (Reply::Spent(SpentReply { class: None, completed_at: LogTime(1) }), 410, "spent", None),
         (Reply::TooOld, 410, "too_old", None),
-        (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![] }), 422, "mismatch", None),
+        (
+            Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }),
+            422,
+            "mismatch",
+            None,
+        ),
         (error(ErrorCode::Invalid, true), 400, "invalid", None),
         (error(ErrorCode::Unauthenticated, true), 401, "unauthenticated", None),
         (error(ErrorCode::Forbidden, true), 403, "forbidden", None),

@@ -139,6 +139,7 @@ impl Rig {
             value: None,
             name_fields: false,
             terms,
+            revision: None,
         };
         self.send(address, Reply::Granted(granted(token)), None, (Some(&claim), None));
         token
@@ -241,15 +242,16 @@ fn granted(token: Token) -> Granted {
         prior_mark: false,
         recovered: false,
         shadow_of: None,
+        previous: None,
     }
 }
 
 fn in_flight() -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1 })
+    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: None })
 }
 
 fn mismatch() -> Reply {
-    Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new() })
+    Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new(), revision: false })
 }
 
 fn doubts(tenant: &str, claims: u64, now: Moment, oldest_age_ms: u64) -> Doubts {

@@ -50,15 +50,16 @@ fn grant(shadow_of: Option<Reply>) -> Reply {
         prior_mark: false,
         recovered: false,
         shadow_of: shadow_of.map(Box::new),
+        previous: None,
     })
 }
 
 fn in_flight() -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 100 })
+    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 100, revision: None })
 }
 
 fn mismatch() -> Reply {
-    Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new() })
+    Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new(), revision: false })
 }
 
 fn refused(code: ErrorCode) -> Reply {
@@ -129,6 +130,7 @@ impl Answered {
             value: Some(value),
             name_fields: false,
             terms,
+            revision: None,
         };
         Self { claim: Some(claim), ..self }
     }

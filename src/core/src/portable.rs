@@ -1,0 +1,335 @@
+//! A record outside of a cluster: what an export returns, and what an import takes.
+//!
+//! Contract: importing an exported record gives the same state, outcome, request, revisions and times. Tokens, attempts,
+//! nonces and traces belong to a cluster, and do not travel.
+
+use crate::address::Address;
+use crate::bytes::Blob;
+use crate::error::{Invalid, Refusal};
+use crate::fingerprint::{Fields, Fingerprint};
+use crate::forms::Forms;
+use crate::limits;
+use crate::money::Money;
+use crate::nonce::Nonce;
+use crate::outcome::{Outcome, OutcomeClass};
+use crate::policy::{DURATION_MAX_MS, Policy, Terms};
+use crate::record::{Completed, History, InDoubt, Matching, Open, OpenCause, Record, Spent, State};
+use crate::revision::{Revision, Revisions};
+use crate::tagged;
+use crate::text::{Label, Principal};
+use crate::time::LogTime;
+use crate::token::Token;
+use crate::view::StateKind;
+use bincode::{Decode, Encode};
+
+/// A record without what ties it to a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Portable {
+    /// What became of the request.
+    pub state: PortableState,
+    /// Which claims are retries of it.
+    pub request: PortableRequest,
+    /// Its numbers, if it has revisions. An imported success makes `last` the current one.
+    pub revisions: Option<Revisions>,
+    /// Free text for operators.
+    pub label: Option<Label>,
+    /// The value at stake.
+    pub value: Option<Money>,
+}
+
+/// The request of a portable record. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PortableRequest {
+    /// It is known, and compared as usual.
+    Known(Forms),
+    /// It is not known: no claim runs, and none gets the result.
+    Unknown,
+    /// It is not known, and every claim gets the result.
+    Any,
+}
+tagged!(PortableRequest { 1 => Known(Forms), 2 => Unknown, 3 => Any });
+
+/// The state of a portable record. The tags are frozen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PortableState {
+    /// It ran, and this is its result.
+    Completed(PortableCompleted),
+    /// It ran, and there is no result.
+    Spent(PortableSpent),
+    /// It may have happened.
+    InDoubt(PortableDoubt),
+    /// The last revision has no outcome, and the record exists for its numbers.
+    Open(PortableOpen),
+}
+tagged!(PortableState {
+    1 => Completed(PortableCompleted), 2 => Spent(PortableSpent), 3 => InDoubt(PortableDoubt), 4 => Open(PortableOpen),
+});
+
+/// An operation that ran, with its result.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PortableCompleted {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// When it completed.
+    pub at: LogTime,
+    /// When its retention ends; by default as the policy says.
+    pub expires_at: Option<LogTime>,
+    /// When its memory ends; by default as the policy says.
+    pub forgotten_at: Option<LogTime>,
+}
+
+/// An operation that ran, without its result.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PortableSpent {
+    /// How it ended; `None` if it was erased before it ended.
+    pub class: Option<OutcomeClass>,
+    /// When it completed, or was erased.
+    pub at: LogTime,
+    /// When its memory ends; by default as the policy says.
+    pub forgotten_at: Option<LogTime>,
+}
+
+/// An operation that may have happened.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PortableDoubt {
+    /// Since when.
+    pub since: LogTime,
+    /// The recovery point; empty if there is none.
+    pub checkpoint: Blob,
+}
+
+/// A revision without an outcome.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PortableOpen {
+    /// Since when.
+    pub since: LogTime,
+    /// When the record ends.
+    pub until: LogTime,
+    /// Whether the revision certainly changed nothing.
+    pub is_void: bool,
+}
+
+/// One page of one shard's export, in canonical order.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ExportPage {
+    /// The records; at most 1000.
+    pub rows: Vec<(Address, Portable)>,
+    /// Where the next page starts; `None` at the end. A page may be empty without being the last.
+    pub next: Option<Address>,
+}
+
+impl PortableState {
+    /// The kind of this state.
+    #[must_use]
+    pub fn kind(&self) -> StateKind {
+        match self {
+            Self::Completed(_) => StateKind::Completed,
+            Self::Spent(_) => StateKind::Spent,
+            Self::InDoubt(_) => StateKind::InDoubt,
+            Self::Open(_) => StateKind::Open,
+        }
+    }
+
+    /// When this state began.
+    #[must_use]
+    pub fn since(&self) -> LogTime {
+        match self {
+            Self::Completed(PortableCompleted { at, .. }) | Self::Spent(PortableSpent { at, .. }) => *at,
+            Self::InDoubt(PortableDoubt { since, .. }) | Self::Open(PortableOpen { since, .. }) => *since,
+        }
+    }
+
+    fn class(&self) -> Option<OutcomeClass> {
+        match self {
+            Self::Completed(completed) => Some(completed.outcome.class),
+            Self::Spent(spent) => spent.class,
+            Self::InDoubt(_) | Self::Open(_) => None,
+        }
+    }
+}
+
+impl Record {
+    /// This record at `now` as an export has it; `None` if it is absent, or if nothing would be lost without it.
+    #[must_use]
+    pub fn portable(&self, now: LogTime) -> Option<Portable> {
+        let record = self.settle(now)?;
+        let request = match record.imported {
+            None | Some(Matching::Fingerprint) => PortableRequest::Known(record.forms()),
+            Some(Matching::Unknown) => PortableRequest::Unknown,
+            Some(Matching::Any) => PortableRequest::Any,
+        };
+        let (revisions, label, value) = (record.revisions(), record.label.clone(), record.value);
+        Some(Portable { state: record.portable_state()?, request, revisions, label, value })
+    }
+
+    fn portable_state(&self) -> Option<PortableState> {
+        let doubt = |since, checkpoint: &Blob| {
+            Some(PortableState::InDoubt(PortableDoubt { since, checkpoint: checkpoint.clone() }))
+        };
+        let open = |since, until, is_void: bool| {
+            let revisions = self.revisions()?;
+            let is_needed = revisions.current.is_some() || revisions.floor.is_some() || !is_void;
+            is_needed.then_some(PortableState::Open(PortableOpen { since, until, is_void }))
+        };
+        match &self.state {
+            State::Claimed(claimed) if claimed.marked => doubt(claimed.claimed_at, &claimed.checkpoint),
+            State::Claimed(claimed) => {
+                let until = claimed.claimed_at.after(self.terms.abandoned_ms).max(self.kept_until());
+                open(claimed.claimed_at, until, !self.is_uncertain())
+            }
+            State::Open(it) => open(it.since, self.open_ends_at(it), self.is_void()),
+            State::InDoubt(it) => doubt(it.since, &it.checkpoint),
+            State::Completed(completed) => Some(PortableState::Completed(PortableCompleted {
+                outcome: completed.outcome.clone(),
+                at: completed.completed_at,
+                expires_at: Some(completed.expires_at),
+                forgotten_at: self.absent_at(),
+            })),
+            State::Spent(spent) => Some(PortableState::Spent(PortableSpent {
+                class: spent.class,
+                at: spent.completed_at,
+                forgotten_at: Some(spent.forgotten_at),
+            })),
+        }
+    }
+}
+
+impl Portable {
+    /// The size of its result and metadata, or of its checkpoint, in bytes.
+    #[must_use]
+    pub fn payload_bytes(&self) -> usize {
+        match &self.state {
+            PortableState::Completed(completed) => completed.outcome.size_bytes(),
+            PortableState::InDoubt(doubt) => doubt.checkpoint.len(),
+            PortableState::Spent(_) | PortableState::Open(_) => 0,
+        }
+    }
+
+    /// The record that an import by `principal` makes under this policy; apply gives it its token. `remember_ms`
+    /// lengthens the memory.
+    pub(crate) fn record(
+        &self,
+        policy: &Policy,
+        remember_ms: Option<u64>,
+        principal: &Principal,
+    ) -> Result<Record, Refusal> {
+        self.check(remember_ms)?;
+        let mut terms = policy.terms();
+        terms.memory_ms = terms.memory_ms.max(remember_ms.unwrap_or(0));
+        let state = self.state(policy, remember_ms, &mut terms);
+        let unknown = Forms { fingerprint: Fingerprint::EMPTY, exact: None };
+        let (forms, matching) = match self.request {
+            PortableRequest::Known(forms) => (forms, Matching::Fingerprint),
+            PortableRequest::Unknown => (unknown, Matching::Unknown),
+            PortableRequest::Any => (unknown, Matching::Any),
+        };
+        let mut record = Record {
+            fingerprint: forms.fingerprint,
+            fields: Fields::default(),
+            incarnation: Token::NONE,
+            token: Token::NONE,
+            nonce: Nonce::OF_IMPORT,
+            attempt: 1,
+            principal: principal.clone(),
+            first_trace: None,
+            value: self.value,
+            label: self.label.clone().filter(|_| !matches!(state, State::Spent(_))),
+            terms,
+            resolution: None,
+            exact: forms.exact,
+            release_reason: None,
+            is_protected: false,
+            history: None,
+            imported: Some(matching),
+            state,
+        };
+        record.history = self.revisions.map(|revisions| Box::new(self.history(revisions, &record)));
+        Ok(record)
+    }
+
+    fn check(&self, remember_ms: Option<u64>) -> Result<(), Refusal> {
+        let invalid = |field, why| Err(Invalid::new(field, why).into());
+        if remember_ms > Some(DURATION_MAX_MS) {
+            return invalid("remember", "longer than ten years");
+        }
+        // The floor above an imported doubt is one more than a revision.
+        let is_too_high = |it: Revisions| {
+            it.current.max(Some(it.last)) > Some(Revision::MAX) || it.floor > Some(Revision::MAX + 1)
+        };
+        if self.revisions.is_some_and(is_too_high) {
+            return invalid("revision", "above 2^63-1");
+        }
+        let is_before = |end: Option<LogTime>, begin| end.is_some_and(|end| end < begin);
+        match &self.state {
+            PortableState::Completed(it) if it.outcome.metadata.size_bytes() > limits::METADATA_BYTES => {
+                Err(Refusal::too_large("metadata", limits::METADATA_BYTES as u64))
+            }
+            PortableState::Completed(it) if is_before(it.expires_at, it.at) => {
+                invalid("expires_at", "before the completion")
+            }
+            PortableState::Completed(it) if is_before(it.forgotten_at, it.expires_at.unwrap_or(it.at)) => {
+                invalid("forgotten_at", "before the end of the retention")
+            }
+            PortableState::Spent(it) if is_before(it.forgotten_at, it.at) => {
+                invalid("forgotten_at", "before the completion")
+            }
+            PortableState::InDoubt(it) if it.checkpoint.len() > limits::CHECKPOINT_BYTES => {
+                Err(Refusal::too_large("checkpoint", limits::CHECKPOINT_BYTES as u64))
+            }
+            PortableState::Open(_) if self.revisions.is_none() => invalid("state", "open needs a revision"),
+            _ => Ok(()),
+        }
+    }
+
+    /// The state to store. Times that the record brings win over the policy's, and `terms` follow them.
+    fn state(&self, policy: &Policy, remember_ms: Option<u64>, terms: &mut Terms) -> State {
+        let (at, class) = (self.state.since(), self.state.class());
+        let doubt =
+            |checkpoint| State::InDoubt(InDoubt { claimed_at: at, since: at, checkpoint, marked: true });
+        let usual_expiry = at.after(policy.clamp_retention(class.unwrap_or(OutcomeClass::Success), None));
+        let memory_ms = terms.memory_ms;
+        let end = |given: Option<LogTime>, expires_at: LogTime| match given {
+            Some(given) => given.max(remember_ms.map_or(given, |ms| expires_at.after(ms))),
+            None => expires_at.after(memory_ms),
+        };
+        let spent =
+            |forgotten_at| State::Spent(Spent { class, digest: [0; 16], completed_at: at, forgotten_at });
+        match &self.state {
+            // As for a holder's outcome: an error may have changed the entity.
+            _ if self.revisions.is_some() && class == Some(OutcomeClass::Error) => doubt(Blob::default()),
+            PortableState::Completed(it) => {
+                let expires_at = it.expires_at.unwrap_or(usual_expiry);
+                let forgotten_at = end(it.forgotten_at, expires_at);
+                // No claim would get the result. An export has one only if it was resolved, and then has its times.
+                let is_unreachable = self.request == PortableRequest::Unknown && it.expires_at.is_none();
+                if is_unreachable || it.outcome.result.size_bytes() as u64 > policy.max_result_bytes {
+                    return spent(forgotten_at);
+                }
+                terms.memory_ms = forgotten_at.left_at(expires_at);
+                let (outcome, digest) = (it.outcome.clone(), it.outcome.digest());
+                State::Completed(Completed { outcome, digest, completed_at: at, expires_at })
+            }
+            PortableState::Spent(it) => spent(end(it.forgotten_at, usual_expiry)),
+            PortableState::InDoubt(it) => doubt(it.checkpoint.clone()),
+            PortableState::Open(it) => {
+                terms.abandoned_ms = terms.abandoned_ms.min(it.until.left_at(at));
+                let (cause, checkpoint) = (OpenCause::Released, Blob::default());
+                State::Open(Open { cause, since: at, checkpoint, marked: false })
+            }
+        }
+    }
+
+    fn history(&self, mut revisions: Revisions, record: &Record) -> History {
+        if self.state.class() == Some(OutcomeClass::Success) {
+            revisions.current = revisions.current.max(Some(revisions.last));
+        }
+        let mut history = History::new(revisions);
+        if let PortableState::Open(open) = &self.state {
+            history.is_uncertain = !open.is_void;
+            history.keep_until(open.until);
+        } else if revisions.current.is_some() || revisions.floor.is_some() {
+            history.keep_until(record.memory_ends_at());
+        }
+        history
+    }
+}

@@ -1,0 +1,170 @@
+//! import: make a record for what ran elsewhere.
+//!
+//! What is there wins. An import makes an absent record, replaces an open one, and gives an imported doubt its outcome.
+//! With revisions it also raises `current` and `floor`, and a higher revision replaces a lower one that no caller here
+//! still has to answer for. So a repeated import changes nothing, and the order of an entity's rows does not matter.
+
+use crate::command::Import;
+use crate::error::Invalid;
+use crate::outcome::OutcomeClass;
+use crate::record::{History, Matching, OpenCause, Record, State};
+use crate::reply::{Exists, Reply};
+use crate::time::LogTime;
+use crate::transition::{Scene, Transition};
+use std::cmp::Ordering;
+
+/// How far an imported time may be after log time, ms: clocks differ by that much, but time zones by more.
+const AHEAD_MAX_MS: u64 = 5 * 60 * 1000;
+
+pub(crate) fn apply(import: &Import, scene: &Scene<'_>) -> Transition {
+    let transition = decide(&import.record, scene);
+    if import.dry_run { Transition::keep(transition.reply) } else { transition }
+}
+
+fn decide(imported: &Record, scene: &Scene<'_>) -> Transition {
+    let ahead_ms = imported.state.since().left_at(scene.now());
+    if ahead_ms > AHEAD_MAX_MS {
+        let why = "more than 5 minutes in the future: check the time zone";
+        return Transition::keep(Reply::Error(Invalid::new("completed_at", why).into()));
+    }
+    let token = match scene.next_token() {
+        Ok(token) => token,
+        Err(refusal) => return Transition::keep(Reply::Error(refusal)),
+    };
+    let new = earlier(Record { incarnation: token, token, ..imported.clone() }, ahead_ms);
+    let Some(new) = new.settle(scene.now()) else { return Transition::keep(Reply::TooOld) };
+    let Some(found) = scene.found else {
+        return Transition::put(Reply::Imported(new.state.kind()), new.into_owned());
+    };
+    let is_replaced = replaces(&new, found);
+    let (winner, loser) = if is_replaced { (&*new, found) } else { (found, &*new) };
+    let record = joined(winner, loser);
+    let is_changed = record != *found;
+    // Two accounts of one request are compared, even if the second has moved a number.
+    let reply = if is_replaced || (is_changed && order(&new, found) != Some(Ordering::Equal)) {
+        Reply::Imported(record.state.kind())
+    } else {
+        Reply::Exists(Exists { state: found.state.kind(), same: is_same(&new, found) })
+    };
+    if is_changed { Transition::put(reply, record) } else { Transition::keep(reply) }
+}
+
+/// The record with all its times moved back.
+fn earlier(mut record: Record, ms: u64) -> Record {
+    let back = |time: &mut LogTime| time.0 = time.0.saturating_sub(ms);
+    match &mut record.state {
+        State::Claimed(it) => [&mut it.claimed_at, &mut it.deadline].into_iter().for_each(back),
+        State::Open(it) => back(&mut it.since),
+        State::InDoubt(it) => [&mut it.claimed_at, &mut it.since].into_iter().for_each(back),
+        State::Completed(it) => [&mut it.completed_at, &mut it.expires_at].into_iter().for_each(back),
+        State::Spent(it) => [&mut it.completed_at, &mut it.forgotten_at].into_iter().for_each(back),
+    }
+    if let Some(history) = &mut record.history {
+        back(&mut history.kept_until);
+    }
+    record
+}
+
+/// How the last revisions compare; two records without revisions are equal, and `None` if only one has them.
+fn order(new: &Record, found: &Record) -> Option<Ordering> {
+    match (new.revisions(), found.revisions()) {
+        (Some(new), Some(found)) => Some(new.last.cmp(&found.last)),
+        (None, None) => Some(Ordering::Equal),
+        _ => None,
+    }
+}
+
+/// Whether the imported state takes the place of the one found.
+fn replaces(new: &Record, found: &Record) -> bool {
+    let is_imported = found.imported.is_some();
+    let has_outcome = matches!(new.state, State::Completed(_) | State::Spent(_));
+    let is_doubt = matches!(new.state, State::InDoubt(_));
+    match (order(new, found), &found.state) {
+        (_, State::Claimed(_)) => false,
+        (Some(Ordering::Greater), State::InDoubt(_)) => is_imported,
+        (Some(Ordering::Greater), _) => true,
+        (Some(Ordering::Equal), State::InDoubt(_)) => {
+            is_imported && has_outcome && requests_agree(new, found)
+        }
+        // An operator has answered this very doubt.
+        (Some(Ordering::Equal), State::Open(open)) => {
+            has_outcome || (is_doubt && !(is_imported && open.cause == OpenCause::Resolved))
+        }
+        (Some(Ordering::Less), State::Open(_)) => {
+            let is_superseded =
+                found.revisions().zip(new.revisions()).is_some_and(|(a, b)| a.supersede(b.last));
+            found.is_void() && (has_outcome || is_doubt) && !is_superseded
+        }
+        (None, State::Open(_)) => {
+            found.is_void() && found.revisions().is_none_or(|it| it.current.is_none() && it.floor.is_none())
+        }
+        (_, State::InDoubt(_) | State::Completed(_) | State::Spent(_)) => false,
+    }
+}
+
+/// `winner`, with the revisions of both records if both have some.
+fn joined(winner: &Record, loser: &Record) -> Record {
+    let mut record = winner.clone();
+    if let (Some(ours), Some(theirs)) = (&mut record.history, &loser.history) {
+        join(ours, theirs, loser);
+    }
+    // An ended record lasts as long as its numbers.
+    let kept_until = record.kept_until();
+    if let State::Spent(spent) = &mut record.state {
+        spent.forgotten_at = spent.forgotten_at.max(kept_until);
+    }
+    record
+}
+
+fn join(ours: &mut History, theirs: &History, loser: &Record) {
+    let is_proof = theirs.revisions.current == ours.revisions.current && ours.success.is_none();
+    if theirs.revisions.current > ours.revisions.current || is_proof {
+        (ours.revisions.current, ours.success) = (theirs.revisions.current, theirs.success.clone());
+    }
+    ours.revisions.floor = ours.revisions.floor.max(theirs.revisions.floor);
+    ours.keep_until(theirs.kept_until);
+    let lost = theirs.revisions.last;
+    if lost == ours.revisions.last {
+        ours.is_uncertain |= theirs.is_uncertain;
+    } else if !loser.is_void() {
+        // A doubt that gives way can no longer be resolved, so its own revision must not run again either.
+        let is_doubt = matches!(loser.state, State::InDoubt(_));
+        ours.raise_floor(lost + u64::from(is_doubt), loser.memory_ends_at());
+    }
+}
+
+/// Whether the record found agrees with the imported one. If not, the operation may have run twice.
+fn is_same(new: &Record, found: &Record) -> bool {
+    match order(new, found) {
+        Some(Ordering::Less) => true,
+        Some(Ordering::Equal) => requests_agree(new, found) && outcomes_agree(new, found),
+        Some(Ordering::Greater) | None => false,
+    }
+}
+
+fn requests_agree(new: &Record, found: &Record) -> bool {
+    let is_unchecked = |record: &Record| matches!(record.imported, Some(Matching::Unknown | Matching::Any));
+    is_unchecked(new) || is_unchecked(found) || new.forms().is_same(&found.forms())
+}
+
+/// Metadata is not compared: another system seldom keeps the same headers.
+fn outcomes_agree(new: &Record, found: &Record) -> bool {
+    match (&new.state, &found.state) {
+        (State::Completed(new), State::Completed(found)) => {
+            let results = new.outcome.result.kept().zip(found.outcome.result.kept());
+            new.outcome.class == found.outcome.class && results.is_none_or(|(new, found)| new == found)
+        }
+        (State::InDoubt(_), State::InDoubt(_)) | (State::Open(_), _) => true,
+        (State::InDoubt(_), _) => found.imported.is_some(),
+        (_, State::Completed(_) | State::Spent(_)) => class(new) == class(found),
+        _ => false,
+    }
+}
+
+fn class(record: &Record) -> Option<OutcomeClass> {
+    match &record.state {
+        State::Completed(completed) => Some(completed.outcome.class),
+        State::Spent(spent) => spent.class,
+        _ => None,
+    }
+}
