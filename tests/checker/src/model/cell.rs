@@ -216,6 +216,8 @@ pub(crate) struct Record<'h> {
     pub(crate) released_marked: bool,
     /// The last resolve that decided this very token, if there was one.
     pub(crate) verdict: Option<Ref<'h, Resolve>>,
+    /// Whether its holder left it in doubt by an error. While that lasts, a view says so in place of an outcome.
+    pub(crate) has_failed: bool,
     /// The policy's memory, unless an import gave another.
     pub(crate) memory_ms: u64,
     pub(crate) order: Option<Order<'h>>,

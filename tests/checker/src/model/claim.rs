@@ -264,6 +264,7 @@ impl<'h> Model<'h> {
             vouched: before.is_none_or(|record| record.vouched),
             released_marked: before.is_some_and(|record| record.released_marked),
             verdict: None,
+            has_failed: false,
             memory_ms: self.policy.memory_ms,
             order,
             stage,

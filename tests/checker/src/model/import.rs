@@ -40,12 +40,12 @@ impl<'h> Model<'h> {
                 (Some(old), Some(new)) => {
                     let is_replaced = replaces(&new, &old);
                     let next = if is_replaced { self.joined(&new, &old) } else { self.joined(&old, &new) };
+                    let is_moved = old.order.map(|it| it.shown()) != next.order.map(|it| it.shown());
                     // Two accounts of one request are compared, whatever becomes of the numbers.
-                    let (may_change, may_stay) = match (old.order, next.order) {
+                    let (may_change, may_stay) = match old.order {
                         _ if is_replaced => (true, false),
-                        (Some(before), Some(after)) if rank(&new, &old).is_some_and(Ordering::is_ne) => {
+                        Some(before) if rank(&new, &old).is_some_and(Ordering::is_ne) => {
                             let kept = self.kept_by_loser(&new);
-                            let is_moved = before.shown() != after.shown();
                             (
                                 is_moved || kept.hi > before.kept_until.lo,
                                 !is_moved && kept.lo <= before.kept_until.hi,
@@ -56,7 +56,7 @@ impl<'h> Model<'h> {
                     if may_change {
                         answer(imported(&next), Some(next));
                     }
-                    if may_stay {
+                    if may_stay && (event.exact || import.dry_run || !is_moved) {
                         let exists = Reply::Exists { state: old.stage.kind(), same: is_same(&old, &new) };
                         answer(exists, (next != old).then_some(next));
                     }
@@ -77,6 +77,7 @@ impl<'h> Model<'h> {
             vouched: false,
             released_marked: false,
             verdict: None,
+            has_failed: false,
             memory_ms,
             order: None,
             stage,

@@ -107,7 +107,12 @@ fn fits_detail(detail: &Detail, shown: &Shown<'_>, record: &Record<'_>) -> bool 
     let erased = shown.kind == StateKind::Spent;
     let label = record.origin.label().filter(|_| !erased);
     let trace = record.trace.as_deref().filter(|_| !erased);
-    detail.outcome.as_ref() == shown.outcome
+    let outcome_fits = if record.has_failed && shown.kind == StateKind::InDoubt {
+        detail.outcome.as_ref().is_some_and(|reason| reason.class == Class::Error)
+    } else {
+        detail.outcome.as_ref() == shown.outcome
+    };
+    outcome_fits
         && same_payload(detail.checkpoint.as_ref(), shown.checkpoint)
         && detail.label.as_ref() == label
         && detail.first_trace.as_ref() == trace

@@ -129,6 +129,10 @@ impl<'h> Model<'h> {
             }
             Stage::Completed { .. } | Stage::Spent { .. } => None,
         };
+        let changes = doubt.is_none() || !matches!(record.stage, Stage::InDoubt { .. });
+        if changes && !event.exact {
+            return Effect::Matched(None);
+        }
         let retention_ms = self.retention(complete.outcome.class, complete.retention_ms);
         let mut expires = doubt.map_or(now.after(retention_ms), |(since, ..)| since);
         match event.reply {
@@ -143,7 +147,8 @@ impl<'h> Model<'h> {
         }
         Effect::Matched(Some(cell.with(match doubt {
             Some((_, checkpoint, marked)) => {
-                record.staged(Stage::InDoubt { since: expires, checkpoint, marked })
+                let stage = Stage::InDoubt { since: expires, checkpoint, marked };
+                Record { has_failed: record.has_failed || changes, stage, ..*record }
             }
             None => Self::kept(record, &complete.outcome, now, expires),
         })))

@@ -1,7 +1,7 @@
 //! Each verb is answered by its own replies, and each error code is used as the protocol says.
 
 use super::Found;
-use crate::history::{Basis, Call, ErrorCode, Granted, Operation, Reply, StateKind};
+use crate::history::{Basis, Call, Class, ErrorCode, Granted, Operation, Reply, StateKind};
 use crate::index::Index;
 
 /// What an answer says that no state allows.
@@ -80,7 +80,10 @@ fn wrong_time(operation: &Operation) -> Found {
 fn wrong_witness(operation: &Operation) -> Found {
     let basis = operation.witness?.basis;
     let changes = match &operation.reply {
-        Reply::Completed { .. } => true,
+        // A late error may find its revision in doubt already; the replay knows whether it did.
+        Reply::Completed { late, .. } => {
+            !(*late && matches!(&operation.call, Call::Complete(it) if it.outcome.class == Class::Error))
+        }
         Reply::Imported { .. } => !matches!(&operation.call, Call::Import(import) if import.dry_run),
         Reply::Granted(granted) => granted.token != 0 && !granted.recovered,
         _ => false,

@@ -4,7 +4,7 @@
 //! replay can tell which fingerprint may see them.
 
 use super::Found;
-use crate::history::{Call, Name, Operation, Outcome, Payload, Reply, Row};
+use crate::history::{Call, Name, Operation, Outcome, Payload, Reply, Row, StateKind};
 use crate::index::Index;
 
 const TENANT: &str = "S7 tenant isolation";
@@ -54,6 +54,8 @@ fn shown(reply: &Reply) -> (Option<&Outcome>, Option<&Payload>) {
         },
         Reply::InDoubt { checkpoint, .. } => (None, checkpoint.as_ref()),
         Reply::State(view) => match &view.detail {
+            // A doubt has no result: what stands in its place is the reason for it.
+            Some(detail) if view.state == StateKind::InDoubt => (None, detail.checkpoint.as_ref()),
             Some(detail) => (detail.outcome.as_ref(), detail.checkpoint.as_ref()),
             None => (None, None),
         },

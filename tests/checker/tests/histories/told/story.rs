@@ -22,7 +22,8 @@
 //!   that it goes on, `foreign` that its row is another tenant's.
 //! - `shadow of REPLY`: under observe, what would have been answered.
 //! - `rev N`, `expect N`, `previous N`, `last N`, `current N`, `floor N`: the numbers of claims, replies and views; `mismatch
-//!   revision`. `rejected`, `error`: the class of an outcome. `completed doubt`: an error that leaves a revision in doubt.
+//!   revision`. `rejected`, `error`: the class of an outcome. `completed doubt`: an error that leaves a revision in doubt,
+//!   `anew` from now on although its lease had lapsed.
 //! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
 //! - lines about the run: `phase NAME`, `node N`, `planned ID KIND`, `fault ID KIND [proved]`, `expect reply
 //!   KIND`, `expect PHASE N`, `final_scan` (must be whole).
@@ -419,7 +420,7 @@ impl Teller {
                 Reply::Renewed { deadline_ms, lease_left_ms: deadline_ms - now, marked }
             }
             "completed" if words.contains(&"doubt") => {
-                self.deadline_ms = self.deadline_ms.min(now);
+                self.deadline_ms = if words.contains(&"anew") { now } else { self.deadline_ms.min(now) };
                 Reply::Completed { late: words.contains(&"late"), expires_at_ms: self.deadline_ms }
             }
             "completed" => {
