@@ -90,6 +90,10 @@ pub struct Verdict {
     pub addresses: u64,
     /// Those of which nobody knows the effect.
     pub indefinite: u64,
+    /// Claims with a revision that were answered, errors aside.
+    pub revisions: u64,
+    /// Imports that were answered, errors aside.
+    pub imports: u64,
     /// How often each kind of reply was recorded.
     pub replies: BTreeMap<String, u64>,
     /// Answered calls of the product's client.

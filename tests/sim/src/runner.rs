@@ -45,6 +45,10 @@ pub struct Summary {
     checked_ms: u64,
     operations: u64,
     indefinite: u64,
+    revisions: u64,
+    imports: u64,
+    /// Seeds that had both.
+    with_records: u64,
     replies: BTreeMap<String, u64>,
     answered: u64,
     unknown: u64,
@@ -188,6 +192,9 @@ impl Summary {
         self.checked_ms += verdict.checked_ms;
         self.operations += verdict.operations;
         self.indefinite += verdict.indefinite;
+        self.revisions += verdict.revisions;
+        self.imports += verdict.imports;
+        self.with_records += u64::from(verdict.revisions > 0 && verdict.imports > 0);
         for (kind, count) in &verdict.replies {
             *self.replies.entry(kind.clone()).or_default() += count;
         }
@@ -262,6 +269,10 @@ impl Summary {
         say(&format!(
             "recorded: {} operations, {} with an unknown effect; replies: {:?}",
             self.operations, self.indefinite, self.replies
+        ));
+        say(&format!(
+            "answered: {} claims with a revision and {} imports; {} seeds had both",
+            self.revisions, self.imports, self.with_records
         ));
         say(&format!(
             "callers: {} answered, {} refused as definite, {} unknown; {} completions acknowledged, {} found again",

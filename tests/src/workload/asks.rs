@@ -9,8 +9,8 @@ use hapax_core::request::{
     ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
 use hapax_core::{
-    Ask, Blob, Fingerprint, Label, Metadata, Money, Nonce, Outcome, OutcomeClass, Reason, Request, Token,
-    Trace,
+    Ask, Blob, Fingerprint, Label, Metadata, Money, Nonce, Outcome, OutcomeClass, Reason, Request, Revision,
+    Token, Trace,
 };
 
 pub(super) fn request(ask: Ask) -> Request {
@@ -28,18 +28,24 @@ pub(super) fn nonce(rng: &mut Rng) -> Nonce {
 /// A claim of a new logical call.
 pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> ClaimAsk {
     let nonce = nonce(rng);
+    let revision = key.revision(rng).and_then(|number| {
+        let expect = rng.chance(200).then(|| number.checked_sub(rng.between(1, 3))).flatten();
+        Revision::new(number, expect).ok()
+    });
+    let waiting = if revision.is_some() { 300 } else { 150 };
     ClaimAsk {
         address: key.address.clone(),
         fingerprint: Some(fingerprint),
         fields: if rng.chance(500) { key.fields(&fingerprint) } else { hapax_core::Fields::default() },
         nonce,
         lease_ms: rng.chance(300).then(|| rng.between(60, 3000)),
-        wait_ms: if rng.chance(150) { rng.between(20, 600) } else { 0 },
+        wait_ms: if rng.chance(waiting) { rng.between(20, 600) } else { 0 },
         first_sent: None,
         label: rng.chance(300).then(|| Label::new(format!("for {nonce:?}")).unwrap_or_default()),
         trace: rng.chance(300).then(|| Trace::new(format!("00-{nonce:?}-01")).unwrap_or_default()),
         // The first duplicate of a key with a value makes its leader write a note, which must change no answer.
         value: Money::new(1234, *b"EUR").ok().filter(|_| rng.chance(500)),
+        revision,
     }
 }
 
@@ -127,6 +133,13 @@ pub(super) fn resolve(key: &Key, fingerprint: &Fingerprint, token: Token, rng: &
     let outcome = rng.chance(500).then(|| outcome(key, fingerprint, token, 2048, rng));
     let reason = Reason::new("looked at the books").unwrap_or_default();
     ResolveAsk { address: key.address.clone(), token, outcome, retention_ms: None, reason }
+}
+
+/// A resolve by somebody who does not know the request in doubt, and so cannot make bytes for it.
+pub(super) fn resolve_unseen(key: &Key, token: Token, rng: &mut Rng) -> ResolveAsk {
+    let ask = resolve(key, &key.fingerprint(), token, rng);
+    let outcome = ask.outcome.map(|outcome| Outcome { result: Blob::default().into(), ..outcome });
+    ResolveAsk { outcome, ..ask }
 }
 
 pub(super) fn forget(key: &Key, token: Token, rng: &mut Rng) -> Ask {

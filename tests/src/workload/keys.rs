@@ -8,8 +8,10 @@ use super::caller::UNKNOWN_MOST;
 use super::policy::{FAMILIES, OPERATIONS, TENANTS};
 use super::recorder::Recorder;
 use super::rng::Rng;
-use hapax_core::request::{ClaimAsk, CompleteAsk, RenewAsk, ResolveAsk};
-use hapax_core::{Address, FieldDigest, Fields, Fingerprint, Key as KeyBytes, Operation, Tenant, Token};
+use hapax_core::request::{ClaimAsk, CompleteAsk, ImportAsk, RenewAsk, ResolveAsk};
+use hapax_core::{
+    Address, FieldDigest, Fields, Fingerprint, Key as KeyBytes, Operation, Revision, Tenant, Token,
+};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,12 +27,21 @@ const ACTS: (u64, u64) = (12, 60);
 const RETURNING: u64 = 250;
 /// Workers that act on one key at a time: all their calls may be lost at once.
 const BUSY_MOST: u32 = 4;
+/// How many keys of a thousand name an entity.
+const ENTITIES: u64 = 400;
+/// How many calls of a thousand take an entity for a plain key, or a plain key for an entity.
+const CONFUSED: u64 = 20;
+/// Where revisions begin: some entities come to the highest one that there is.
+const FIRST_REVISIONS: [u64; 4] = [0, 0, 1 << 53, Revision::MAX - 12];
 
 /// One address and what happened to it as far as its callers know.
 #[derive(Debug)]
 pub(super) struct Key {
     pub(super) address: Address,
     number: u64,
+    is_entity: bool,
+    /// The highest revision that was drawn for it.
+    newest: AtomicU64,
     /// Workers that act on it now.
     busy: AtomicU32,
     pub(super) known: Mutex<Known>,
@@ -56,6 +67,7 @@ pub(super) struct Known {
     pub(super) renews: VecDeque<RenewAsk>,
     pub(super) completes: VecDeque<CompleteAsk>,
     pub(super) resolves: VecDeque<ResolveAsk>,
+    pub(super) imports: VecDeque<ImportAsk>,
 }
 
 /// Remembers the latest few.
@@ -77,7 +89,9 @@ impl Key {
         let operation = Operation::new(operation).ok()?;
         let address = Address::new(&tenant, &operation, &KeyBytes::new(key_bytes(number)).ok()?);
         let known = Known { acts_left: rng.between(ACTS.0, ACTS.1), ..Known::default() };
-        Some(Self { address, number, busy: AtomicU32::new(0), known: Mutex::new(known) })
+        let is_entity = rng.chance(ENTITIES);
+        let newest = AtomicU64::new(*rng.pick(&FIRST_REVISIONS)?);
+        Some(Self { address, number, is_entity, newest, busy: AtomicU32::new(0), known: Mutex::new(known) })
     }
 
     /// Notes that somebody acts on it, until what is returned is dropped; nothing while enough others do.
@@ -85,6 +99,21 @@ impl Key {
         let free = |busy: u32| (busy < BUSY_MOST).then_some(busy + 1);
         self.busy.fetch_update(Ordering::AcqRel, Ordering::Acquire, free).ok()?;
         Some(Acting(Arc::clone(self)))
+    }
+
+    /// The revision of a call on an entity: a new one, the newest again, or one that comes late.
+    pub(super) fn revision(&self, rng: &mut Rng) -> Option<u64> {
+        if self.is_entity == rng.chance(CONFUSED) {
+            return None;
+        }
+        let newest = self.newest.load(Ordering::Relaxed);
+        let revision = match rng.below(10) {
+            0..4 => (newest + rng.between(1, 2)).min(Revision::MAX),
+            4..7 => newest,
+            _ => newest.saturating_sub(rng.between(1, 4)),
+        };
+        self.newest.fetch_max(revision, Ordering::Relaxed);
+        Some(revision)
     }
 
     /// The fingerprint of the request that this key was made for.

@@ -21,7 +21,7 @@ const OPERATIONS: u64 = 12_000;
 const BURST: u32 = 20_000;
 
 /// What must be heard: every reply, and every error that needs no fault.
-const REPLIES: [&str; 26] = [
+const REPLIES: [&str; 30] = [
     "granted",
     "in_flight",
     "mismatch",
@@ -30,6 +30,10 @@ const REPLIES: [&str; 26] = [
     "replayed",
     "spent",
     "too_old",
+    "superseded",
+    "revision_conflict",
+    "imported",
+    "exists",
     "renewed",
     "completed",
     "already_completed",

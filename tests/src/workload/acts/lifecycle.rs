@@ -5,7 +5,7 @@ use crate::workload::asks;
 use crate::workload::keys::{Key, remember};
 use hapax_core::reply::Granted;
 use hapax_core::request::ClaimAsk;
-use hapax_core::{Ask, Fingerprint, Reply, Token};
+use hapax_core::{Ask, Fingerprint, Reply, Revision, Token};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -38,9 +38,17 @@ impl Worker {
     pub(super) async fn claim_and_go_on(&mut self, key: &Key, ask: ClaimAsk) {
         remember(&mut key.known.lock().claims, ask.clone());
         let fingerprint = ask.fingerprint.unwrap_or(Fingerprint::EMPTY);
+        let revision = ask.revision.map(Revision::number);
         let request = asks::request(Ask::Claim(ask));
         match self.caller.insist(&request, TRIES).await {
             Some(Reply::Granted(granted)) => self.hold(key, &fingerprint, &granted).await,
+            Some(Reply::InDoubt(doubt)) if doubt.revision != revision => {
+                // The entity waits until somebody decides.
+                let ask = asks::resolve_unseen(key, doubt.token, &mut self.caller.rng);
+                if self.caller.rng.chance(600) {
+                    self.caller.insist(&asks::request(Ask::Resolve(ask)), TRIES).await;
+                }
+            }
             Some(Reply::InDoubt(doubt)) => {
                 remember(&mut key.known.lock().tokens, (doubt.token, fingerprint));
                 if self.caller.rng.chance(300) {

@@ -1,6 +1,7 @@
 //! What a worker may do next with a key; each act is a few calls that belong together.
 
 mod adversity;
+mod imports;
 mod lifecycle;
 mod reads;
 mod refusals;
@@ -28,10 +29,11 @@ enum Act {
     Twice,
     Cancel,
     Cut,
+    Import,
 }
 
 /// How often each comes.
-const WEIGHTS: [(u64, Act); 15] = [
+const WEIGHTS: [(u64, Act); 16] = [
     (34, Act::Lifecycle),
     (8, Act::ClaimAgain),
     (6, Act::OtherRequest),
@@ -47,6 +49,7 @@ const WEIGHTS: [(u64, Act); 15] = [
     (3, Act::Twice),
     (2, Act::Cancel),
     (1, Act::Cut),
+    (8, Act::Import),
 ];
 
 /// A worker's hands.
@@ -87,6 +90,7 @@ impl Worker {
             Act::Twice => self.twice(key).await,
             Act::Cancel => self.cancel(key).await,
             Act::Cut => self.cut(key).await,
+            Act::Import => self.import(key).await,
         }
     }
 }

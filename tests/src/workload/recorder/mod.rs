@@ -1,6 +1,7 @@
 //! Records what was asked and answered, in memory or straight into a file.
 
 mod header;
+mod imports;
 mod translate;
 
 pub use header::policies;
@@ -130,7 +131,7 @@ impl Recorder {
         self.tally.lock().clone()
     }
 
-    /// Every address that was ever granted or completed, in order, with the fingerprint of its latest grant
+    /// Every address that was ever granted, completed or imported, in order, with the fingerprint of its latest grant
     /// where that was heard: all that may have an acknowledged outcome.
     #[must_use]
     pub fn granted(&self) -> Vec<(Address, Fingerprint)> {
@@ -187,8 +188,10 @@ impl Recorder {
                 self.granted.lock().insert(ask.address.clone(), fingerprint);
             }
             // Its grant may have been lost on the way, and its token have been told as one in doubt.
-            (to::Reply::Completed { .. }, Ask::Complete(ask)) => {
-                self.granted.lock().entry(ask.address.clone()).or_insert(Fingerprint::EMPTY);
+            (to::Reply::Completed { .. } | to::Reply::Imported { .. }, ask) => {
+                if let Some(address) = ask.address() {
+                    self.granted.lock().entry(address.clone()).or_insert(Fingerprint::EMPTY);
+                }
             }
             _ => {}
         }

@@ -1,11 +1,14 @@
 //! From what was said over the wire to what histories hold.
 
+use super::imports::import;
 use crate::workload::payload::{address_name, fingerprint_of, payload, some_payload};
 use hapax_checker::history::{self as to, Hash16, Name};
 use hapax_core::command::ForgetMode;
 use hapax_core::reply::{Ended, Granted};
+use hapax_core::request::ExportAsk;
 use hapax_core::{
-    Ask, Basis, ErrorCode, Metadata, Outcome, OutcomeClass, Payload, Reply, StateKind, View, Witness,
+    Ask, Basis, ErrorCode, Metadata, Outcome, OutcomeClass, Payload, Reply, Revision, Revisions, StateKind,
+    View, Witness,
 };
 
 pub(super) fn call(asked: &Ask) -> to::Call {
@@ -29,6 +32,8 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             first_sent_ms: ask.first_sent.map(|time| time.0),
             label: ask.label.as_ref().map(|label| Name::from(label.as_str())),
             trace: ask.trace.as_ref().map(|trace| Name::from(trace.as_str())),
+            revision: ask.revision.map(Revision::number),
+            expect: ask.revision.and_then(Revision::expect),
         })),
         Ask::Renew(ask) => to::Call::Renew(to::Renew {
             address,
@@ -79,7 +84,8 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             wait_ms: ask.wait_ms,
             stale: ask.stale,
         }),
-        Ask::List(ask) => to::Call::List(Box::new(to::List {
+        Ask::Import(ask) => to::Call::Import(Box::new(import(ask))),
+        Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => to::Call::List(Box::new(to::List {
             shard: ask.shard,
             tenant: Name::from(ask.tenant.as_str()),
             operation: ask.operation.as_ref().map(|operation| Name::from(operation.as_str())),
@@ -93,9 +99,14 @@ pub(super) fn call(asked: &Ask) -> to::Call {
 pub(super) fn reply(reply: &Reply) -> to::Reply {
     match reply {
         Reply::Granted(it) => to::Reply::Granted(Box::new(granted(it))),
-        Reply::InFlight(it) => to::Reply::InFlight { attempt: it.attempt, lease_left_ms: it.lease_left_ms },
+        Reply::InFlight(it) => to::Reply::InFlight {
+            attempt: it.attempt,
+            lease_left_ms: it.lease_left_ms,
+            revision: it.revision,
+        },
         Reply::Mismatch(it) => to::Reply::Mismatch {
             algorithm: it.algorithm,
+            revision: it.revision,
             fields: it.fields.iter().map(|name| Name::from(name.as_str())).collect(),
         },
         Reply::Ended(Ended::Released) => to::Reply::Ended(to::Ended::Released),
@@ -104,6 +115,7 @@ pub(super) fn reply(reply: &Reply) -> to::Reply {
             token: it.token.as_u64(),
             attempt: it.attempt,
             since_ms: it.since.0,
+            revision: it.revision,
             checkpoint: some_payload(it.checkpoint.as_slice()),
         },
         Reply::Replayed(it) => to::Reply::Replayed(Box::new(to::Replayed {
@@ -117,6 +129,12 @@ pub(super) fn reply(reply: &Reply) -> to::Reply {
             to::Reply::Spent { class: it.class.map(class), completed_at_ms: it.completed_at.0 }
         }
         Reply::TooOld => to::Reply::TooOld,
+        Reply::Superseded(it) => to::Reply::Superseded { current: it.current },
+        Reply::RevisionConflict(it) => to::Reply::RevisionConflict { current: it.current },
+        Reply::Imported(it) => to::Reply::Imported { state: state(*it) },
+        Reply::Exists(it) => to::Reply::Exists { state: state(it.state), same: it.same },
+        // Histories hold no exports, and the load asks for none.
+        Reply::Exported(_) => to::Reply::None,
         Reply::Renewed(it) => to::Reply::Renewed {
             deadline_ms: it.deadline.0,
             lease_left_ms: it.lease_left_ms,
@@ -156,6 +174,7 @@ fn granted(it: &Granted) -> to::Granted {
         prior_mark: it.prior_mark,
         recovered: it.recovered,
         shadow_of: it.shadow_of.as_ref().map(|it| Box::new(reply(it))),
+        previous: it.previous,
     }
 }
 
@@ -182,6 +201,8 @@ fn view(it: &View) -> to::View {
         until_ms: it.until.map(|time| time.0),
         marked: it.marked,
         class: it.class.map(class),
+        revisions: it.revisions.map(revisions),
+        imported: it.imported,
         detail: it.detail.as_ref().map(|it| {
             Box::new(to::Detail {
                 outcome: it.outcome.as_ref().map(outcome),
@@ -193,7 +214,11 @@ fn view(it: &View) -> to::View {
     }
 }
 
-fn outcome(it: &Outcome) -> to::Outcome {
+pub(super) fn revisions(it: Revisions) -> to::Revisions {
+    to::Revisions { last: it.last, current: it.current, floor: it.floor }
+}
+
+pub(super) fn outcome(it: &Outcome) -> to::Outcome {
     outcome_of(it.class, &it.result, &it.metadata)
 }
 
@@ -213,7 +238,7 @@ fn metadata(it: &Metadata) -> Hash16 {
     Hash16::of(format!("{:?} {:?} {:?}", it.content_type, it.status, it.headers).as_bytes())
 }
 
-fn class(class: OutcomeClass) -> to::Class {
+pub(super) fn class(class: OutcomeClass) -> to::Class {
     match class {
         OutcomeClass::Success => to::Class::Success,
         OutcomeClass::Rejected => to::Class::Rejected,
