@@ -104,7 +104,9 @@ pub fn copy(bugs: &[Bug]) -> Result<PathBuf> {
     replace(&mut tree, "src/core/src/lib.rs", "\npub mod access;", SWITCH)?;
     // Both trees share a target folder: what they depend on is built once. Their own crates differ by the version.
     tree.insert(".cargo/config.toml".into(), b"[build]\ntarget-dir = \"..\"\n".to_vec());
-    replace(&mut tree, "Cargo.toml", "\nversion = \"", "\nversion = \"0.0.0-")?;
+    // Build metadata makes it another one, which the dependencies between them still accept.
+    let version = concat!("\nversion = \"", env!("CARGO_PKG_VERSION"));
+    replace(&mut tree, "Cargo.toml", version, &format!("{version}+bugs"))?;
 
     let folder = Path::new(ROOT).join("target/bugs");
     fs::create_dir_all(&folder)?;
