@@ -20,16 +20,22 @@ def problem(reply: str, definite: bool) -> bytes:
     return json.dumps({"reply": reply, "definite": definite, "detail": "made by the test"}).encode()
 
 
+SHADOW = {"reply": "granted", "token": "0", "attempt": 0, "lease_left_ms": 0, "prior_mark": False,
+          "shadow_of": {"reply": "superseded", "current": "7"}}
+
 #: Status and body of answers that no node gave; with True, the node gets the request all the same.
 ANSWERS = {
     "503": (503, problem("unavailable", True), False),
     "504": (504, problem("deadline", False), True),
     "conflict": (409, problem("conflict", True), False),
     "unmarked": (200, b'{"reply":"renewed","deadline_ms":0,"lease_left_ms":30000,"marked":false}', False),
+    "unknown_member": (400, problem("invalid", True), False),
+    "superseded": (409, problem("superseded", True), False),
+    "shadow": (201, json.dumps(SHADOW).encode(), False),
     "page": (502, b"<html>Bad Gateway</html>", True),
 }
 #: After these, the next request of the verb is another one.
-ANSWERED = ("pass", "stale", "overtaken", "refused", "conflict", "unmarked")
+ANSWERED = ("pass", "stale", "overtaken", "refused", "conflict", "unmarked", "unknown_member", "superseded", "shadow")
 
 
 class Proxy(ThreadingHTTPServer):

@@ -37,16 +37,22 @@ type (
 		Value                     json.RawMessage
 		Replayed                  *bool
 		Error                     string
+		Current, Revision         json.RawMessage
+		Listed                    map[string]string
+		Reconcile                 bool
 	}
 	members struct {
 		Request, Result                              json.RawMessage
 		Tenant, Token, Verdict, Reason, Mode, Faults string
+		Outcome                                      hapax.Outcome
+		Revision                                     *int64  `json:"revision,string"`
+		Expect                                       *int64  `json:"expect,string"`
 		KeyEncoding                                  string  `json:"key_encoding"`
 		Wait                                         *millis `json:"wait_ms"`
 		Lease                                        millis  `json:"lease_ms"`
 		Within                                       millis  `json:"within_ms"`
 		Mark                                         *bool
-		Force                                        bool
+		Force, Recover                               bool
 		Nodes                                        []string
 		Work                                         workScript
 	}
@@ -73,6 +79,7 @@ var errorsByName = map[string]error{
 	"Broken": errBroken, "InDoubt": hapax.ErrInDoubt, "InFlight": hapax.ErrInFlight, "LostLease": hapax.ErrLostLease,
 	"Mismatch": hapax.ErrMismatch, "Rejected": hapax.ErrRejected, "Spent": hapax.ErrSpent, "TryAgain": hapax.ErrTryAgain,
 	"Unavailable": hapax.ErrUnavailable, "Unrecorded": hapax.ErrUnrecorded,
+	"Superseded": hapax.ErrSuperseded, "RevisionConflict": hapax.ErrRevisionConflict,
 }
 
 const stoppedCommand = "work-until-stopped"
@@ -142,6 +149,10 @@ func (p *player) play(s step) {
 		p.execute(s)
 	case s.Stopped != nil:
 		p.stopAtWork(*s.Stopped)
+	case s.Listed != nil:
+		testkit.Equal(p.t, p.listed(), s.Listed)
+	case s.Reconcile:
+		testkit.Is(p.t, errorOf(hapax.Reconcile(bg, p.client(members{}), operation, 0, p.lookUp)), nil)
 	default:
 		p.call(s)
 	}
@@ -175,8 +186,9 @@ func (p *player) call(s step) {
 	if err != nil {
 		refusal := asError(p.t, err)
 		reply = refusal.Reply
+		answer = map[string]any{"current": digits(refusal.Current), "revision": digits(refusal.Revision)}
 		if d := refusal.Doubt; d != nil {
-			answer = map[string]any{"token": d.Token, "checkpoint": string(d.Checkpoint)}
+			answer["token"], answer["checkpoint"] = d.Token, string(d.Checkpoint)
 		}
 	}
 	testkit.Equal(p.t, reply, s.Reply)
@@ -191,17 +203,20 @@ func (p *player) call(s step) {
 func (p *player) send(c *hapax.Client, verb string, m members) (reply string, answer map[string]any, err error) {
 	switch a := p.address(m); verb {
 	case "claim":
-		claimed, err := c.Claim(bg, a, hapax.ClaimParams{Request: m.Request, Wait: cmp.Or(m.Wait, new(millis)).duration()})
+		wait := cmp.Or(m.Wait, new(millis)).duration()
+		claimed, err := c.Claim(bg, a, hapax.ClaimParams{Request: m.Request, Wait: wait, Revision: m.Revision, Expect: m.Expect})
 		if claimed.Grant == nil {
 			return "replayed", nil, err
 		}
-		return "granted", map[string]any{"token": claimed.Grant.Token, "recovered": claimed.Grant.Recovered}, err
+		g := claimed.Grant
+		return "granted", map[string]any{"token": g.Token, "recovered": g.Recovered, "previous": digits(g.Previous)}, err
 	case "get":
 		r, err := c.Get(bg, a, hapax.GetParams{})
 		answer = map[string]any{"token": r.Token, "state": r.State, "attempt": r.Attempt, "marked": r.Marked, "outcome": r.Outcome}
+		answer["revisions"] = revisionsOf(r)
 		return "state", answer, err
 	case "complete":
-		return "completed", nil, c.Complete(bg, a, p.token, hapax.CompleteParams{Result: m.Result})
+		return "completed", nil, c.Complete(bg, a, p.token, hapax.CompleteParams{Outcome: m.Outcome, Result: m.Result})
 	case "forget":
 		return "forgotten", nil, c.Forget(bg, a, p.token, hapax.ForgetParams{Force: m.Force, Reset: m.Mode == "reset"})
 	case "resolve":
@@ -224,6 +239,7 @@ func (p *player) execute(s step) {
 	if m.Mark != nil && !*m.Mark {
 		opts = append(opts, hapax.ManualMark())
 	}
+	opts = append(opts, p.revisionOptions(m)...)
 	runs, wantRuns, begun := 0, 1, time.Now()
 	if string(m.Work.Return) == "8" {
 		wantRuns = 0
@@ -243,6 +259,7 @@ func (p *player) execute(s step) {
 			t.Fatalf("got error %v, want %q and no other kind", err, s.Error)
 		}
 	}
+	checkRevisionError(t, s, err)
 	if s.Error == "Rejected" {
 		testkit.Is(t, asError(t, err).Result.Decode(&done.Value), nil)
 	}
@@ -293,6 +310,9 @@ func (p *player) work(ctx context.Context, run *hapax.Run, w workScript, begun t
 		}[w.Raise]
 	}
 	value := p.value(w.Return)
+	if value == "revisions" {
+		return digits(optional(run.Revision())) + " after " + digits(optional(run.Previous())), nil
+	}
 	if value == "last_checkpoint" {
 		_, err := run.LastCheckpoint(&value)
 		return value, err

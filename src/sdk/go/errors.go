@@ -26,6 +26,10 @@ var (
 	ErrSpent = errors.New("hapax: spent")
 	// ErrMismatch means that the key was used for another request.
 	ErrMismatch = errors.New("hapax: mismatch")
+	// ErrSuperseded means that the entity has moved on from this [Revision]. This call ran nothing: do not retry it.
+	ErrSuperseded = errors.New("hapax: superseded")
+	// ErrRevisionConflict means that [Error.Current] is not what [Expect] says. This call ran nothing.
+	ErrRevisionConflict = errors.New("hapax: revision conflict")
 	// ErrTryAgain means that the work returned [NothingHappened].
 	ErrTryAgain = errors.New("hapax: try again")
 	// ErrUnavailable means that no node answered in time. From [Execute], it means that this call did not run the work.
@@ -44,6 +48,9 @@ var kinds = map[string]error{
 	"try_again":   ErrTryAgain,
 	"unavailable": ErrUnavailable,
 	"ended":       ErrUnavailable,
+
+	"superseded":        ErrSuperseded,
+	"revision_conflict": ErrRevisionConflict,
 }
 
 // An Error is a call that did not succeed. Get it with [errors.As].
@@ -53,6 +60,8 @@ type Error struct {
 	Fields     []string      // the parts that differ in a mismatch, or the member that is invalid
 	RetryAfter time.Duration // when to ask again, for ErrInFlight
 	Doubt      *Doubt        // for ErrInDoubt
+	Revision   *int64        // the one that is in flight or in doubt, which need not be the caller's; nil for a plain key
+	Current    *int64        // the highest revision that has succeeded, or nil; for ErrSuperseded and ErrRevisionConflict
 	Outcome    Outcome       // how the work ended; empty if it did not run, failed, or that is unknown
 	Result     *Result       // the result of that outcome, such as the refusal of ErrRejected, or nil
 
@@ -102,6 +111,7 @@ func exported(address wire.Address, err error) error {
 	e := &Error{
 		Reply: refusal.Name, Detail: refusal.Description(), Fields: refusal.Fields,
 		Outcome: Outcome(refusal.Outcome), RetryAfter: wire.Millis(refusal.RetryAfterMS),
+		Revision: refusal.Revision, Current: refusal.Current,
 	}
 	if refusal.Field != "" {
 		e.Fields = []string{refusal.Field}

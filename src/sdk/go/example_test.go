@@ -21,6 +21,12 @@ var (
 	}
 	askBank     func(context.Context, hapax.Doubt) (*Receipt, error)
 	errNoCharge error
+
+	event struct {
+		Subscription string
+		Sequence     int64
+	}
+	apply func(context.Context, *hapax.Run) (struct{}, error)
 )
 
 type Receipt struct{ Number int }
@@ -57,6 +63,14 @@ func ExampleRun_Checkpoint() {
 	}
 	done, err := hapax.Execute(ctx, client, "payments.refund", order.ID, order, refund, hapax.ManualMark())
 	log.Print(done.Value, err)
+}
+
+func ExampleRevision() {
+	_, err := hapax.Execute(ctx, client, "subscriptions.sync", event.Subscription, event, apply, hapax.Revision(event.Sequence))
+	if errors.Is(err, hapax.ErrSuperseded) {
+		err = nil // The event came late: acknowledge it.
+	}
+	log.Print(err)
 }
 
 func ExampleRecover() {

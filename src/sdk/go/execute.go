@@ -133,7 +133,7 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 		if err == nil && reply.Name == "granted" {
 			grant := lease.Grant{
 				Address: e.address, Reply: reply, Sent: sent,
-				Length: e.claim.Lease, Timeout: client.Timeout(), Value: e.claim.Value,
+				Length: e.claim.Lease, Timeout: client.Timeout(), Value: e.claim.Value, Revision: e.claim.Revision,
 			}
 			var held *lease.Lease
 			if held, err = lease.Begin(ctx, client, grant, !e.manualMark); err == nil {
@@ -144,14 +144,17 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 		case err == nil && reply.Name != "replayed":
 			return nil, nil, wire.NewError(reply.Name, "this is not a reply to a claim")
 		case wire.Is(err, "in_flight") && nested:
-			return nil, nil, wire.NewError("in_flight", "Execute is nested: the work that holds this key would wait for itself")
+			refusal := wire.NewError("in_flight", "Execute is nested: the work that holds this key would wait for itself")
+			refusal.Revision = reply.Revision
+			return nil, nil, refusal
 		case wire.Is(err, "in_flight") && wait > maxWaitPerCall:
 			continue
 		case wire.Is(err, "ended", "fenced"):
 			if lapses++; wait == 0 && lapses > maxLapses {
 				return nil, nil, wire.NewError("ended", "each lease was over before the work could begin")
 			}
-		case wire.Is(err, "in_doubt") && mayRecover:
+		case wire.Is(err, "in_doubt") && mayRecover && isSameRevision(reply.Revision, e.claim.Revision):
+			// For the doubt of another revision, the lookup would answer for another request.
 			mayRecover = false
 			if !e.client.resolver(e.recoverAfter, e.lookup, e.retention).Recover(ctx, e.address, reply) {
 				return nil, nil, err

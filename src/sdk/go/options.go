@@ -75,6 +75,8 @@ func Retryable(match func(error) bool) Option { return func(o *options) { o.retr
 // Recover resolves a key that has been in doubt for at least after, by the cluster's clock. Choose a time after which the first
 // attempt can no longer take effect. The client needs the role resolver, and the work must return T or *T.
 //
+// With [Revision], it does so only for a doubt of that revision.
+//
 // The function finds out what happened. It returns the result, [Reject] or [NothingHappened].
 // The key stays in doubt after nil, false, an empty string, slice or map, an *http.Response that is not 2xx, any other error
 // or a panic. For work without a result, return &struct{}{}.

@@ -28,6 +28,9 @@ type Record struct {
 	State        State
 	Since, Until time.Time // when the state began, and when it ends without further calls
 
+	Revisions *Revisions // nil for a plain key
+	Imported  bool       // the record comes from an import
+
 	// These describe the last attempt.
 	Token         uint64
 	Attempt       int
@@ -86,6 +89,7 @@ func (c *Client) Records(ctx context.Context, q Query, visit func(Record) error)
 func recordOf(a wire.Address, r *wire.Reply) Record {
 	return Record{
 		Address: Address(a), State: State(r.State), Since: timeOf(r.SinceMS), Until: timeOf(r.UntilMS),
+		Revisions: (*Revisions)(r.Revisions), Imported: r.Imported,
 		Token: r.Token, Attempt: r.Attempt, Marked: r.Marked, Checkpoint: r.LastCheckpoint(),
 		Label: r.Label, Value: r.Value, ReleaseReason: r.ReleaseReason,
 		Outcome: Outcome(r.Outcome), Result: resultOf(r), Digest: r.Digest,

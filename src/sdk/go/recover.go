@@ -23,6 +23,8 @@ type Doubt struct {
 	Attempt int
 	Since   time.Time // by the cluster's clock
 
+	// Revision is that of the attempt, or nil for a plain key.
+	Revision *int64
 	// Checkpoint is the attempt's last checkpoint, or nil. Reconcile does not get it.
 	Checkpoint json.RawMessage
 	// Only Reconcile gets these.

@@ -26,6 +26,8 @@ type ClaimParams struct {
 	FirstSent time.Time
 	Label     string
 	Value     string
+	Revision  *int64 // nil for a plain key
+	Expect    *int64
 }
 
 // Claimed is the reply to a claim: a grant, or else the outcome of an earlier run.
@@ -43,6 +45,7 @@ type Grant struct {
 	PriorMark  bool            // an earlier attempt may have had its effect
 	Recovered  bool            // the first reply with this grant was lost
 	Checkpoint json.RawMessage // of an earlier attempt, or nil
+	Previous   *int64          // the highest revision that has succeeded, or nil
 }
 
 // Claim claims a key. Unlike with [Execute], the caller must mark, renew and end the claim.
@@ -60,7 +63,7 @@ func (c *Client) Claim(ctx context.Context, a Address, p ClaimParams) (Claimed, 
 	}
 	return Claimed{Grant: &Grant{
 		Token: r.Token, Attempt: r.Attempt, LeaseLeft: wire.Millis(r.LeaseLeftMS),
-		PriorMark: r.PriorMark, Recovered: r.Recovered, Checkpoint: r.LastCheckpoint(),
+		PriorMark: r.PriorMark, Recovered: r.Recovered, Checkpoint: r.LastCheckpoint(), Previous: r.Previous,
 	}}, nil
 }
 
@@ -76,6 +79,9 @@ func (p ClaimParams) body() (wire.Body, error) {
 	}
 	if !p.FirstSent.IsZero() {
 		body["first_sent_ms"] = p.FirstSent.UnixMilli()
+	}
+	if err := setRevisions(body, p.Revision, p.Expect); err != nil {
+		return nil, err
 	}
 	return body, setRequest(body, p.Request, p.Fields)
 }

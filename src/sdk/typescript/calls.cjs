@@ -12,7 +12,7 @@ const { parse } = require("./json.cjs");
 const { checkDuration, demand } = require("./options.cjs");
 const { check, secure } = require("./secure.cjs");
 const { chooseTrace } = require("./trace.cjs");
-const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, Spent, Unavailable } = require("./errors.cjs");
+const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable } = require("./errors.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @typedef {string | Uint8Array} Key */
@@ -40,6 +40,8 @@ const KINDS = {
   too_old: Spent,
   fenced: LostLease,
   ended: Unavailable,
+  superseded: Superseded,
+  revision_conflict: RevisionConflict,
 };
 
 /** The verbs of the protocol. */

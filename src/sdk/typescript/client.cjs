@@ -12,11 +12,13 @@ const { reconcile } = require("./reconcile.cjs");
 const { isDue, recover, resultStore } = require("./recover.cjs");
 const { requestMembers } = require("./requests.cjs");
 const { resultOf } = require("./results.cjs");
+const { revisionMembers } = require("./revisions.cjs");
 const { Run } = require("./run.cjs");
 
 /** @import { Answer, Key } from "./calls.cjs" */
 /** @import { Checked } from "./options.cjs" */
 /** @import { Doubt } from "./recover.cjs" */
+/** @import { Revision } from "./revisions.cjs" */
 /** @import { Executed } from "./run.cjs" */
 /**
  * More members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`, and:
@@ -28,9 +30,13 @@ const { Run } = require("./run.cjs");
  * - `encode`, `decode`: turn the result into what is stored, and that into what the first caller and every retry get.
  * - `recover`: looks up what became of an attempt in doubt. It returns the result, or throws `Reject` or `NothingHappened`.
  * - `recover_after_ms`: how long a key is in doubt before `recover` is asked. Each of the two needs the other.
+ * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
+ * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  * @template {any[]} [A=any[]]
  * @typedef {{
  *   recover?: (this: any, doubt: Doubt, ...args: A) => unknown, recover_after_ms?: number,
+ *   revision?: Revision | ((this: any, ...args: A) => Revision),
+ *   expect?: Revision | null | ((this: any, ...args: A) => Revision | null),
  *   wait_ms?: number, mark?: boolean, rejected?: Function[], retryable?: Retryable | readonly Retryable[], retention_ms?: number,
  *   encode?: (result: any) => unknown, decode?: (stored: any) => unknown, [x: string]: unknown
  * }} Options
@@ -58,6 +64,7 @@ class Client extends Calls {
     const { mark, retention_ms, hooks } = checked;
     // The work may change what it was given, and the calls that follow must still name the same record.
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
+    Object.assign(claim, revisionMembers(claim));
     // Timers make some of them, so the trace is decided here.
     Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
     const address = addressOf(claim, this._tenant);
@@ -92,6 +99,7 @@ class Client extends Calls {
       return await this.#acquire(claim, now() + wait_ms, mark);
     } catch (error) {
       if (!(error instanceof InDoubt) || !recovery || !isDue(error.answer, recovery.after_ms)) throw error;
+      if (error.answer.revision !== claim.revision) throw error; // The lookup would answer for another request.
       if (!(await recover(this, claim, error.answer, recovery.lookUp, resultStore(this, retention_ms, hooks)))) throw error;
     }
     return this.#acquire(claim, now() + wait_ms, mark);
@@ -179,8 +187,9 @@ function setDefaultClient(client) {
 
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too. All of them get the
- * caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are those of `execute`.
+ * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too.
+ * All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are
+ * those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
@@ -200,6 +209,11 @@ function idempotent(operation, { key, request, client, ...options }, work) {
     for (const name of PER_CALL) {
       const option = given[name];
       if (typeof option === "function") given[name] = option.apply(this, args) ?? undefined;
+    }
+    if (typeof options.revision === "function") given.revision = options.revision.apply(this, args);
+    if (typeof options.expect === "function") {
+      given.expect = options.expect.apply(this, args);
+      demand(given.expect !== undefined, "what expect returns", "a revision, or null for any");
     }
     const bound = (/** @type {Run} */ run) => work.call(this, run, ...args);
     return (await of.execute(operation, key.apply(this, args), request.apply(this, args), bound, given)).value;

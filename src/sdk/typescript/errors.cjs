@@ -1,5 +1,7 @@
 /** Errors: one class for each case that a caller handles differently. */
 "use strict";
+const { readRevision } = require("./revisions.cjs");
+
 /** @typedef {Record<string, any>} Answer */
 
 /** A call that did not go through. */
@@ -18,9 +20,33 @@ class HapaxError extends Error {
 }
 
 /** Another caller runs it, and the wait is over. */
-class InFlight extends HapaxError {}
+class InFlight extends HapaxError {
+  /** The revision that runs; undefined for a plain key. */
+  get revision() {
+    return readRevision(this.answer.revision);
+  }
+}
 /** It may have happened. It does not run again before `resolve` with `answer.token`. */
-class InDoubt extends HapaxError {}
+class InDoubt extends HapaxError {
+  /** The revision in doubt; undefined for a plain key. If it is not the caller's, the caller's did not run. */
+  get revision() {
+    return readRevision(this.answer.revision);
+  }
+}
+/** The entity has moved on from this revision. This call ran nothing: do not retry it. */
+class Superseded extends HapaxError {
+  /** The highest revision that has succeeded, if one has. */
+  get current() {
+    return readRevision(this.answer.current);
+  }
+}
+/** `current` is not what `expect` says. This call ran nothing. */
+class RevisionConflict extends HapaxError {
+  /** The highest revision that has succeeded. */
+  get current() {
+    return readRevision(this.answer.current);
+  }
+}
 /** The key was used for another request. */
 class Mismatch extends HapaxError {}
 /** It ran, and its result is gone or was never kept. */
@@ -52,6 +78,8 @@ module.exports = {
   HapaxError,
   InFlight,
   InDoubt,
+  Superseded,
+  RevisionConflict,
   Mismatch,
   Spent,
   Rejected,

@@ -2,7 +2,7 @@
 "use strict";
 const { Client, idempotent } = require("./client.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, Rejected, Spent, TryAgain } = require("./errors.cjs");
-const { NothingHappened, Reject, Unavailable, Unrecorded } = require("./errors.cjs");
+const { NothingHappened, Reject, RevisionConflict, Superseded, Unavailable, Unrecorded } = require("./errors.cjs");
 const { Run } = require("./run.cjs");
 
 /** @typedef {import("./calls.cjs").Answer} Answer */
@@ -13,6 +13,7 @@ const { Run } = require("./run.cjs");
 /** @template {any[]} A @typedef {import("./client.cjs").PerCall<A>} PerCall */
 /** @typedef {import("./reconcile.cjs").Reconciled} Reconciled */
 /** @typedef {import("./recover.cjs").Doubt} Doubt */
+/** @typedef {import("./revisions.cjs").Revision} Revision */
 /** @template T @typedef {import("./run.cjs").Executed<T>} Executed */
 
 // Node finds the names for `import` only in a plain list.
@@ -26,7 +27,9 @@ module.exports = {
   LostLease,
   Mismatch,
   Rejected,
+  RevisionConflict,
   Spent,
+  Superseded,
   TryAgain,
   Unavailable,
   Unrecorded,

@@ -13,7 +13,7 @@ const { AsyncLocalStorage } = require("./builtins.cjs").asyncHooks;
 const holdings = new AsyncLocalStorage();
 
 /**
- * One text for each record, however its key is given.
+ * One text for each record, however its key is given. Its revisions share it, because they wait for each other.
  * @param {Record<string, any>} claim @param {string} clientTenant @returns {string}
  */
 function addressOf({ tenant, operation, key, key_encoding }, clientTenant) {

@@ -13,6 +13,7 @@ const { nameOf, warn } = require("./log.cjs");
 const { isResponse } = require("./middleware/responses.cjs");
 const { demand } = require("./options.cjs");
 const { checkpointOf, storedForm, storedMembers } = require("./results.cjs");
+const { readRevision } = require("./revisions.cjs");
 
 /** @import { Answer, Calls, Key } from "./calls.cjs" */
 /**
@@ -24,6 +25,7 @@ const { checkpointOf, storedForm, storedMembers } = require("./results.cjs");
  * @property {string} token
  * @property {number} attempt
  * @property {Date} since When it fell into doubt, by the cluster's clock.
+ * @property {bigint} [revision] Absent for a plain key.
  * @property {any} [checkpoint] Only for `recover`.
  * @property {string} [label] Only for `reconcile`, as are `value` and `releaseReason`.
  * @property {string} [value]
@@ -45,7 +47,9 @@ const isDue = ({ witness, time_ms = witness?.time_ms, since_ms }, after_ms) =>
 /** @param {Answer} record @returns {Doubt} */
 function doubtOf(record) {
   const { tenant, operation, token, attempt, since_ms } = record;
-  return { tenant, operation, key: keyOf(record), token, attempt, since: new Date(since_ms) };
+  const doubt = { tenant, operation, key: keyOf(record), token, attempt, since: new Date(since_ms) };
+  const revision = readRevision(record.revision ?? record.revisions?.last);
+  return revision === undefined ? doubt : { ...doubt, revision };
 }
 
 /**

@@ -11,6 +11,7 @@ const { HapaxError, LostLease, Unavailable, Unrecorded } = require("./errors.cjs
 const { warn } = require("./log.cjs");
 const { Moment } = require("./moment.cjs");
 const { checkpointOf, packCheckpoint, storedForm, storedMembers } = require("./results.cjs");
+const { readRevision } = require("./revisions.cjs");
 
 /** @import { Answer, Calls, Key, Verb } from "./calls.cjs" */
 /**
@@ -55,6 +56,10 @@ class Run {
     this.priorMark = Boolean(grant.prior_mark);
     /** The last `checkpoint` of an earlier attempt. @type {any} */
     this.lastCheckpoint = checkpointOf(grant);
+    /** That of the claim; undefined for a plain key. */
+    this.revision = readRevision(claim.revision);
+    /** The highest revision that has succeeded, if one has. */
+    this.previous = readRevision(grant.previous);
     this.#extend(typeof sent === "number" ? new Moment().plus(sent - now()) : sent, grant);
   }
 

@@ -16,6 +16,7 @@ from ._options import take_options
 from ._recover import Resolver
 from ._request import request_of
 from ._result import ITERATORS, LAYERS_HEADER, NO_FORM, TYPES_HEADER, form_of, headers_of, success_form
+from ._revisions import revision_members
 from ._run import Executed, Run, T, unpack
 from ._text import message
 from .errors import Answer, HapaxError, Mismatch, NothingHappened, Reject, Rejected, Spent, TryAgain, Unrecorded
@@ -52,6 +53,7 @@ class Attempt:
     def __init__(self, tenant: str, operation: str, key: object, request: object, given: dict[str, Any]) -> None:
         members = dict(given)
         self.options = take_options(members)
+        members.update(revision_members(members))
         self._request = request_of(request, members.get("fields"))
         key = bytes(key) if isinstance(key, BYTES) else str(key) if isinstance(key, uuid.UUID) else key
         self.claim: Answer = {"tenant": tenant, "operation": operation, "key": key, "request": self._request.form, **members}
@@ -61,7 +63,7 @@ class Attempt:
 
     @property
     def is_nested(self) -> bool:
-        """Whether this call is made by work that holds the same key, and so would wait for itself."""
+        """Whether this call is made by work that holds the same key, at any revision, and so would wait for itself."""
         return any(outer._is_working and outer._address == self._address for outer in _enclosing.get())
 
     def replay(self, answer: Answer) -> Executed[Any]:
@@ -83,6 +85,8 @@ class Attempt:
         """Looks the doubt up if that is due; returns whether to claim again."""
         options = self.options
         if not options.recovery or not is_due(in_doubt, options.recovery.after) or self.is_nested:
+            return False
+        if in_doubt.get("revision") != self.claim.get("revision"):  # The lookup would answer for another request.
             return False
         traced = partial(call, traceparent=self.claim["traceparent"])
         resolver = Resolver(traced, "recover", finish, options.encode, options.retention_ms, self._request.types)

@@ -29,14 +29,15 @@ from ._lazy import Finish, Layer, finish, needs_loop
 from ._options import Exceptions, Hook, check_work, recovery_of, take_options
 from ._recover import Reconciled, Resolver
 from ._request import request_of
+from ._revisions import revision_members
 from ._run import Executed, Run, T
 from ._security import check, context, headers
 from ._text import message
 from ._trace import Source, choose, of_opentelemetry
-from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, Spent, Unavailable
+from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable
 
 _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spent": Spent, "too_old": Spent,
-          "fenced": LostLease, "ended": Unavailable}
+          "fenced": LostLease, "ended": Unavailable, "superseded": Superseded, "revision_conflict": RevisionConflict}
 _BODY_BYTES = 1 << 20
 _MIDDLEWARE_PATHS = "/v1/http/"  # Their bodies may be twice as large.
 _NESTED = "`execute` is nested: the work that holds this key called it again, and would wait for itself"
@@ -95,7 +96,8 @@ class Client:
         Exceptions in `rejected` are final, those in `retryable` release the key; others leave the record in doubt, or before
         the mark release it. `encode` makes what is stored of a result, and `decode` what every caller gets of that.
         `recover` looks up a key that has been in doubt for `recover_after`, like the function of `reconcile`.
-        `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`."""
+        `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`. With `revision` the key names
+        an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict)."""
 
         def drive(run: Run) -> tuple[Any, list[Layer]]:
             value = work(run)
@@ -158,6 +160,7 @@ class Client:
         traceparent = body.pop("traceparent")
         if verb == "claim":
             body.setdefault("nonce", str(uuid.uuid4()))
+            body.update(revision_members(body))
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
         if "request" in body:

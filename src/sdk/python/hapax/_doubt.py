@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
+from ._revisions import read_revision
 from ._run import unpack
 from .errors import Answer
 
@@ -13,7 +14,8 @@ from .errors import Answer
 class Doubt:
     """An attempt that may have had its effect. `since` is when that became unknown, in log time.
 
-    Only `recover` gets `checkpoint`. Only `reconcile` gives `label`, `value` and `release_reason`."""
+    Only `recover` gets `checkpoint`. Only `reconcile` gives `label`, `value` and `release_reason`.
+    `revision` is None for a plain key."""
 
     tenant: str
     operation: str
@@ -25,6 +27,7 @@ class Doubt:
     label: str | None = None
     value: str | None = None
     release_reason: str | None = None
+    revision: int | None = None
 
 
 def of_answer(claim: Answer, answer: Answer) -> Doubt:
@@ -33,12 +36,14 @@ def of_answer(claim: Answer, answer: Answer) -> Doubt:
         checkpoint = unpack(answer, "checkpoint", is_json=True) if answer.get("checkpoint") else None
     except ValueError:  # Another client's checkpoint need not be JSON.
         checkpoint = unpack(answer, "checkpoint", is_json=False)
-    return Doubt(claim["tenant"] or "default", claim["operation"], key_of(claim), *_attempt(answer), checkpoint)
+    revision = read_revision(answer, "revision")
+    return Doubt(claim["tenant"] or "default", claim["operation"], key_of(claim), *_attempt(answer), checkpoint, revision=revision)
 
 
 def of_row(row: Answer) -> Doubt:
     """The doubt in a row of `Client.records`."""
     details: Answer = {name: row.get(name) for name in ("label", "value", "release_reason")}
+    details["revision"] = read_revision(row.get("revisions") or {}, "last")
     return Doubt(row["tenant"], row["operation"], row["key"], *_attempt(row), **details)
 
 

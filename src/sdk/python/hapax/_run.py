@@ -18,6 +18,7 @@ from typing import Any, Generic, TypeVar
 from ._clock import now
 from ._forms import BadValueError, result_json
 from ._result import members_of
+from ._revisions import read_revision
 from .errors import Answer, HapaxError, LostLease, Unavailable, Unrecorded
 
 T = TypeVar("T")
@@ -71,11 +72,13 @@ class Run:
 
     `token` rises with each grant of this key: whatever the work writes to can refuse a lower one than it has seen. `attempt`
     counts from 1. With `prior_mark` an earlier attempt may have had its effect: look before doing it again.
-    `last_checkpoint` is where an earlier attempt got to."""
+    `last_checkpoint` is where an earlier attempt got to. `revision` is that of the claim, and `previous` the highest one that has
+    succeeded; each is None if there is none."""
 
     def __init__(self, client: Any, claim: Answer, grant: Answer, sent: float) -> None:
         self.token, self.attempt, self.prior_mark = int(grant["token"]), int(grant["attempt"]), bool(grant["prior_mark"])
         self.last_checkpoint = unpack(grant, "checkpoint", is_json=True)
+        self.revision, self.previous = read_revision(claim, "revision"), read_revision(grant, "previous")
         self._client, self._claim, self._process, self._over = client, claim, os.getpid(), threading.Event()
         self._marked, self._seq, self._order, self._act_until = "no", count(1), threading.RLock(), 0.0
         self._done: Any = None

@@ -7,13 +7,14 @@ from datetime import timedelta
 from typing import Any, NoReturn, cast
 
 from celery import Task, current_task
-from celery.exceptions import Reject, Retry
+from celery.exceptions import Ignore, Reject, Retry
 
 from ._aio import AsyncClient
 from ._decorator import idempotent
 from ._doubt import is_due
+from ._revisions import check_revision
 from ._typing import Decorator
-from .errors import HapaxError, InDoubt, InFlight, TryAgain, Unavailable
+from .errors import HapaxError, InDoubt, InFlight, Superseded, TryAgain, Unavailable
 
 __all__ = ["idempotent_task"]
 
@@ -23,7 +24,8 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
     """Runs a task once per key. It goes below `@app.task`, and takes the options of `hapax.idempotent`.
 
     While another worker holds the key, no node answers, or `recover` is not due, the task comes again after `poll_interval`.
-    After NothingHappened, or if `recover` does not know, it is retried within its own `max_retries`."""
+    After NothingHappened, or if `recover` does not know, it is retried within its own `max_retries`.
+    With `revision`, it also comes again while another revision is in doubt, and it fails with Superseded without any retry."""
     if not isinstance(poll_interval, timedelta) or poll_interval <= timedelta(0):
         raise ValueError(f"poll_interval must be a positive timedelta, not {poll_interval!r}")
     decorate: Any = idempotent(operation, key=key, request=request, **{"wait_ms": 0, **options})
@@ -39,11 +41,16 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
         def run(*args: Any, **kwargs: Any) -> Any:
             try:
                 return once(*args, **kwargs)
+            except Superseded as error:
+                if _is_delivery(current_task, function) and isinstance(error, tuple(getattr(current_task, "autoretry_for", ()))):
+                    _fail_without_retry(current_task, error)
+                raise
             except (InFlight, Unavailable, InDoubt, TryAgain) as error:
                 task, after = current_task, options.get("recover_after")
-                if not _is_delivery(task, function) or (isinstance(error, InDoubt) and after is None):
+                is_own_doubt = isinstance(error, InDoubt) and error.revision == _revision(options.get("revision"), args, kwargs)
+                if not _is_delivery(task, function) or (is_own_doubt and after is None):
                     raise
-                if isinstance(error, TryAgain) or (isinstance(error, InDoubt) and is_due(error.answer, options["recover_after"])):
+                if isinstance(error, TryAgain) or (is_own_doubt and is_due(error.answer, options["recover_after"])):
                     raise task.retry(exc=error) from error
                 _postpone(task, error, poll_interval.total_seconds())
 
@@ -57,6 +64,17 @@ def _is_delivery(task: Task, function: Callable[..., Any]) -> bool:
     if not task or task.request.called_directly or task.request.is_eager:
         return False
     return inspect.unwrap(task.run) is inspect.unwrap(function)
+
+
+def _revision(option: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
+    return None if option is None else check_revision("revision", option(*args, **kwargs) if callable(option) else option)
+
+
+def _fail_without_retry(task: Task, error: HapaxError) -> NoReturn:
+    """Stores the failure as a worker would. Only Ignore gets past an `autoretry_for` that matches every exception."""
+    is_stored = not task.ignore_result or task.store_errors_even_if_ignored
+    task.backend.mark_as_failure(task.request.id, error, request=task.request, store_result=is_stored)
+    raise Ignore(str(error)) from error
 
 
 def _postpone(task: Task, why: HapaxError, seconds: float) -> NoReturn:

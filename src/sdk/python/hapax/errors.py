@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from ._revisions import read_revision as _read_revision
+
 Answer = dict[str, Any]
 
 
@@ -17,8 +19,24 @@ class HapaxError(Exception):
         return ": ".join(str(it) for it in map(self.answer.get, ("reply", "title", "detail", "advice")) if it)
 
 
-class InFlight(HapaxError): """Another caller runs it, and the wait is over."""
-class InDoubt(HapaxError): """It may have happened. It does not run again until `resolve` with `answer["token"]`."""
+class _Blocked(HapaxError):
+    @property
+    def revision(self) -> int | None:
+        """The revision that is in flight or in doubt; None for a plain key. If it is not the caller's, the caller's did not run."""
+        return _read_revision(self.answer, "revision")
+
+
+class _OutOfOrder(HapaxError):
+    @property
+    def current(self) -> int | None:
+        """The highest revision that has succeeded, if one has."""
+        return _read_revision(self.answer, "current")
+
+
+class InFlight(_Blocked): """Another caller runs it, and the wait is over."""
+class InDoubt(_Blocked): """It may have happened. It does not run again until `resolve` with `answer["token"]`."""
+class Superseded(_OutOfOrder): """The entity has moved on from this revision. This call ran nothing: do not retry it."""
+class RevisionConflict(_OutOfOrder): """`current` is not what `expect` says. This call ran nothing."""
 class Mismatch(HapaxError): """The key was used for another request."""
 class Spent(HapaxError): """It ran, and its result is gone or was never kept."""
 class Rejected(HapaxError): """The work refused for good: a declined card. `value` says why, also to retries."""

@@ -13,6 +13,7 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -50,6 +51,15 @@ def plain(value: Any) -> Any:
     return base64.b64decode(value["$bytes"]) if isinstance(value, dict) and "$bytes" in value else value
 
 
+def digits(number: int | None) -> str | None:
+    """A revision as the table writes it."""
+    return None if number is None else f"{number:d}"
+
+
+def found(doubt: hapax.Doubt) -> str:
+    return f"found {digits(doubt.revision)}"
+
+
 class Case:
     """One case, with a key of its own."""
 
@@ -67,6 +77,11 @@ class Case:
                 self.stop_at_work(step["stopped"])
             elif "execute" in step:
                 self.execute(step)
+            elif "listed" in step:
+                rows = self.client.records(operation=OPERATION)
+                assert [row["revisions"] for row in rows if row["key"] == self.key] == [step["listed"]]
+            elif "reconcile" in step:
+                self.client.reconcile(OPERATION, lambda doubt: doubt.key == self.key and found(doubt), timedelta(0))
             else:
                 self.call(step)
             if meanwhile:
@@ -96,6 +111,9 @@ class Case:
     def execute(self, step: dict[str, Any]) -> None:
         options = dict(step["execute"])
         work, request, faults = options.pop("work"), plain(options.pop("request")), options.pop("faults", "")
+        options |= {name: int(options[name]) for name in ("revision", "expect") if name in options}
+        if options.get("recover"):
+            options |= {"recover": found, "recover_after": timedelta(0)}
         with socket.socket() as free:  # Bound, and never listening.
             free.bind(("127.0.0.1", 0))
             places = {"answers": NODE, "gone": "http://127.0.0.1:%d" % free.getsockname()[1],
@@ -110,7 +128,10 @@ class Case:
                 got = {"value": done.value, "replayed": done.replayed}
             except (hapax.HapaxError, Broken) as error:
                 got = {"error": type(error).__name__, "value": getattr(error, "value", None), "said": str(error)}
-        for name in ("error", "replayed"):
+                got |= {name: digits(getattr(error, name)) for name in ("current", "revision") if name in step}
+            except ValueError as error:
+                got = {"error": "BadValue", "said": str(error)}
+        for name in ("error", "replayed", "current", "revision"):
             expected |= {name: step[name]} if name in step else {}
         assert got.items() >= expected.items(), f"{got}, and not {expected}"
         assert len(ran) == (work.get("return") != 8), f"the work ran {len(ran)} times"
@@ -156,6 +177,8 @@ class Case:
         value = work["return"]
         if value == "last_checkpoint":
             return run.last_checkpoint
+        if value == "revisions":
+            return f"{digits(run.revision)} after {digits(run.previous) or 'none'}"
         return VALUES.get(value, value) if isinstance(value, str) else plain(value)
 
     def stop_at_work(self, step: dict[str, Any]) -> None:

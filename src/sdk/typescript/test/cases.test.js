@@ -32,6 +32,10 @@ const VALUES = {
 /** A value of the table: `{"$bytes": …}` is bytes. */
 const plain = (value) => (value?.$bytes === undefined ? value : Buffer.from(value.$bytes, "base64"));
 
+/** A revision as the table writes it. Adding a BigInt throws unless it is one. */
+const digits = (revision) => (revision === undefined ? null : String(revision + 0n));
+const found = (doubt) => `found ${digits(doubt.revision)}`;
+
 /** One case, with a key of its own. */
 class Case {
   key = randomUUID().replaceAll("-", "");
@@ -43,9 +47,16 @@ class Case {
       const meanwhile = step.meanwhile && sleep(step.meanwhile.after_ms).then(() => this.call(step.meanwhile));
       if (step.stopped) await this.stopAtWork(step.stopped);
       else if (step.execute) await this.execute(step);
+      else if (step.listed) assert.deepEqual((await this.row()).revisions, step.listed);
+      else if (step.reconcile) await this.client.reconcile(OPERATION, (it) => it.key === this.key && found(it), { after_ms: 0 });
       else await this.call(step);
       await meanwhile;
     }
+  }
+
+  async row() {
+    for await (const row of this.client.records({ operation: OPERATION })) if (row.key === this.key) return row;
+    return assert.fail("the key is not listed");
   }
 
   async call({ call, members = {}, faults, reply, answer = {}, save }) {
@@ -59,6 +70,8 @@ class Case {
 
   async execute(step) {
     const { work, request, faults, nodes = ["answers"], within_ms, ...options } = step.execute;
+    for (const name of ["revision", "expect"]) if (name in options) options[name] = BigInt(options[name]);
+    if (options.recover) Object.assign(options, { recover: found, recover_after_ms: 0 });
     const free = createServer().listen(0, "127.0.0.1");
     await once(free, "listening");
     const places = {
@@ -77,9 +90,10 @@ class Case {
       const doWork = (run) => this.work(work, run, begun, ran);
       got = await client.execute(OPERATION, this.key, plain(request), doWork, { rejected: [Declined], ...options });
     } catch (error) {
-      got = { error: error.constructor.name, value: error.value, said: error.message };
+      const kind = error instanceof TypeError ? "BadValue" : error.constructor.name;
+      got = { error: kind, value: error.value, said: error.message, current: digits(error.current), revision: digits(error.revision) };
     }
-    for (const name of ["value", "error", "replayed"]) {
+    for (const name of ["value", "error", "replayed", "current", "revision"]) {
       if (name in step) assert.deepEqual(got[name], plain(step[name]), `${name}: ${got.error} ${got.said}`);
     }
     assert.equal(ran.length, work.return === 8 ? 0 : 1, "how often the work ran");
@@ -101,6 +115,7 @@ class Case {
     if (work.lost_within_ms) await once(run.signal, "abort", { signal: AbortSignal.timeout(work.lost_within_ms) });
     if (work.raise) throw ERRORS[work.raise](work.with);
     if (work.return === "last_checkpoint") return run.lastCheckpoint;
+    if (work.return === "revisions") return `${digits(run.revision)} after ${digits(run.previous) ?? "none"}`;
     return VALUES[work.return] ?? plain(work.return);
   }
 

@@ -8,10 +8,14 @@
  * - `encode`, `decode`: turn the result into what is stored, and that into what the first caller and every retry get.
  * - `recover`: looks up what became of an attempt in doubt. It returns the result, or throws `Reject` or `NothingHappened`.
  * - `recover_after_ms`: how long a key is in doubt before `recover` is asked. Each of the two needs the other.
+ * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
+ * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  */
 export type Options<A extends any[] = any[]> = {
     recover?: (this: any, doubt: Doubt, ...args: A) => unknown;
     recover_after_ms?: number;
+    revision?: Revision | ((this: any, ...args: A) => Revision);
+    expect?: Revision | null | ((this: any, ...args: A) => Revision | null);
     wait_ms?: number;
     mark?: boolean;
     rejected?: Function[];
@@ -51,8 +55,9 @@ export function defaultClient(): Client;
 export function setDefaultClient(client: Client | undefined): void;
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too. All of them get the
- * caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are those of `execute`.
+ * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too.
+ * All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are
+ * those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
@@ -72,6 +77,7 @@ export function idempotent<A extends any[], T>(operation: string, { key, request
     first_sent_ms?: PerCall<A>;
 }, work: (this: any, run: Run, ...args: A) => T | Promise<T>): (...args: A) => Promise<T>;
 import type { Doubt } from "./recover.cjs";
+import type { Revision } from "./revisions.cjs";
 import { Calls } from "./calls.cjs";
 import type { Key } from "./calls.cjs";
 import { Run } from "./run.cjs";

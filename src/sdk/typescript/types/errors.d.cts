@@ -13,9 +13,23 @@ export class HapaxError extends Error {
 }
 /** Another caller runs it, and the wait is over. */
 export class InFlight extends HapaxError {
+    /** The revision that runs; undefined for a plain key. */
+    get revision(): bigint | undefined;
 }
 /** It may have happened. It does not run again before `resolve` with `answer.token`. */
 export class InDoubt extends HapaxError {
+    /** The revision in doubt; undefined for a plain key. If it is not the caller's, the caller's did not run. */
+    get revision(): bigint | undefined;
+}
+/** The entity has moved on from this revision. This call ran nothing: do not retry it. */
+export class Superseded extends HapaxError {
+    /** The highest revision that has succeeded, if one has. */
+    get current(): bigint | undefined;
+}
+/** `current` is not what `expect` says. This call ran nothing. */
+export class RevisionConflict extends HapaxError {
+    /** The highest revision that has succeeded. */
+    get current(): bigint | undefined;
 }
 /** The key was used for another request. */
 export class Mismatch extends HapaxError {

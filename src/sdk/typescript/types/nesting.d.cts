@@ -3,7 +3,7 @@ export type Holding = {
     isHeld: boolean;
 };
 /**
- * One text for each record, however its key is given.
+ * One text for each record, however its key is given. Its revisions share it, because they wait for each other.
  * @param {Record<string, any>} claim @param {string} clientTenant @returns {string}
  */
 export function addressOf({ tenant, operation, key, key_encoding }: Record<string, any>, clientTenant: string): string;

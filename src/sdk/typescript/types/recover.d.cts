@@ -12,6 +12,10 @@ export type Doubt = {
      */
     since: Date;
     /**
+     * Absent for a plain key.
+     */
+    revision?: bigint | undefined;
+    /**
      * Only for `recover`.
      */
     checkpoint?: any;
@@ -47,6 +51,7 @@ export function find(lookUp: (doubt: Doubt) => unknown, doubt: Doubt): Promise<F
  * @property {string} token
  * @property {number} attempt
  * @property {Date} since When it fell into doubt, by the cluster's clock.
+ * @property {bigint} [revision] Absent for a plain key.
  * @property {any} [checkpoint] Only for `recover`.
  * @property {string} [label] Only for `reconcile`, as are `value` and `releaseReason`.
  * @property {string} [value]

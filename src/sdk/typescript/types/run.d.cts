@@ -32,6 +32,10 @@ export class Run {
     priorMark: boolean;
     /** The last `checkpoint` of an earlier attempt. @type {any} */
     lastCheckpoint: any;
+    /** That of the claim; undefined for a plain key. */
+    revision: bigint | undefined;
+    /** The highest revision that has succeeded, if one has. */
+    previous: bigint | undefined;
     /** Aborted when the work must stop. Hand it on: `fetch(url, { signal: run.signal })`. */
     get signal(): AbortSignal;
     /**

@@ -20,14 +20,19 @@ type Doubt struct {
 	Token                       uint64
 	Attempt                     int
 	Since                       time.Time
+	Revision                    *int64
 	Checkpoint                  json.RawMessage
 	Label, Value, ReleaseReason string
 }
 
 // Of returns the doubt of the reply in_doubt, or of a row.
 func Of(a wire.Address, r *wire.Reply) Doubt {
+	revision := r.Revision
+	if r.Revisions != nil {
+		revision = &r.Revisions.Last
+	}
 	return Doubt{
-		Tenant: a.Tenant, Operation: a.Operation, Key: a.Key,
+		Tenant: a.Tenant, Operation: a.Operation, Key: a.Key, Revision: revision,
 		Token: r.Token, Attempt: r.Attempt, Since: time.UnixMilli(r.SinceMS), Checkpoint: r.LastCheckpoint(),
 		Label: r.Label, Value: r.Value, ReleaseReason: r.ReleaseReason,
 	}

@@ -24,12 +24,13 @@ var ErrLost = errors.New("hapax: the lease is lost")
 
 // Grant is a granted claim.
 type Grant struct {
-	Address wire.Address
-	Reply   *wire.Reply
-	Sent    time.Time     // when the claim was first sent
-	Length  time.Duration // of the lease, as requested; 0 for the policy's
-	Timeout time.Duration // of each call
-	Value   string
+	Address  wire.Address
+	Reply    *wire.Reply
+	Sent     time.Time     // when the claim was first sent
+	Length   time.Duration // of the lease, as requested; 0 for the policy's
+	Timeout  time.Duration // of each call
+	Value    string
+	Revision *int64
 }
 
 type markState int

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -104,6 +105,13 @@ type Reply struct {
 		Name string `json:"reply"`
 	} `json:"shadow_of"`
 
+	RawRevision json.RawMessage `json:"revision"` // digits, but true in a mismatch
+	Revision    *int64          `json:"-"`
+	Previous    *int64          `json:"previous,string"`
+	Current     *int64          `json:"current,string"`
+	Revisions   *Revisions      `json:"revisions"`
+	Imported    bool            `json:"imported"`
+
 	Outcome        string          `json:"outcome"`
 	Result         json.RawMessage `json:"result"`
 	ResultEncoding string          `json:"result_encoding"`
@@ -131,6 +139,13 @@ type Reply struct {
 	HTTP    *Response `json:"http"`
 }
 
+// Revisions converts to hapax.Revisions.
+type Revisions struct {
+	Last    int64  `json:"last,string"`
+	Current *int64 `json:"current,string"`
+	Floor   *int64 `json:"floor,string"`
+}
+
 // Response is an HTTP response for an end client. Its headers have one character for each byte.
 type Response struct {
 	Status  int         `json:"status"`
@@ -151,8 +166,14 @@ func (r *Reply) LastCheckpoint() json.RawMessage {
 	return json.RawMessage(r.Checkpoint)
 }
 
-// unpack replaces key, checkpoint and result with the bytes that they encode.
+// unpack replaces key, checkpoint and result with the bytes that they encode, and reads the revision.
 func (r *Reply) unpack() (err error) {
+	if digits, isText := strings.CutPrefix(string(r.RawRevision), `"`); isText {
+		r.Revision = new(int64)
+		if *r.Revision, err = strconv.ParseInt(strings.TrimSuffix(digits, `"`), 10, 64); err != nil {
+			return err
+		}
+	}
 	if r.Key, err = decode(r.Key, r.KeyEncoding); err != nil {
 		return err
 	}

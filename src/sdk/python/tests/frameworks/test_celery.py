@@ -76,3 +76,39 @@ def test_the_wrong_order_of_decorators_is_refused(app):
 
     with pytest.raises(TypeError, match="goes below"):
         once()(app.task(shared=False)(charge))
+
+
+def test_a_revision_waits_for_the_doubt_of_another_without_using_up_retries(app, hapax_client):
+    @app.task(max_retries=0, shared=False)
+    @once(revision=lambda: 8, recover=lambda doubt: "found", recover_after=timedelta(0))
+    def sync(run):
+        return run.previous
+
+    @app.task(shared=False)
+    @once(revision=7)
+    def earlier():
+        raise TimeoutError
+
+    with pytest.raises(TimeoutError):
+        earlier()
+    assert deliver(earlier)[1] == []
+    assert deliver(sync)[1] == [0]
+    token = hapax_client.call("get", "charge", "k")["token"]
+    hapax_client.call("resolve", "charge", "k", token=token, verdict="complete", result=1, reason="it happened")
+    assert deliver(sync) == (7, [])
+
+
+@pytest.mark.parametrize("autoretry_for", [[], [Exception]])
+def test_a_superseded_task_fails_without_a_retry(hapax_client, autoretry_for):
+    with Celery(broker="memory://", backend="cache+memory://") as app:
+        app.backend.forget("id")
+
+        @app.task(autoretry_for=autoretry_for, max_retries=None, shared=False)
+        @once(revision=lambda: 6)
+        def sync():
+            pytest.fail("it ran")
+
+        hapax_client.execute("charge", "k", 1, lambda run: 1, revision=7)
+        assert deliver(sync)[1] == []
+        result = app.AsyncResult("id")
+        assert (result.state, type(result.result), result.result.current) == ("FAILURE", hapax.Superseded, 7)

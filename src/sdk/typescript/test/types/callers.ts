@@ -1,5 +1,5 @@
 /** Compiled by `lint` against the declarations, never run. */
-import { Client, idempotent, type Executed, type Options, type Run } from "hapax";
+import { Client, Superseded, idempotent, type Executed, type Options, type Run } from "hapax";
 
 type Order = { id: string; merchant: string; amount: number };
 type Receipt = { receipt: number };
@@ -43,3 +43,15 @@ client.execute("a", "k", 1, () => new Date(), { retryable: Declined, encode: (da
 export const items: Promise<Executed<Generator<number>>> = client.execute("a", "k", 1, function* () {
   yield 1;
 });
+
+// Revisions.
+const ordered = { key: (o: Order) => o.id, request: (o: Order) => o };
+export const previous: Promise<bigint | undefined> = idempotent(
+  "a",
+  { ...ordered, revision: (o) => o.amount, expect: (o) => (o.amount ? o.amount - 1 : null) },
+  (run) => run.previous,
+)(order);
+export const current: bigint | undefined = anything instanceof Superseded ? anything.current : undefined;
+client.execute("a", "k", 1, () => 1, { revision: 8n, expect: "7" });
+// @ts-expect-error A revision cannot be missing.
+idempotent("a", { ...ordered, revision: (o: Order) => (o.amount ? o.amount : undefined) }, () => 1);

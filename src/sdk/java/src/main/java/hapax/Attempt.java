@@ -14,7 +14,9 @@ import hapax.internal.Resolver;
 import hapax.internal.Result;
 import hapax.internal.Text;
 import java.lang.reflect.Type;
+import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.function.Predicate;
 
@@ -61,12 +63,12 @@ final class Attempt<T> {
                 }
                 reply = Replies.local("ended", "the lease ended before the work began");
             } else if (reply.is("in_flight") && isNested) {
-                reply = Replies.local("in_flight", "execute is nested: the work that holds this key would wait for itself");
+                reply = nested(reply);
             }
             boolean claimsAgain = switch (reply.name()) {
                 case "in_flight" -> left > Cluster.HOLD_MAX_MS;
                 case "ended" -> ++lapsed < LAPSED_GRANTS_MAX;
-                case "in_doubt" -> mayRecover && options.resolver.recover(address, reply);
+                case "in_doubt" -> mayRecover && isOwnRevision(reply) && options.resolver.recover(address, reply);
                 default -> false;
             };
             if (!claimsAgain) {
@@ -74,6 +76,18 @@ final class Attempt<T> {
             }
             mayRecover &= !reply.is("in_doubt");
         }
+    }
+
+    private static Reply nested(Reply inFlight) {
+        var members = new HashMap<String, Object>(
+                Replies.local("in_flight", "execute is nested: the work that holds this key would wait for itself").members());
+        inFlight.text("revision").ifPresent(revision -> members.put("revision", revision));
+        return new Reply(members);
+    }
+
+    /** For the doubt of another revision, the lookup would answer for another request. */
+    private boolean isOwnRevision(Reply doubt) {
+        return Objects.equals(doubt.members().get("revision"), claim.get("revision"));
     }
 
     private boolean holds(Address other) {

@@ -2,6 +2,7 @@ package hapax;
 
 import java.time.Duration;
 import java.util.Optional;
+import java.util.OptionalLong;
 
 /** The hold that running work has on its claim. Threads can share it. */
 public interface Execution {
@@ -15,6 +16,12 @@ public interface Execution {
 
     /** Whether an earlier attempt may have had its effect: look before repeating it. */
     boolean hasPriorMark();
+
+    /** That of the claim; empty for a plain key. */
+    OptionalLong revision();
+
+    /** The highest revision that has succeeded, if one has. */
+    OptionalLong previous();
 
     /** The amount that the claim names, such as {@code 12.34EUR}. */
     Optional<String> value();

@@ -12,6 +12,7 @@ import hapax.internal.Json;
 import hapax.internal.Lease;
 import hapax.internal.Replies;
 import hapax.internal.Resolver;
+import hapax.internal.RevisionMembers;
 import hapax.internal.Text;
 import java.net.URLEncoder;
 import java.time.Duration;
@@ -89,7 +90,8 @@ public final class HapaxClient implements AutoCloseable {
 
     /**
      * Sends one verb with the members of the HTTP API. A claim gets a nonce. {@code request}, {@code result} and
-     * {@code checkpoint} are bytes or go through the codec, and {@code token} may be a number.
+     * {@code checkpoint} are bytes or go through the codec, and {@code token} may be a number. {@code revision} and
+     * {@code expect} are integers or their digits.
      *
      * @throws HapaxException for every refusal; a replay is none, whatever its outcome
      */
@@ -100,6 +102,7 @@ public final class HapaxClient implements AutoCloseable {
             body.put("nonce", UUID.randomUUID().toString());
         }
         members.forEach((name, value) -> body.putAll(member(name, value)));
+        RevisionMembers.checkExpect(body);
         return Replies.orThrow(core.send(address(operation, key).call(verb.name().toLowerCase(Locale.ROOT), body)));
     }
 
@@ -107,6 +110,8 @@ public final class HapaxClient implements AutoCloseable {
         return switch (name) {
             case "request" -> core.request(value);
             case "token" -> Map.of(name, String.valueOf(value));
+            case "revision" -> Map.of(name, RevisionMembers.digits(name, value));
+            case "expect" -> value == null ? Map.of() : Map.of(name, RevisionMembers.digits(name, value));
             case "reason" -> Map.of(name, Text.clip((String) value, Lease.REASON_BYTES_MAX));
             case "result", "checkpoint" -> value instanceof byte[] bytes
                     ? Map.of(name, Text.base64(bytes), name + "_encoding", "base64")

@@ -10,6 +10,7 @@ import hapax.internal.Decoder;
 import hapax.internal.Failures;
 import hapax.internal.Lazy;
 import hapax.internal.Resolver;
+import hapax.internal.RevisionMembers;
 import java.lang.reflect.Type;
 import java.time.Duration;
 import java.time.Instant;
@@ -90,7 +91,8 @@ public final class Once<T> {
     }
 
     /**
-     * Resolves the key if it is in doubt. It needs the role {@code resolver}.
+     * Resolves the key if it is in doubt, and with a {@link #revision} only a doubt of that one.
+     * It needs the role {@code resolver}.
      *
      * @param after the time in doubt after which the first attempt can no longer take effect
      */
@@ -98,6 +100,16 @@ public final class Once<T> {
         recoverAfterMs = Check.millis("after", after);
         recovery = requireNonNull(lookup, "lookup");
         return this;
+    }
+
+    /** Makes the key name an entity that only moves forwards. A revision that it has passed is a {@link SupersededException}. */
+    public Once<T> revision(long revision) {
+        return with("revision", RevisionMembers.digits("revision", revision));
+    }
+
+    /** The revision that the entity must be at, else {@link RevisionConflictException}. It needs a higher {@link #revision}. */
+    public Once<T> expect(long current) {
+        return with("expect", RevisionMembers.digits("expect", current));
     }
 
     /** The amount at stake, such as {@code 12.34EUR}, for operators. */
@@ -158,6 +170,7 @@ public final class Once<T> {
 
     private Attempt<T> attempt() {
         core.obligations().requireOpen();
+        RevisionMembers.checkExpect(claim);
         Resolver resolver = recovery == null ? null : new Resolver(core, recovery, recoverAfterMs, retentionMs, null);
         var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, resolver);
         return new Attempt<>(core, address, new HashMap<>(claim), options);

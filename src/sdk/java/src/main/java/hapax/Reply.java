@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -35,6 +36,17 @@ public record Reply(Map<String, Object> members) implements Serializable {
 
     public Optional<Long> number(String member) {
         return get(member, Long.class);
+    }
+
+    /** A {@code previous}, {@code current} or {@code revision}, which a node writes as digits. */
+    public OptionalLong revision(String member) {
+        return text(member).stream().mapToLong(Long::parseLong).findFirst();
+    }
+
+    /** Those of a state or a row; empty for a plain key. */
+    public Optional<Revisions> revisions() {
+        return object("revisions")
+                .map(it -> new Revisions(it.revision("last").orElseThrow(), it.revision("current"), it.revision("floor")));
     }
 
     /** False if it is absent. */

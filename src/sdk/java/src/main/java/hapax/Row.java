@@ -1,6 +1,7 @@
 package hapax;
 
 import hapax.internal.Replies;
+import java.util.Optional;
 
 /**
  * A record in a listing.
@@ -11,5 +12,10 @@ public record Row(String tenant, String operation, Key key, String state, long t
     static Row of(Reply row) {
         return new Row(row.text("tenant").orElseThrow(), row.text("operation").orElseThrow(), Replies.key(row),
                 row.text("state").orElseThrow(), Replies.token(row), row);
+    }
+
+    /** Empty for a plain key. */
+    public Optional<Revisions> revisions() {
+        return details.revisions();
     }
 }

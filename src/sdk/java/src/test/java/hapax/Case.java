@@ -15,9 +15,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -69,12 +71,40 @@ final class Case implements Callable<Void> {
                 stopAtWork(step.members().get("stopped"));
             } else if (step.object("execute").isPresent()) {
                 execute(step, step.object("execute").orElseThrow());
+            } else if (step.object("listed").isPresent()) {
+                var rows = client(step).build().records(Map.of("operation", OPERATION));
+                var listed = new Reply(Map.of("revisions", step.members().get("listed")));
+                assertEquals(List.of(listed.revisions()),
+                        rows.filter(it -> it.key().equals(Key.of(key))).map(Row::revisions).toList());
+            } else if (step.flag("reconcile")) {
+                client(step).build().reconcile(OPERATION, Duration.ZERO,
+                        doubt -> doubt.key().equals(Key.of(key)) ? found(doubt) : Optional.empty());
             } else {
                 send(step);
             }
             meanwhile.ifPresent(CompletableFuture::join);
         }
         return null;
+    }
+
+    private static Optional<String> found(Doubt doubt) {
+        return Optional.of("found " + digits(doubt.revision()).orElseThrow());
+    }
+
+    private static Optional<String> digits(OptionalLong revision) {
+        return revision.stream().mapToObj(Long::toString).findFirst();
+    }
+
+    /** The {@code current} or the {@code revision}, whichever the exception has. */
+    private static OptionalLong revisionOf(Exception e) {
+        if (e instanceof SupersededException superseded) {
+            return superseded.current();
+        } else if (e instanceof RevisionConflictException conflict) {
+            return conflict.current();
+        } else if (e instanceof InFlightException inFlight) {
+            return inFlight.revision();
+        }
+        return e instanceof InDoubtException inDoubt ? inDoubt.revision() : OptionalLong.empty();
     }
 
     private static ClientBuilder client(Reply options) {
@@ -103,6 +133,11 @@ final class Case implements Callable<Void> {
         Once<Object> once = client.once(OPERATION, encoded, plain(options.members().get("request")), Object.class);
         options.number("wait_ms").map(Duration::ofMillis).ifPresent(once::waitUpTo);
         options.number("lease_ms").map(Duration::ofMillis).ifPresent(once::lease);
+        options.revision("revision").ifPresent(once::revision);
+        options.revision("expect").ifPresent(once::expect);
+        if (options.flag("recover")) {
+            once.recover(Duration.ZERO, Case::found);
+        }
         return once.rejected(Declined.class).mark(!Boolean.FALSE.equals(options.members().get("mark")));
     }
 
@@ -128,9 +163,12 @@ final class Case implements Callable<Void> {
             });
             assertEquals(step.members().get("replayed"), done.replayed());
             value = done.value();
+        } catch (IllegalArgumentException e) {
+            assertEquals(step.members().get("error"), "BadValue", e::toString);
         } catch (HapaxException | Broken e) {
             String name = e.getClass().getSimpleName().replace("HapaxException", "HapaxError").replace("Exception", "");
             assertEquals(step.members().get("error"), name, e::toString);
+            assertEquals(step.text("current").or(() -> step.text("revision")), digits(revisionOf(e)));
             if (e instanceof RejectedException rejected) {
                 value = rejected.result().orElseThrow().as(Object.class);
             } else if (e instanceof LostLeaseException lost) {
@@ -177,6 +215,7 @@ final class Case implements Callable<Void> {
             case "NothingHappened" -> throw new NothingHappenedException("the bank is closed");
             case "Mismatch" -> throw new MismatchException(new Reply(Map.of("reply", "mismatch")));
             case "last_checkpoint" -> execution.lastCheckpoint().orElseThrow().as(Object.class);
+            case "revisions" -> execution.revision().orElseThrow() + " after " + digits(execution.previous()).orElse("none");
             case "something without a JSON form" -> new Object();
             case "300000 characters" -> "x".repeat(300_000);
             case "500 lists, one in another" -> Json.parse("[".repeat(500) + "]".repeat(500));

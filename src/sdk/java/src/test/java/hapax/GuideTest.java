@@ -13,5 +13,6 @@ class GuideTest {
         assertTrue(shop.lines().count() < 40);
         assertTrue(Environment.read("../../../docs/guides/java-frameworks.md").contains(shop));
         assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Charge.java")));
+        assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Sync.java")));
     }
 }

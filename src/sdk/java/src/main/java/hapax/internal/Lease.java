@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -39,6 +40,7 @@ public final class Lease implements Execution {
     private final long token;
     private final Object leaseMs;
     private final String value;
+    private final OptionalLong revision;
     private final CountDownLatch over = new CountDownLatch(1);
     private final AtomicLong actUntil = new AtomicLong(Long.MIN_VALUE);
     private final AtomicReference<Mark> mark = new AtomicReference<>(Mark.UNSET);
@@ -55,6 +57,7 @@ public final class Lease implements Execution {
         token = Replies.token(grant);
         leaseMs = claim.get("lease_ms");
         value = (String) claim.get("value");
+        revision = claim.get("revision") instanceof String digits ? OptionalLong.of(Long.parseLong(digits)) : OptionalLong.empty();
         extend(sentAt, grant);
     }
 
@@ -96,6 +99,16 @@ public final class Lease implements Execution {
     @Override
     public boolean hasPriorMark() {
         return grant.flag("prior_mark");
+    }
+
+    @Override
+    public OptionalLong revision() {
+        return revision;
+    }
+
+    @Override
+    public OptionalLong previous() {
+        return grant.revision("previous");
     }
 
     @Override

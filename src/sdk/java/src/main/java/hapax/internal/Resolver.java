@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 
 /**
  * Asks the application about a doubt, and sends its verdict.
@@ -58,8 +59,9 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
     }
 
     private Decision decide(Address address, Reply reply) {
+        OptionalLong revision = reply.revisions().map(it -> OptionalLong.of(it.last())).orElseGet(() -> reply.revision("revision"));
         var doubt = new Doubt(address.tenant(), address.operation(), address.key(), Replies.token(reply),
-                reply.number("attempt").orElseThrow(), Instant.ofEpochMilli(reply.number("since_ms").orElseThrow()),
+                reply.number("attempt").orElseThrow(), Instant.ofEpochMilli(reply.number("since_ms").orElseThrow()), revision,
                 Replies.checkpoint(reply, core.codec()), reply.text("label"), reply.text("value"), reply.text("release_reason"));
         try {
             return ask(address, doubt);
