@@ -4,7 +4,7 @@
 //! tests without a bug. It fails when a bug is not caught, or a test fails without one.
 //!
 //! Any other program can be run with a bug, too: the tree with all bugs stays in `target/bugs`, and there the environment
-//! variable `HAPAX_TEST_BUG` chooses one. `HAPAX_TEST_BUG=NAME cargo test --workspace --test it` shows which other tests
+//! variable `DELIBERATE_BUG` chooses one. `DELIBERATE_BUG=NAME cargo test --workspace --test it` shows which other tests
 //! catch it; in `tests/sim`, the simulator takes it in the same way.
 
 use anyhow::{Context as _, Result, bail, ensure};

@@ -2,8 +2,8 @@
 
 use std::sync::{LazyLock, Once};
 
-/// The environment variable that names a bug.
-pub const VARIABLE: &str = "HAPAX_TEST_BUG";
+/// The environment variable that names a bug. Those that begin with `HAPAX_` do not reach the nodes of a test.
+pub const VARIABLE: &str = "DELIBERATE_BUG";
 
 /// Whether this process has the bug. The first time that it does is written to standard error.
 #[must_use]

@@ -39,6 +39,6 @@ fn every_bug_has_its_switch_and_a_test_that_exists() {
 fn the_product_has_no_deliberate_bug() {
     let product = files(&["src"], ".rs").into_iter().filter(|source| source.is_product());
     let places: Vec<String> =
-        product.flat_map(|source| source.places(&["has_bug", "HAPAX_TEST_BUG"])).collect();
+        product.flat_map(|source| source.places(&["has_bug", "DELIBERATE_BUG"])).collect();
     all_keep("deliberate bugs are in a copy of the tree alone", &places);
 }
