@@ -11,6 +11,7 @@
 //! | `probe` | asks a node or gateway whether it is alive, or ready |
 //! | `init` | founds a cluster, once |
 //! | `session`, `survey` | the connection of one command; what the surviving nodes have |
+//! | `import` | from a file to records in the cluster |
 //! | `dev` | a whole cluster on one machine |
 //! | `commands` | one module for each command, named as it is typed |
 
@@ -18,6 +19,7 @@ mod args;
 mod commands;
 mod dev;
 pub mod exit;
+mod import;
 mod init;
 mod pki;
 mod probe;

@@ -7,7 +7,7 @@ use std::fs;
 
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
-const ORDERS: [(&str, &[&str]); 11] = [
+const ORDERS: [(&str, &[&str]); 12] = [
     ("src/core/src", &["policy", "view", "record", "access", "verbs", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
@@ -53,8 +53,9 @@ const ORDERS: [(&str, &[&str]); 11] = [
     ("src/raft/src/cluster", &["plan", "founding", "formation"]),
     (
         "src/cli/src",
-        &["exit", "args", "render", "pki", "probe", "init", "session", "survey", "dev", "commands"],
+        &["exit", "args", "render", "pki", "probe", "init", "session", "survey", "import", "dev", "commands"],
     ),
+    ("src/cli/src/import", &["fault", "read", "exported", "map", "load"]),
 ];
 
 /// Limits across levels: a folder, a module, and the only parts of that module that the folder may import.

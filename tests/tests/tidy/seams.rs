@@ -71,6 +71,8 @@ const EFFECTS: [Effect; 5] = [
             ("src/cli/src/dev/", "lays out directories for real processes"),
             ("src/cli/src/args/", "reads what the command line names"),
             ("src/cli/src/commands/", "the same"),
+            ("src/cli/src/import/read/source.rs", "the file of an import"),
+            ("src/cli/src/import/load/", "its rejects, and its temporary files"),
             ("src/server/src/backup/", "writes and reads backups for the command line"),
             ("src/cli/src/pki/", "makes certificates for the command line"),
             ("src/server/src/security/contents.rs", "reads who may do what, again every few seconds"),

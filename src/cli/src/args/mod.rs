@@ -1,6 +1,7 @@
 //! Arguments shared by all commands: global options, and the record to act on.
 
 pub(crate) mod input;
+pub(crate) mod named_tenant;
 pub(crate) mod paste;
 mod revision;
 

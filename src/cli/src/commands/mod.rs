@@ -14,11 +14,13 @@ mod completions;
 mod dev;
 mod doctor;
 mod explain;
+mod export;
 mod forget;
 mod gateway;
 mod get;
 mod groups;
 mod health;
+mod import;
 mod init;
 mod list;
 mod man_pages;
@@ -104,6 +106,8 @@ enum Command {
     Resolve(resolve::ResolveArgs),
     Forget(forget::ForgetArgs),
     Run(run::RunArgs),
+    Import(Box<import::ImportArgs>),
+    Export(export::ExportArgs),
     Status(status::StatusArgs),
     Doctor(doctor::DoctorArgs),
     Health(health::HealthArgs),
@@ -205,6 +209,8 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Init(args) => args.run(globals, screen).await,
             Command::Run(args) => Box::pin(args.run(globals, screen)).await,
             Command::Backup(args) => args.run(globals, screen).await,
+            Command::Import(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Export(args) => Box::pin(args.run(globals, screen)).await,
             Command::Status(args) => Box::pin(args.run(globals, screen)).await,
             Command::Doctor(args) => Box::pin(args.run(globals, screen)).await,
             Command::Health(args) => Box::pin(args.run(globals, screen)).await,
@@ -269,6 +275,8 @@ async fn verb(
         | Command::Init(_)
         | Command::Gateway(_)
         | Command::Run(_)
+        | Command::Import(_)
+        | Command::Export(_)
         | Command::Status(_)
         | Command::Doctor(_)
         | Command::Health(_)

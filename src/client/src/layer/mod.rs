@@ -70,6 +70,7 @@ mod options;
 mod origins;
 mod outcome;
 mod parameters;
+mod past;
 mod problem;
 mod redirect;
 #[doc(hidden)]
@@ -89,7 +90,7 @@ pub use method::overrides as method_overrides;
 pub use origins::Origins;
 pub use outcome::Outcome;
 pub use problem::Problem;
-pub use report::{Handled, Report};
+pub use report::{Handled, KeyPresence, Report};
 pub use service::Idempotency;
 pub use webhook::{OnFailure, Webhook};
 

@@ -83,6 +83,16 @@ impl Caller {
         self.required != Source::One || !self.optional.is_empty()
     }
 
+    /// The headers that it reads.
+    pub(super) fn headers(&self) -> impl Iterator<Item = &str> {
+        let required = match &self.required {
+            Source::Header(name) => Some(name.as_str()),
+            Source::Authorization => Some("authorization"),
+            Source::One => None,
+        };
+        required.into_iter().chain(self.optional.iter().map(String::as_str))
+    }
+
     /// The tenant of a request, below `tenant`.
     pub(super) fn tenant(&self, request: &Parts, tenant: &str) -> Result<Tenant, Invalid> {
         let required = match &self.required {

@@ -11,6 +11,7 @@ mod config;
 mod dispatch;
 mod hop_headers;
 mod metrics;
+pub mod past;
 mod path_spellings;
 mod proxy;
 mod route_config;

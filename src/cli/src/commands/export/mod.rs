@@ -1,0 +1,125 @@
+//! `hapax export`: write records in a form that `hapax import` reads.
+
+mod spreadsheet;
+
+use crate::args::named_tenant::NamedTenant;
+use crate::args::{Globals, ms, operation};
+use crate::exit::Exit;
+use crate::import::exported;
+use crate::render::Screen;
+use crate::render::figures::counted;
+use crate::session::Session;
+use anyhow::{Context as _, bail};
+use clap::Args;
+use hapax_core::request::{ExportAsk, ListAsk};
+use hapax_core::{Address, Ask, LogTime, Operation, Portable, Reply, StateKind, limits};
+use hapax_server::text::{printable, values};
+use std::io::{self, Write as _};
+use std::time::Duration;
+
+/// Write records to standard output, as JSON Lines that `hapax import` reads
+///
+/// A running claim is exported as in doubt if it has the no-return mark, and is left out otherwise. This is not a backup:
+/// shards are read one after another. Use `hapax backup` for that.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Examples:
+  hapax export | gzip > records.jsonl.gz
+      every tenant; needs a role for '*' that may read results
+  hapax export --tenant acme --operation payments.charge --since 7d > charges.jsonl
+  hapax export --state in_doubt --csv > doubts.csv
+      for a spreadsheet")]
+pub(super) struct ExportArgs {
+    #[command(flatten)]
+    tenant: NamedTenant<false>,
+    /// Export only this operation, such as payments.charge
+    #[arg(long, value_name = "OPERATION", value_parser = operation)]
+    operation: Option<Operation>,
+    /// Export only this state: completed, spent, in_doubt, or open (which only a key with revisions has)
+    #[arg(long, value_name = "STATE", value_parser = state)]
+    state: Option<StateKind>,
+    /// Export only records that were completed, or came into their state, within this time, such as 7d
+    #[arg(long, value_name = "SPAN", value_parser = values::duration)]
+    since: Option<Duration>,
+    /// Write CSV for a spreadsheet; it has less detail, and is not meant to be imported
+    #[arg(long)]
+    csv: bool,
+}
+
+impl ExportArgs {
+    pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let mut records = 0;
+        // Standard output has the records, so even an error in JSON must not go there.
+        if let Err(error) = self.write(globals, screen, &mut records).await {
+            super::fail(Screen { json: false }, &error);
+            screen.err(&format!(
+                "error: the export is not whole: it ends after {}\n",
+                counted(records, "record")
+            ))?;
+            return Ok(Exit::Error);
+        }
+        let scope = if self.tenant.is_named() {
+            format!("tenant {}", self.tenant.text)
+        } else {
+            "every tenant".into()
+        };
+        screen.err(&format!(
+            "exported {} of {scope}\n{}\n",
+            counted(records, "record"),
+            exported::NO_BACKUP
+        ))?;
+        Ok(Exit::Ok)
+    }
+
+    /// Stops at the first shard that fails. Only a whole export gets its last line.
+    async fn write(&self, globals: &Globals, screen: Screen, records: &mut u64) -> anyhow::Result<()> {
+        let session = Session::open(globals, screen).await?;
+        let since = self.since.map(|span| LogTime(session.wall_ms().saturating_sub(ms(span))));
+        if self.csv {
+            spreadsheet::begin(&mut io::stdout())?;
+        } else {
+            print(&exported::begin())?;
+        }
+        for shard in 0..session.shards() {
+            let mut list = self.range(globals, shard);
+            loop {
+                let answer = session.call(Ask::Export(ExportAsk { list: list.clone(), since })).await;
+                let page = match answer.map_err(|error| anyhow::anyhow!("shard {shard}: {error}"))?.reply {
+                    Reply::Exported(page) => page,
+                    other => bail!("shard {shard} answered with {}", other.name()),
+                };
+                print(&self.lines(&page.rows)?)?;
+                *records += page.rows.len() as u64;
+                list.after = page.next;
+                if list.after.is_none() {
+                    break;
+                }
+            }
+        }
+        if self.csv { Ok(()) } else { print(&exported::end(*records)) }
+    }
+
+    fn range(&self, globals: &Globals, shard: u32) -> ListAsk {
+        let (operation, state) = (self.operation.clone(), self.state);
+        let of_all = ListAsk { operation, state, limit: limits::LIST_ROWS, ..ListAsk::of_all_tenants(shard) };
+        if self.tenant.is_named() { ListAsk { tenant: globals.tenant.clone(), ..of_all } } else { of_all }
+    }
+
+    fn lines(&self, rows: &[(Address, Portable)]) -> anyhow::Result<String> {
+        if self.csv {
+            return spreadsheet::lines(rows);
+        }
+        Ok(rows.iter().map(|(address, record)| exported::line(address, record)).collect())
+    }
+}
+
+/// Writes to standard output. Unlike for other commands, a reader that has gone is an error.
+fn print(text: &str) -> anyhow::Result<()> {
+    let mut out = io::stdout().lock();
+    out.write_all(printable::text(text).as_bytes()).and_then(|()| out.flush()).context("cannot write")
+}
+
+fn state(text: &str) -> Result<StateKind, String> {
+    let exported = values::state(text).ok().filter(|state| *state != StateKind::Claimed);
+    exported.ok_or_else(|| "not completed, spent, in_doubt or open".to_owned())
+}

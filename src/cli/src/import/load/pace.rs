@@ -1,0 +1,127 @@
+//! How many rows may be under way, and when the next one may start.
+//!
+//! Contract: pure. Without a rate, the window grows while answers come quickly and shrinks when they queue, because
+//! live calls wait in the same queues.
+
+use std::time::Duration;
+use tokio::time::Instant;
+
+const WINDOW_MIN: u32 = 16;
+/// Well below what a connection allows.
+const WINDOW_MAX: u32 = 2048;
+/// How much longer than at best the answers may take.
+const QUEUEING_MAX: Duration = Duration::from_millis(30);
+/// How much of a rate's unused time is made up for.
+const BURST_MAX: Duration = Duration::from_millis(20);
+
+/// The pace of an import.
+#[derive(Debug)]
+pub(super) enum Pace {
+    Rate { interval: Duration, next: Instant },
+    Yielding(Window),
+}
+
+/// A window that follows the latency. It changes once for each window of answers.
+#[derive(Debug)]
+pub(super) struct Window {
+    rows: u32,
+    /// The latency without a queue.
+    best: Duration,
+    answers: u32,
+    total: Duration,
+}
+
+impl Pace {
+    pub(super) fn new(rows_per_second: Option<u32>, now: Instant) -> Self {
+        match rows_per_second {
+            Some(rate) => Self::Rate { interval: Duration::from_secs(1) / rate.max(1), next: now },
+            None => Self::Yielding(Window {
+                rows: 4 * WINDOW_MIN,
+                best: Duration::MAX,
+                answers: 0,
+                total: Duration::ZERO,
+            }),
+        }
+    }
+
+    pub(super) fn window(&self) -> usize {
+        match self {
+            Self::Rate { .. } => WINDOW_MAX as usize,
+            Self::Yielding(window) => window.rows as usize,
+        }
+    }
+
+    /// When the next row may start, if not at once.
+    pub(super) fn pause(&self, now: Instant) -> Option<Instant> {
+        match self {
+            Self::Rate { next, .. } if *next > now => Some(*next),
+            _ => None,
+        }
+    }
+
+    pub(super) fn started(&mut self, now: Instant) {
+        if let Self::Rate { interval, next } = self {
+            *next = now.checked_sub(BURST_MAX).map_or(*next, |earliest| earliest.max(*next)) + *interval;
+        }
+    }
+
+    pub(super) fn answered(&mut self, latency: Duration) {
+        let Self::Yielding(window) = self else { return };
+        (window.answers, window.total) = (window.answers + 1, window.total + latency);
+        if window.answers < window.rows {
+            return;
+        }
+        let mean = std::mem::take(&mut window.total) / std::mem::take(&mut window.answers);
+        window.best = window.best.min(mean);
+        if mean <= window.best + QUEUEING_MAX {
+            window.rows = (window.rows + window.rows / 4).min(WINDOW_MAX);
+        } else if window.rows > WINDOW_MIN {
+            window.rows = (window.rows * 2 / 3).max(WINDOW_MIN);
+        } else {
+            // So few rows make no queue: the cluster has become slower, or the first answers needed no write.
+            window.best += (mean - window.best) / 16;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The window after this many rounds with a cluster that takes `ms`, and `us` more for each row under way.
+    fn window_after(pace: &mut Pace, rounds: usize, ms: u64, us: u64) -> usize {
+        for _ in 0..rounds {
+            let rows = pace.window();
+            (0..rows).for_each(|_| pace.answered(Duration::from_micros(ms * 1000 + us * rows as u64)));
+        }
+        pace.window()
+    }
+
+    #[test]
+    fn the_window_shrinks_while_answers_queue_and_grows_afterwards() {
+        let mut pace = Pace::new(None, Instant::now());
+        assert_eq!(window_after(&mut pace, 30, 2, 1), 2048);
+        assert!((20..=40).contains(&window_after(&mut pace, 30, 2, 1000)));
+        assert_eq!(window_after(&mut pace, 5, 500, 0), 16);
+        assert_eq!(window_after(&mut pace, 30, 2, 1), 2048);
+    }
+
+    #[test]
+    fn a_slow_disk_is_not_taken_for_a_queue_for_ever() {
+        let mut pace = Pace::new(None, Instant::now());
+        window_after(&mut pace, 1, 0, 0);
+        assert_eq!(window_after(&mut pace, 60, 80, 0), 2048);
+    }
+
+    #[test]
+    fn a_rate_does_not_make_up_for_a_long_pause() {
+        let start = Instant::now();
+        let (mut pace, later) = (Pace::new(Some(1000), start), start + Duration::from_secs(9));
+        let mut started = 0;
+        while pace.pause(later).is_none() {
+            pace.started(later);
+            started += 1;
+        }
+        assert_eq!(started, 21);
+    }
+}

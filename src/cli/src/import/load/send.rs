@@ -1,0 +1,189 @@
+//! The pass that writes.
+//!
+//! Contract: the rows of one address are sent one after another, and rows are counted in the order of the file. After
+//! an error that is not about its row nothing more is sent, so no row overtakes one whose fate is unknown.
+
+use super::pace::Pace;
+use super::records::{Content, Entry, Records};
+use super::repeats::{Repeat, Repeats};
+use super::tally::{Counted, Tally, Trouble};
+use crate::import::fault::quoted;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
+use hapax_client::{Client, Error};
+use hapax_core::request::ImportAsk;
+use hapax_core::{Address, Ask, ErrorCode, Portable, Reply, Request};
+use indicatif::ProgressBar;
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until};
+
+/// The size limit for the rows that are under way.
+const BYTES_MAX: usize = 8 << 20;
+
+/// How rows are sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sending {
+    pub(crate) remember_ms: Option<u64>,
+    pub(crate) dry_run: bool,
+    pub(crate) rows_per_second: Option<u32>,
+}
+
+/// What the rows under way share.
+pub(super) struct Sender<'a> {
+    client: &'a Client,
+    sending: Sending,
+    pace: RefCell<Pace>,
+    is_stopped: Cell<bool>,
+    /// For each address under way: its latest row, and a channel that closes when that is answered.
+    latest: RefCell<HashMap<Address, (u64, oneshot::Receiver<()>)>>,
+}
+
+/// A row's place among those of its address.
+struct Turn {
+    after: Option<oneshot::Receiver<()>>,
+    _closes_when_answered: oneshot::Sender<()>,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn new(client: &'a Client, sending: Sending) -> Self {
+        let pace = RefCell::new(Pace::new(sending.rows_per_second, Instant::now()));
+        Self { client, sending, pace, is_stopped: Cell::new(false), latest: RefCell::default() }
+    }
+
+    /// Sends every record. If the file fails, the rows under way are still counted.
+    pub(super) async fn send_all(
+        &self,
+        mut records: Records<'_>,
+        mut repeats: Repeats,
+        tally: &mut Tally,
+        bar: &ProgressBar,
+    ) -> anyhow::Result<()> {
+        let (mut under_way, mut bytes) = (FuturesOrdered::new(), 0);
+        let mut next = || {
+            let Some(entry) = records.next()? else { return Ok(None) };
+            Ok(Some((repeats.at(entry.line)?, entry)))
+        };
+        let mut ended: Option<anyhow::Result<()>> = None;
+        loop {
+            let (now, mut pause) = (Instant::now(), None);
+            while ended.is_none() && under_way.len() < self.pace.borrow().window() && bytes < BYTES_MAX {
+                pause = self.pace.borrow().pause(now).filter(|_| !self.is_stopped.get());
+                if pause.is_some() {
+                    break;
+                }
+                match next() {
+                    Ok(Some((repeat, entry))) => {
+                        bytes += entry.text.len();
+                        under_way.push_back(self.start(entry, repeat, now));
+                    }
+                    end => ended = Some(end.map(|_| ())),
+                }
+            }
+            let answered = match pause {
+                None => under_way.next().await,
+                Some(until) => tokio::select! {
+                    Some(answered) = under_way.next() => Some(answered),
+                    () = sleep_until(until) => continue,
+                },
+            };
+            let Some((line, text, counted)) = answered else { return ended.unwrap_or(Ok(())) };
+            bytes -= text.len();
+            tally.count(line, &text, counted)?;
+            bar.inc(1);
+        }
+    }
+
+    /// Gives a row its turn at once; the future sends it.
+    fn start(
+        &self,
+        Entry { line, text, content }: Entry,
+        repeat: Option<Repeat>,
+        now: Instant,
+    ) -> impl Future<Output = (u64, Vec<u8>, Counted)> {
+        let (done, answered) = oneshot::channel();
+        let mut turn = Turn { after: None, _closes_when_answered: done };
+        if let Content::Record(record) = &content {
+            self.pace.borrow_mut().started(now);
+            turn.after =
+                self.latest.borrow_mut().insert(record.0.clone(), (line, answered)).map(|(_, it)| it);
+        }
+        async move {
+            let counted = match content {
+                Content::Record(record) => self.send(line, *record, repeat, turn).await,
+                Content::Skipped => Counted::Skipped,
+                Content::Bad(why) => Counted::Problem(Trouble::Bad, why),
+            };
+            (line, text, counted)
+        }
+    }
+
+    async fn send(
+        &self,
+        line: u64,
+        (address, record): (Address, Portable),
+        repeat: Option<Repeat>,
+        mut turn: Turn,
+    ) -> Counted {
+        if let Some(earlier) = turn.after.take() {
+            let _closed = earlier.await;
+        }
+        let Sending { remember_ms, dry_run, .. } = self.sending;
+        let mut counted = Counted::NotSent;
+        if !self.is_stopped.get() {
+            let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
+            let begun = Instant::now();
+            let answer = self.client.send(Request { not_after: None, ask }).await;
+            self.pace.borrow_mut().answered(begun.elapsed());
+            counted = match answer {
+                Ok(answer) => self.of_reply(&answer.reply, &address, repeat),
+                Err(error) => self.of_error(&error),
+            };
+        }
+        let mut latest = self.latest.borrow_mut();
+        if latest.get(&address).is_some_and(|(it, _)| *it == line) {
+            latest.remove(&address);
+        }
+        counted
+    }
+
+    fn of_reply(&self, reply: &Reply, address: &Address, repeat: Option<Repeat>) -> Counted {
+        let key = || quoted(&String::from_utf8_lossy(address.key()));
+        let unlike = |it: Repeat| {
+            let why = format!("the key {} has another request or outcome in line {}", key(), it.of);
+            Counted::Problem(Trouble::RepeatedDiffers, why)
+        };
+        match (reply, repeat) {
+            (Reply::TooOld, _) => Counted::TooOld,
+            (Reply::Imported(_), Some(it)) if self.sending.dry_run => match it.is_equal {
+                true => Counted::Repeated,
+                false => unlike(it),
+            },
+            (Reply::Imported(state), _) => Counted::Imported(*state),
+            (Reply::Exists(found), Some(_)) if found.same => Counted::Repeated,
+            (Reply::Exists(found), None) if found.same => Counted::AlreadyThere,
+            (Reply::Exists(_), Some(it)) if !it.is_equal => unlike(it),
+            (Reply::Exists(found), _) => {
+                let why = format!(
+                    "the key {} is {} in the cluster, and not as in this row",
+                    key(),
+                    found.state.name()
+                );
+                Counted::Problem(Trouble::Differs, why)
+            }
+            (other, _) => {
+                self.is_stopped.set(true);
+                Counted::Problem(Trouble::Unknown, format!("the cluster answered with {}", other.name()))
+            }
+        }
+    }
+
+    fn of_error(&self, error: &Error) -> Counted {
+        let is_of_row =
+            error.is_definite() && matches!(error.code(), ErrorCode::Invalid | ErrorCode::TooLarge);
+        self.is_stopped.set(self.is_stopped.get() || !is_of_row);
+        let why = format!("{}: {}", error.code().name(), error.text());
+        Counted::Problem(if error.is_definite() { Trouble::Refused } else { Trouble::Unknown }, why)
+    }
+}

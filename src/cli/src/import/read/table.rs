@@ -1,0 +1,99 @@
+//! The rows of a table below its header, as cells of the needed columns.
+
+use super::fields::{Field, Split, Splitter, unescaped};
+use super::header::Header;
+use super::lines::without_end;
+use super::{Cell, Cells, Column, FileOptions, Kind, Row};
+use crate::import::fault::{Fault, ambiguous, bad};
+use anyhow::bail;
+
+/// A pass over a table.
+pub(super) struct Table<'a> {
+    pub(super) splitter: Splitter,
+    pub(super) header: &'a Header,
+    pub(super) options: &'a FileOptions,
+    pub(super) columns: &'a [Column],
+    /// The rows since the header, or since the last footer.
+    pub(super) rows: u64,
+}
+
+impl Table<'_> {
+    pub(super) fn next(&mut self) -> anyhow::Result<Option<Row>> {
+        while let Some(Split { line, text, fault }) = self.splitter.next()? {
+            if self.header.line.is_some_and(|header| line <= header) {
+                continue;
+            }
+            if fault.is_none() && self.is_no_row(line, without_end(&text))? {
+                continue;
+            }
+            self.rows += 1;
+            return Ok(Some(Row { line, text, cells: fault.map_or_else(|| self.cells(), Err) }));
+        }
+        Ok(None)
+    }
+
+    /// Whether a line is empty, the header again, or what psql writes around rows.
+    fn is_no_row(&mut self, line: u64, text: &[u8]) -> anyhow::Result<bool> {
+        if let Some(stated) = footer(text) {
+            let rows = std::mem::take(&mut self.rows);
+            // In a table of one column, NULL is an empty line.
+            if stated != rows && self.header.names.len() > 1 {
+                bail!("line {line}: the footer counts {stated} rows, but {rows} stand above it");
+            }
+            return Ok(true);
+        }
+        if text.starts_with(b"--") && text.iter().all(|byte| b"-+".contains(byte)) {
+            bail!(
+                "line {line}: this is psql's table for people, which changes values: use psql --csv or \\copy"
+            );
+        }
+        let (names, fields) = (&self.header.names, || self.splitter.fields().map(|it| it.bytes.trim_ascii()));
+        let is_header = names.len() > 1 && fields().eq(names.iter().map(|name| name.as_bytes().trim_ascii()));
+        Ok(is_header || text == b"\\." || fields().all(<[u8]>::is_empty))
+    }
+
+    fn cells(&self) -> Result<Cells, Fault> {
+        let (width, named) = (self.splitter.width(), self.header.named_width());
+        if width < named || width > self.header.names.len() {
+            return Err(bad(format!("the row has {width} fields, but the table has {named} columns")));
+        }
+        let cell = |(column, at): (&Column, &usize)| {
+            let field = self.splitter.field(*at);
+            self.cell(column, field).map_err(|it| it.of(&column.name, &String::from_utf8_lossy(field.bytes)))
+        };
+        self.columns.iter().zip(&self.header.positions).map(cell).collect()
+    }
+
+    fn cell(&self, column: &Column, Field { bytes, is_quoted }: Field<'_>) -> Result<Option<Cell>, Fault> {
+        let (options, dialect) = (self.options, self.header.dialect);
+        let bytes = if options.trim && !column.is_as_written() { bytes.trim_ascii() } else { bytes };
+        // Only quotes that are not everywhere distinguish a text from NULL.
+        let may_be_null = !is_quoted || self.header.is_all_quoted;
+        let is_null = bytes == b"\\N"
+            || bytes.is_empty() && !dialect.is_postgres
+            || options.null.as_ref().is_some_and(|null| bytes == null.as_bytes());
+        if is_null && may_be_null {
+            return Ok(None);
+        }
+        if bytes == b"NULL" && may_be_null && !column.is_as_written() {
+            let name = &column.name;
+            return Err(ambiguous(format!("may mean no value: give --null NULL, or --as-written {name}")));
+        }
+        let may_be_postgres = dialect.separator == b'\t' && options.format.is_none();
+        if may_be_postgres && if is_quoted { self.header.line.is_none() } else { bytes.contains(&b'\\') } {
+            return Err(ambiguous(
+                "depends on the format: give --format postgres if backslashes are escapes, as \\copy writes them, \
+                 or --format tsv",
+            ));
+        }
+        let bytes = if dialect.is_postgres { unescaped(bytes).map_err(bad)? } else { bytes.to_vec() };
+        let text = String::from_utf8(bytes).map_err(|_| bad("is not text in the file's encoding"))?;
+        Ok(Some(Cell { text, kind: Kind::Text }))
+    }
+}
+
+/// The number in a footer such as `(3 rows)`.
+fn footer(text: &[u8]) -> Option<u64> {
+    let (number, word) = str::from_utf8(text.strip_prefix(b"(")?).ok()?.split_once(' ')?;
+    number.parse().ok().filter(|_| ["row)", "rows)", "row affected)", "rows affected)"].contains(&word))
+}
