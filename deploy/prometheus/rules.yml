@@ -10,11 +10,12 @@ groups:
           sum by (job) (rate(hapax_operations_total{verb="claim", reply=~"replayed|spent"}[5m]))
           /
           (sum by (job) (rate(hapax_operations_total{verb="claim", reply!="error"}[5m])) > 0)
+      # Imports and exports are left out: their many rows would hide the errors of live calls, and their own errors hurt no caller.
       - record: hapax:error:ratio5m
         expr: >
-          sum by (job) (rate(hapax_operations_total{reply="error"}[5m]))
+          sum by (job) (rate(hapax_operations_total{verb!~"import|export", reply="error"}[5m]))
           /
-          (sum by (job) (rate(hapax_operations_total[5m])) > 0)
+          (sum by (job) (rate(hapax_operations_total{verb!~"import|export"}[5m])) > 0)
       - record: hapax:operation_duration_seconds:p50
         expr: histogram_quantile(0.5, sum by (job, verb, le) (rate(hapax_operation_duration_seconds_bucket[5m])))
       - record: hapax:operation_duration_seconds:p99

@@ -49,6 +49,19 @@ tests:
               action: "See `hapax top --by errors`, and hapax_errors_total by code."
               runbook: docs/runbooks/error-rate-high.md
 
+  - name: imports and exports neither hide nor add errors
+    interval: 15s
+    input_series:
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="granted"}', values: "0+45x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="error"}', values: "0+15x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="import", reply="imported"}', values: "0+450000x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="import", reply="error"}', values: "0+900x40"}
+      - {series: 'hapax_operations_total{job="hapax", instance="a", verb="export", reply="error"}', values: "0+30x40"}
+    promql_expr_test:
+      - expr: hapax:error:ratio5m
+        eval_time: 10m
+        exp_samples: [{labels: 'hapax:error:ratio5m{job="hapax"}', value: 0.25}]
+
   - name: without traffic there is no ratio and no alert
     interval: 15s
     input_series:

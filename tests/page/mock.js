@@ -42,7 +42,7 @@ export function alarm(changes = {}) {
 export function pair(tenant, changes = {}) {
   return {
     tenant, operation: "payments.charge", is_labelled: true, claims_per_second: 43.4, stopped_per_second: 1.3,
-    stopped: 0.031, mismatch: 0, errors: 0, p99_ms: 4, ...changes,
+    stopped: 0.031, mismatch: 0, superseded: 0, revision_conflict: 0, errors: 0, p99_ms: 4, ...changes,
   };
 }
 

@@ -43,6 +43,16 @@ export const tests = {
     await tab.shows("#doubts", /their tenants are not known/);
   },
 
+  async "claims out of order have columns only while there are any"(open) {
+    const { tab, mock } = await open(always(healthy()));
+    await tab.shows("#tenants thead", /MismatchErrors/);
+    const ordered = { ...healthy().pairs[0], superseded: 0.25, revision_conflict: 0.125 };
+    mock.answer = always(healthy({ pairs: [ordered] }));
+    await tab.shows("#tenants thead", /MismatchSupersededConflictErrors/);
+    assert.match(await tab.text("#tenants tbody"), /25\.0\s%12\.5\s%/);
+    await tab.assertFits(320);
+  },
+
   async "money is exact"(open) {
     const amounts = [
       ["EUR", String(2n ** 128n - 1n), 2, "€3,402,823,669,209,384,634,633,746,074,317,682,114.55"],

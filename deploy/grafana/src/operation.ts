@@ -12,7 +12,8 @@ const claims = [
     title: "Claims by reply",
     description:
       "Requests to run an operation. granted: it runs. replayed, in_flight, in_doubt, spent: a duplicate was " +
-      "stopped. mismatch: the key was used for another request.",
+      "stopped. mismatch: the key was used for another request. superseded, revision_conflict, other_revision: " +
+      "a revision came out of order.",
     unit: "cps",
     queries: [[perSecond(CLAIMS, "reply"), "{{reply}}"]],
   }),

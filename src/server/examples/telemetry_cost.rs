@@ -87,6 +87,7 @@ impl Answered {
             answer: &self.answer,
             facts: self.facts,
             stopped_duplicate: matches!(self.kind, Kind::Replay),
+            is_dry_run: false,
             principal,
             from: Some([10, 0, 3, 7].into()),
             trace: None,

@@ -19,8 +19,9 @@ const ROWS: usize = 20;
 /// Show the busiest tenants and operations, or the keys with most retries
 ///
 /// It covers all tenants, whatever --tenant says. The figures are those of the last minute, summed over all nodes.
-/// STOPPED is the share of claims that were kept from running again. A tenant without a label in the metrics is shown if many
-/// of its claims are refused or replayed. It needs the role monitor; keys are hashed without the role operator.
+/// STOPPED is the share of claims that were kept from running again. Claims that were superseded or in a revision conflict have
+/// a second table. A tenant without a label in the metrics is shown if many of its claims are refused or replayed. It needs the
+/// role monitor; keys are hashed without the role operator.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
@@ -49,6 +50,10 @@ enum By {
     Stopped,
     /// Claims per second whose key was used for a different request
     Mismatch,
+    /// Claims per second whose revision came too late
+    Superseded,
+    /// Claims per second that expected another revision
+    Conflict,
     /// Calls that were answered with an error
     Errors,
     /// The 99th percentile of the time to serve a call
@@ -85,6 +90,8 @@ fn sort(top: &mut Top, by: By) {
             By::Claims => Some(row.claims_per_second),
             By::Stopped => Some(row.stopped_per_second),
             By::Mismatch => row.mismatch.map(|share| share * row.claims_per_second),
+            By::Superseded => row.superseded.map(|share| share * row.claims_per_second),
+            By::Conflict => row.revision_conflict.map(|share| share * row.claims_per_second),
             By::Errors => row.errors.map(|errors| errors as f64),
             By::P99 => row.p99_ms,
         };
@@ -110,11 +117,14 @@ fn pairs(top: &Top, limit: usize, by: By) -> Sheet {
             Figure("p99"),
         ];
         Grid::new(&columns, shown.iter().map(pair_row)).add_to(&mut sheet);
+        add_revisions(&mut sheet, shown);
         sheet.blank();
         let by = match by {
             By::Claims => "claims per second",
             By::Stopped => "stopped claims per second",
             By::Mismatch => "mismatches per second",
+            By::Superseded => "superseded claims per second",
+            By::Conflict => "revision conflicts per second",
             By::Errors => "errors",
             By::P99 => "p99",
         };
@@ -128,6 +138,21 @@ fn pairs(top: &Top, limit: usize, by: By) -> Sheet {
     }
     reports::missing(&mut sheet, &top.missing, "calls");
     sheet
+}
+
+/// Adds the pairs with claims out of order, if there are any. The first table has no room for them.
+fn add_revisions(sheet: &mut Sheet, rows: &[PairRow]) {
+    let has_any =
+        |row: &&PairRow| [row.superseded, row.revision_conflict].iter().flatten().any(|it| *it > 0.0);
+    let cells = |row: &PairRow| {
+        let (tenant, operation) = (row.pair.tenant.clone(), row.pair.operation.clone());
+        [tenant, operation, known(row.superseded, share), known(row.revision_conflict, share)].map(Span::from)
+    };
+    let rows: Vec<_> = rows.iter().filter(has_any).map(cells).collect();
+    if !rows.is_empty() {
+        let columns = [Text("TENANT"), Text("OPERATION"), Figure("SUPERSEDED"), Figure("CONFLICT")];
+        Grid::new(&columns, rows).add_to(sheet);
+    }
 }
 
 fn is_lower_bound(row: &PairRow) -> bool {
@@ -201,6 +226,8 @@ mod tests {
             stopped_per_second: claims_per_second * stopped,
             stopped: Some(stopped),
             mismatch: Some(0.0),
+            superseded: Some(0.0),
+            revision_conflict: Some(0.0),
             errors: Some(0),
             p99_ms: Some(4.0),
         }
@@ -237,6 +264,23 @@ node-3 is silent: its calls are missing
         );
         sort(&mut top, By::Errors);
         assert_eq!(top.pairs[2].pair.tenant, "small");
+    }
+
+    #[test]
+    fn claims_out_of_order_have_a_table_of_their_own() {
+        let late =
+            PairRow { superseded: Some(0.25), revision_conflict: Some(0.125), ..row("late", 8.0, 0.0) };
+        let mut top = Top { pairs: vec![row("busy", 90.0, 0.0), late], ..Top::default() };
+        sort(&mut top, By::Superseded);
+        assert_eq!(top.pairs[0].pair.tenant, "late");
+        let text = plain(&pairs(&top, 2, By::Superseded));
+        let table = "\
+TENANT  OPERATION        SUPERSEDED  CONFLICT
+late    payments.charge      25.0 %    12.5 %
+
+the last minute, by superseded claims per second
+";
+        assert!(text.ends_with(table), "{text}");
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(crate) fn verb(line: &AnswerLine) -> String {
 pub(crate) fn reply(name: &str) -> Span {
     let tone = match name {
         "error" | "in_doubt" | "conflict" => Tone::Bad,
-        "mismatch" | "fenced" | "too_old" | "spent" => Tone::Warning,
+        "mismatch" | "fenced" | "too_old" | "spent" | "superseded" | "revision_conflict" => Tone::Warning,
         _ => Tone::Plain,
     };
     tone.of(name.replace('_', " "))

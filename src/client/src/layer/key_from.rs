@@ -126,6 +126,7 @@ impl KeyFrom {
     /// The refusal of a request for its key.
     pub(super) fn refusal(&self, why: &str) -> Problem {
         Problem::invalid(self.header_name().map_or("key", HeaderName::as_str), why)
+            .for_key(super::KeyPresence::Invalid)
     }
 }
 

@@ -5,6 +5,7 @@
 use super::body::Body;
 use super::explain::PROBLEMS_PATH;
 use super::origins::Own;
+use super::report::KeyPresence;
 use crate::error::Error;
 use bytes::Bytes;
 use hapax_core::ErrorCode;
@@ -20,6 +21,7 @@ pub struct Problem {
     status: StatusCode,
     headers: Box<HeaderMap>,
     members: Map<String, Value>,
+    key_fault: Option<KeyPresence>,
 }
 
 impl Problem {
@@ -32,7 +34,7 @@ impl Problem {
         members.insert("status".to_owned(), status.as_u16().into());
         members.insert("reply".to_owned(), reply.into());
         members.insert("definite".to_owned(), true.into());
-        Self { status, headers: Box::default(), members }
+        Self { status, headers: Box::default(), members, key_fault: None }
     }
 
     /// A claim that failed. Nothing ran, even if the claim was granted.
@@ -79,6 +81,17 @@ impl Problem {
     /// Flags the problem as indefinite: the request may have had its effect.
     pub fn indefinite(self) -> Self {
         self.with("definite", false)
+    }
+
+    /// Notes that the request is refused for its key.
+    pub(super) fn for_key(self, fault: KeyPresence) -> Self {
+        Self { key_fault: Some(fault), ..self }
+    }
+
+    /// What is wrong with the request's key, if that is why it is refused.
+    #[must_use]
+    pub fn key_fault(&self) -> Option<KeyPresence> {
+        self.key_fault
     }
 
     /// Adds a member.

@@ -13,7 +13,7 @@ use super::outcome::{self, Outcome};
 use super::problem::Problem;
 use super::redirect::Redirect;
 use super::route::Answered;
-use super::{REQUEST_BYTES, grpc, key, replay};
+use super::{KeyPresence, REQUEST_BYTES, grpc, key, replay};
 use crate::error::Error;
 use crate::execute::{Ending, omit_result, stored};
 use crate::fingerprint::Print;
@@ -108,7 +108,10 @@ impl Route {
             return Err(Problem::too_large(REQUEST_BYTES));
         }
         let key = match found {
-            Some(bytes) => Some(key::checked(bytes).map_err(|why| Problem::invalid("key", why))?),
+            Some(bytes) => Some(
+                key::checked(bytes)
+                    .map_err(|why| Problem::invalid("key", why).for_key(KeyPresence::Invalid))?,
+            ),
             None => self.key(request, body, REQUEST_BYTES)?,
         };
         Ok(key.map(|key| {

@@ -1,5 +1,6 @@
 //! Per-request reports of a layer, for metrics.
 
+use super::problem::Problem;
 use super::service::Shared;
 use crate::env::Instant;
 use crate::execute::{Ending, Stored};
@@ -108,6 +109,33 @@ impl Handled {
     }
 }
 
+/// Whether a request came with a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KeyPresence {
+    /// It had a key.
+    Present,
+    /// It had none. It ran unprotected if the key is optional, and was refused otherwise.
+    Missing,
+    /// It was refused because its key could not be read, or is no valid key.
+    Invalid,
+}
+
+impl KeyPresence {
+    /// All variants, in the order of their discriminants.
+    pub const ALL: &[Self] = &[Self::Present, Self::Missing, Self::Invalid];
+
+    /// The stable name in snake_case.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Present => "present",
+            Self::Missing => "missing",
+            Self::Invalid => "invalid",
+        }
+    }
+}
+
 /// The report on one request; see [`IdempotencyLayer::watch`](super::IdempotencyLayer::watch).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -122,6 +150,8 @@ pub struct Report {
     /// If its whole body was compared although members are chosen or ignored: the reason. A retry that differs in an
     /// ignored member is then a mismatch.
     pub fallback: Option<&'static str>,
+    /// Whether it had a key; `None` for gRPC, and if it was refused for another reason than its key before any claim.
+    pub key: Option<KeyPresence>,
 }
 
 /// Collects a report and sends it when dropped, so that requests of disconnected clients are counted, too.
@@ -132,6 +162,7 @@ pub(super) struct Reporter {
     handled: Option<Handled>,
     would: Option<&'static str>,
     fallback: Option<&'static str>,
+    key_fault: Option<KeyPresence>,
 }
 
 impl Reporter {
@@ -143,6 +174,7 @@ impl Reporter {
             handled: None,
             would: None,
             fallback: None,
+            key_fault: None,
         }
     }
 
@@ -155,6 +187,11 @@ impl Reporter {
     /// Sets the result; the last call applies.
     pub(super) fn handled(&mut self, handled: Handled) {
         self.handled = Some(handled);
+    }
+
+    /// Sets the result of a request that is refused before its claim.
+    pub(super) fn refused(&mut self, problem: &Problem) {
+        (self.handled, self.key_fault) = (Some(Handled::Refused), problem.key_fault());
     }
 
     /// Sets the service's own time.
@@ -173,6 +210,12 @@ impl Drop for Reporter {
         let (Some(watch), Some(handled)) = (self.shared.watch(), self.handled) else { return };
         let waited = self.begun.map(|begun| self.shared.now().saturating_duration_since(begun));
         let added = waited.zip(self.served).map(|(waited, served)| waited.saturating_sub(served));
-        watch(&Report { handled, added, would: self.would, fallback: self.fallback });
+        let key = match handled {
+            Handled::Grpc => None,
+            Handled::Refused => self.key_fault,
+            Handled::WithoutKey => Some(KeyPresence::Missing),
+            _ => Some(KeyPresence::Present),
+        };
+        watch(&Report { handled, added, would: self.would, fallback: self.fallback, key });
     }
 }

@@ -81,7 +81,9 @@ impl Route {
     pub(super) fn key(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
         let source = self.key_from();
         match source.find(request, body, limit)? {
-            None if self.key_required => Err(source.refusal("is missing")),
+            None if self.key_required => {
+                Err(source.refusal("is missing").for_key(super::KeyPresence::Missing))
+            }
             key => Ok(key),
         }
     }

@@ -163,7 +163,7 @@ impl Shared {
                 pass(inner, Request::from_parts(parts, body)).await
             }
             Err(problem) => {
-                report.handled(Handled::Refused);
+                report.refused(&problem);
                 // A client that sent `Expect` has not sent its body.
                 if !parts.headers.contains_key(EXPECT) {
                     discard(&mut body, env::after(self.now(), DISCARD_BODY_TIMEOUT)).await;

@@ -153,6 +153,7 @@ impl Caller {
             answer,
             facts: Facts::default(),
             stopped_duplicate: false,
+            is_dry_run: matches!(ask, Ask::Import(import) if import.dry_run),
             principal: &self.principal,
             from: self.origin.from.map(|from| from.ip()),
             trace: trace.or_else(|| TraceParent::parse(of_claim?.as_str())),

@@ -28,6 +28,8 @@ pub struct Served<'a> {
     pub facts: Facts,
     /// Whether the answer stopped a second run, and is the first to do so for this logical call.
     pub stopped_duplicate: bool,
+    /// Whether the call is an import that only asks what would happen.
+    pub is_dry_run: bool,
     /// The client; empty in a cluster without security.
     pub principal: &'a Principal,
     /// The client's address, even if another node forwarded the call.

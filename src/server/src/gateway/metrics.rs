@@ -3,20 +3,25 @@
 use crate::ingress::monitor::{Figures, Health};
 use crate::telemetry::metrics::{Families, Kind, counter_vec, register, render};
 use hapax_client::Client;
-use hapax_client::layer::{Handled, Report};
+use hapax_client::layer::{Handled, KeyPresence, Report};
 use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
 };
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Upper bounds for the latency added by the gateway, s.
 const ADDED_S: [f64; 13] =
     [0.0005, 0.001, 0.0015, 0.002, 0.003, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0, 5.0];
 
+/// The replies that `enforce` may give a gateway instead of a grant.
+const WOULD_REFUSE: [&str; 5] = ["in_flight", "mismatch", "in_doubt", "replayed", "spent"];
+
 /// The metrics of a gateway.
 pub(super) struct GatewayMetrics {
     registry: Registry,
     requests: IntCounterVec,
+    keys: IntCounterVec,
     would_refuse: IntCounterVec,
     fallbacks: IntCounter,
     added: Histogram,
@@ -31,6 +36,12 @@ impl GatewayMetrics {
             "hapax_gateway_requests_total",
             "Counts the requests by how the gateway handled them.",
             &["outcome"],
+        )?;
+        let keys = counter_vec(
+            &registry,
+            "hapax_gateway_keys_total",
+            "Counts the requests to the routes of an operation by their key: present, missing or invalid.",
+            &["operation", "key"],
         )?;
         let would_refuse = counter_vec(
             &registry,
@@ -60,7 +71,10 @@ impl GatewayMetrics {
         {
             requests.with_label_values(&[outcome]);
         }
-        Ok(Self { registry, requests, would_refuse, fallbacks, added, connections })
+        for reply in WOULD_REFUSE {
+            would_refuse.with_label_values(&[reply]);
+        }
+        Ok(Self { registry, requests, keys, would_refuse, fallbacks, added, connections })
     }
 
     /// Counts a request. Those that reach no layer may also be `passed`, `unmatched` (it had a key, but no route) or
@@ -69,8 +83,19 @@ impl GatewayMetrics {
         self.requests.with_label_values(&[outcome]).inc();
     }
 
-    /// Counts a request handled by a layer.
-    pub(super) fn report(&self, report: &Report) {
+    /// Returns what counts the requests that a layer handles for an operation of the configuration.
+    pub(super) fn watcher(self: &Arc<Self>, operation: &str) -> impl Fn(&Report) + Send + Sync + use<> {
+        let counter = |key: &KeyPresence| self.keys.with_label_values(&[operation, key.name()]);
+        let (metrics, keys) = (Arc::clone(self), KeyPresence::ALL.iter().map(counter).collect::<Vec<_>>());
+        move |report: &Report| {
+            if let Some(key) = report.key {
+                keys[key as usize].inc();
+            }
+            metrics.report(report);
+        }
+    }
+
+    fn report(&self, report: &Report) {
         self.request(report.handled.name());
         if let Some(added) = report.added {
             self.added.observe(added.as_secs_f64());

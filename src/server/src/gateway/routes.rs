@@ -51,23 +51,22 @@ impl Routes {
         proxy: &Proxy,
         metrics: &Arc<GatewayMetrics>,
     ) -> anyhow::Result<Self> {
-        let metrics = Arc::clone(metrics);
         let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let mut layer = IdempotencyLayer::new(client.clone(), DEFAULT_OPERATION)
             .answer_within(config.answer_within())
             .give_up(config.give_up())
             .shed_within(Duration::from_millis(config.shed_within_ms))
             .body_memory(size(config.limits.body_bytes))
-            .request_bytes(size(config.limits.request_bytes))
-            .watch(move |report| metrics.report(report));
+            .request_bytes(size(config.limits.request_bytes));
         if config.warn {
             layer = layer.warn();
         }
         if config.routes.is_empty() {
-            let layer = with_caller(layer, &config.caller, config)?;
+            let layer = with_caller(layer.watch(metrics.watcher(DEFAULT_OPERATION)), &config.caller, config)?;
             return Ok(Self::Default(Box::new(layer.optional_key().layer(proxy.clone()))));
         }
         let route = |route: &RouteConfig| {
+            let layer = layer.clone().watch(metrics.watcher(&route.operation));
             let strict = RouteConfig { key: KeyRule::Required, ..route.clone() };
             Ok(Route {
                 target: Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?,
@@ -75,7 +74,7 @@ impl Routes {
                 key: route.key,
                 unavailable: route.unavailable,
                 service: protect(layer.clone(), route, config)?.layer(proxy.clone()),
-                requiring_key: protect(layer.clone(), &strict, config)?.layer(proxy.clone()),
+                requiring_key: protect(layer, &strict, config)?.layer(proxy.clone()),
             })
         };
         config.routes.iter().map(route).collect::<anyhow::Result<_>>().map(Self::Listed)

@@ -10,7 +10,8 @@ use crate::telemetry::inspect::Inspection;
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::Question;
 use futures_util::future::BoxFuture;
-use hapax_core::Blob;
+use hapax_client::layer::KeyPresence;
+use hapax_core::{Blob, Operation, Tenant};
 use hapax_raft::cluster::founding::advice::advice;
 use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::{Node, Readiness};
@@ -145,6 +146,12 @@ impl NodeHealth {
 impl Backend for NodeHealth {
     fn service(&self) -> Option<Arc<dyn Service>> {
         Some(Arc::new(self.audited(self.node()?)))
+    }
+
+    fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
+        if let Some((_, inspection)) = self.inspection() {
+            inspection.hub().count_key(tenant, operation, key);
+        }
     }
 }
 

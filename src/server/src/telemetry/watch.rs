@@ -2,13 +2,14 @@
 //!
 //! Contract: while nobody watches, an answer costs one atomic load. The number of subscriptions, the answers that each
 //! takes in a second, and the memory that they hold until the next poll are all bounded; a matching answer that is left
-//! out is counted. Listings, the cluster's own records and `not_leader` refusals are never shown. The caller has checked
-//! that the watcher may see the keys that its filter matches.
+//! out is counted. Listings, the cluster's own records and `not_leader` refusals are never shown. Imports would displace live
+//! calls, so only a filter with a key or a reply matches them. The caller has checked that the watcher may see the keys that its filter matches.
 
 #[cfg(test)]
 mod tests;
 
 use super::journal::{Line, is_shown};
+use super::meaning::is_transfer;
 use super::moment::Moment;
 use super::report::{AnswerLine, Missing, Pair, ShownKey, WatchFilter, Watched};
 use crate::text::values;
@@ -29,7 +30,7 @@ const IDLE_MS: u64 = 10_000;
 const ENDED_MAX: usize = 64;
 
 /// The stable names of the replies that can be watched.
-pub const REPLIES: [&str; 21] = [
+pub const REPLIES: [&str; 25] = [
     "granted",
     "in_flight",
     "mismatch",
@@ -38,6 +39,8 @@ pub const REPLIES: [&str; 21] = [
     "replayed",
     "spent",
     "too_old",
+    "superseded",
+    "revision_conflict",
     "renewed",
     "completed",
     "already_completed",
@@ -50,6 +53,8 @@ pub const REPLIES: [&str; 21] = [
     "forgotten",
     "changed",
     "state",
+    "imported",
+    "exists",
     "error",
 ];
 
@@ -190,7 +195,9 @@ impl Filter {
     }
 
     fn matches(&self, served: &Served<'_>, address: &Address) -> bool {
-        self.reply.is_none_or(|reply| reply == served.answer.reply.name())
+        !served.is_dry_run
+            && (!is_transfer(served.verb) || self.key.is_some() || self.reply.is_some())
+            && self.reply.is_none_or(|reply| reply == served.answer.reply.name())
             && self.key.as_ref().is_none_or(|key| key.as_bytes() == address.key())
             && self.operation.as_ref().is_none_or(|operation| operation.as_str() == address.operation())
             && self.tenant.as_ref().is_none_or(|tenant| tenant.covers(address.tenant()))

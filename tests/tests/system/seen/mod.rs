@@ -1,5 +1,6 @@
 //! What operators see of a cluster: metrics, alerts, anomalies, explanations, the page and traces.
 
+mod adoption;
 mod alerts;
 mod anomalies;
 mod commands;

@@ -1,6 +1,7 @@
 use super::text::sheet;
 use crate::render::sheet::checks::{hostile, plain, unwrapped};
 use hapax_core::outcome::OutcomeClass;
+use hapax_core::revision::Revisions;
 use hapax_core::view::{View, ViewDetail};
 use hapax_core::{Address, Label, LogTime, Money, StateKind, Token};
 use hapax_server::telemetry::report::{AnswerLine, Explanation, Missing, Reach};
@@ -123,4 +124,29 @@ fn hostile_texts_and_extreme_figures_fit() {
     let view = view(StateKind::InDoubt, u32::MAX, "\u{202e}gnp.exe");
     let text = plain(&sheet(&address(), Ok(&view), &of(vec![line]), NOW_MS));
     assert!(text.starts_with("in doubt for 1h: 12.34 EUR") && text.contains("\\u202egnp.exe"), "{text}");
+}
+
+#[test]
+fn a_record_with_revisions_shows_its_numbers_and_each_grant_once() {
+    let revisions = Some(Revisions { last: 9, current: Some(9), floor: Some(7) });
+    let view = View { revisions, ..view(StateKind::Completed, 1, "a") };
+    let mut lines = vec![line(HOUR_AGO_MS - 3000, 1, "granted", "revision 7: attempt 1")];
+    let text = unwrapped(&sheet(&address(), Ok(&view), &of(lines.clone()), NOW_MS));
+    assert!(text.contains("revision last 9, current 9, floor 7"), "{text}");
+    assert!(text.contains("revision 7: attempt 1 - claim granted (record) revision 9: attempt 1"), "{text}");
+    lines.push(line(HOUR_AGO_MS - 2000, 1, "granted", "revision 9, expecting 7: attempt 1 (follows 7)"));
+    let text = unwrapped(&sheet(&address(), Ok(&view), &of(lines), NOW_MS));
+    assert_eq!(text.matches("claim granted").count(), 2, "{text}");
+}
+
+#[test]
+fn an_imported_record_has_no_grant_and_its_import_once() {
+    let view = View { imported: true, ..view(StateKind::Completed, 1, "a") };
+    let import = AnswerLine { verb: "import".to_owned(), ..line(NOW_MS, 1, "imported", "") };
+    for lines in [vec![], vec![import]] {
+        let text = unwrapped(&sheet(&address(), Ok(&view), &of(lines), NOW_MS));
+        assert!(text.starts_with("completed 1h ago: success, 12.34 EUR, imported"), "{text}");
+        assert!(text.contains("05:07:08.009 - success (record) ran before the import"), "{text}");
+        assert_eq!((text.matches("import imported").count(), text.contains("granted")), (1, false), "{text}");
+    }
 }

@@ -1,7 +1,7 @@
 //! An explanation as text: the record, its history, and what that history lacks.
 //!
-//! Contract: the journal has no first grants and no ordinary ends. They are added from the record, and with a time only if
-//! the record has it.
+//! Contract: the journal has no ordinary ends, first grants only for revisions, and only some imports. The others are added
+//! from the record, and with a time only if the record has it.
 
 use crate::args::paste;
 use crate::render::figures::{UNKNOWN, age, instant, known, second};
@@ -9,6 +9,7 @@ use crate::render::grid::Column::{Rest, Text};
 use crate::render::grid::Grid;
 use crate::render::reports;
 use crate::render::sheet::{Sheet, Span, Tone};
+use hapax_core::revision::Revisions;
 use hapax_core::view::View;
 use hapax_core::{Address, Money, StateKind, TraceParent};
 use hapax_server::telemetry::report::{AnswerLine, Explanation, Reach};
@@ -44,7 +45,11 @@ pub(super) fn sheet(
     }
     let mut events: Vec<Event> = explanation.lines.iter().map(|line| of_line(line, now_ms)).collect();
     for event in record.map(|view| of_record(view, &explanation.lines)).unwrap_or_default() {
-        let later = events.iter().position(|it| it.at_ms >= event.at_ms && it.caller != FROM_RECORD);
+        // The grant of the last revision has no time, but follows the grants of the others.
+        let is_grant_of_last = event.at_ms.is_none() && record.is_ok_and(|view| view.revisions.is_some());
+        let at_ms =
+            if is_grant_of_last { record.ok().and_then(|view| Some(view.since?.0)) } else { event.at_ms };
+        let later = events.iter().position(|it| it.at_ms >= at_ms && it.caller != FROM_RECORD);
         events.insert(later.unwrap_or(events.len()), event);
     }
     if !events.is_empty() {
@@ -80,11 +85,12 @@ fn add_record(sheet: &mut Sheet, view: &View, now_ms: u64) {
     let facts = [
         view.class.map(|class| class.name().to_owned()),
         detail.and_then(|it| it.value.as_ref()).map(value),
-        Some(format!("attempt {}", view.attempt)),
+        Some(if view.imported { "imported".to_owned() } else { format!("attempt {}", view.attempt) }),
         view.marked.then(|| "marked".to_owned()),
     ];
     sheet.headline(state, &facts.into_iter().flatten().collect::<Vec<_>>().join(", "));
     sheet.field("token", [view.token.to_string()]);
+    sheet.field("revision", view.revisions.map(revisions));
     sheet.field(until, view.until.map(|until| format!("{} UTC", second(until.0, now_ms))));
     sheet.field("label", detail.and_then(|it| it.label.as_ref()).map(ToString::to_string));
     sheet.field("reason", view.release_reason());
@@ -99,6 +105,15 @@ fn add_record(sheet: &mut Sheet, view: &View, now_ms: u64) {
             format!("{} UTC{by}: {}", second(it.at.0, now_ms), it.reason)
         }),
     );
+}
+
+fn revisions(Revisions { last, current, floor }: Revisions) -> String {
+    let numbers = [("last", Some(last)), ("current", current), ("floor", floor)];
+    numbers
+        .iter()
+        .filter_map(|(name, number)| Some(format!("{name} {}", (*number)?)))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// With the decimals by which `hapax claim` reads it and `hapax get` shows it.
@@ -135,13 +150,24 @@ fn of_record(view: &View, lines: &[AnswerLine]) -> Vec<Event> {
     let resolution = detail.and_then(|it| it.resolution.as_ref());
     let is_first = view.state == StateKind::Claimed && view.attempt == 1;
 
+    let last = view.revisions.map(|it| it.last);
+    let of_last = last.map(|last| format!("revision {last}: ")).unwrap_or_default();
+    let has_grant = match last {
+        Some(_) => lines.iter().any(|it| it.reply == "granted" && it.revision() == last),
+        None => is_first && is_kept(since.0, "granted"),
+    };
+
     let mut events = Vec::new();
-    if view.attempt > 0 && !(is_first && is_kept(since.0, "granted")) {
+    if view.imported {
+        if !lines.iter().any(|it| it.reply == "imported") {
+            events.push(event(None, "import", "imported", ""));
+        }
+    } else if view.attempt > 0 && !has_grant {
         let trace = detail.and_then(|it| it.first_trace.as_ref()).map(|trace| {
             let id = TraceParent::parse(trace.as_str()).map(|parent| parent.trace_id_text());
             format!("; trace {}", id.as_deref().unwrap_or(trace.as_str()))
         });
-        let detail = format!("attempt 1{}", trace.unwrap_or_default());
+        let detail = format!("{of_last}attempt 1{}", trace.unwrap_or_default());
         events.push(event(is_first.then_some(since.0), "claim", "granted", &detail));
     }
     if let Some(resolution) = resolution.filter(|it| !is_kept(it.at.0, "resolved")) {
@@ -150,9 +176,12 @@ fn of_record(view: &View, lines: &[AnswerLine]) -> Vec<Event> {
     let at_ms = Some(since.0);
     events.extend(match (view.state, view.class) {
         _ if is_first || resolution.is_some_and(|it| it.at == since && it.token == view.token) => None,
+        _ if view.imported && view.class.is_some() => view
+            .class
+            .map(|class| event(at_ms, UNKNOWN, class.name(), &format!("{of_last}ran before the import"))),
         (StateKind::Claimed, _) if is_kept(since.0, "granted") => None,
         (StateKind::Claimed, _) => {
-            Some(event(at_ms, "claim", "granted", &format!("attempt {}", view.attempt)))
+            Some(event(at_ms, "claim", "granted", &format!("{of_last}attempt {}", view.attempt)))
         }
         (StateKind::Open, _) if is_kept(since.0, "released") => None,
         (StateKind::Open, _) => Some(event(at_ms, UNKNOWN, "open", "ended without an outcome")),

@@ -92,6 +92,7 @@ impl Outgoing {
             answer: &self.answer,
             facts: self.facts,
             stopped_duplicate: self.stopped_duplicate,
+            is_dry_run: matches!(verb, Some(Verb::Import(import)) if import.dry_run),
             principal: call.caller.principal(),
             from: call.caller.origin().from.map(|from| from.ip()),
             trace: call.trace.or_else(|| TraceParent::parse(claim?.trace.as_ref()?.as_str())),

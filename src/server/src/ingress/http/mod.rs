@@ -44,7 +44,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
 use connection_slots::Connection;
-use hapax_core::{ErrorCode, Refusal, TraceParent};
+use hapax_client::layer::KeyPresence;
+use hapax_core::{ErrorCode, Operation, Refusal, Tenant, TraceParent};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::{Denied, Security};
@@ -60,6 +61,8 @@ use strict_json::Members;
 pub trait Backend: Health {
     /// The service that processes calls; `None` while the node is not serving.
     fn service(&self) -> Option<Arc<dyn Service>>;
+    /// Counts a request that a middleware has brought, by its key.
+    fn count_key(&self, _: &Tenant, _: &Operation, _: KeyPresence) {}
 }
 
 /// The state shared by all requests.

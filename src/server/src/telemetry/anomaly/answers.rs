@@ -3,6 +3,7 @@
 //! Contract: an ordinary first claim or complete costs a few hashes and table lookups, and allocates nothing. A shadow
 //! grant counts as what `enforce` would have answered. Errors do not count, except that a claim over its quota is a refused
 //! one. An answer for a key that has counted within the hour is left out of a share altogether, also of its base.
+//! Imports and exports do not count. A revision that is refused for its order counts only towards a loop on that revision.
 
 use super::book::Symptom;
 use super::compare::{Count, Rule};
@@ -14,6 +15,7 @@ use super::once::OnceAnHour;
 use super::pairs::{Measure, Pairs, Row, SAMPLES_MAX};
 use super::shards::Shards;
 use crate::config::AnomalySection;
+use crate::telemetry::meaning::{is_transfer, other_revision, revision_of};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{AlarmKind, Pair};
 use crate::telemetry::traffic::LabelList;
@@ -81,7 +83,11 @@ impl Tables {
         if let Some(witness) = &served.answer.witness {
             self.shards.advance(witness);
         }
-        let Some(address) = served.address.filter(|address| !address.is_reserved()) else { return };
+        let Some(address) =
+            served.address.filter(|address| !address.is_reserved() && !is_transfer(served.verb))
+        else {
+            return;
+        };
         let call =
             Call { served, address, pair_hash: xxh3_64_with_seed(address.pair_bytes(), self.seed), now };
         match &served.answer.reply {
@@ -126,6 +132,8 @@ impl Tables {
     fn granted(&mut self, call: &Call<'_>, granted: &Granted) {
         let Some(row) = self.pairs.enter(call.pair_hash, call.address) else { return };
         let (served, evidence) = (call.served, &mut self.evidence);
+        let has_revision = revision_of(served).is_some();
+        row.has_revisions |= has_revision;
         let took_over = served.facts.end.is_some_and(|end| end.how == How::TakenOver);
         // A later attempt is normal after a release. Its key has counted, so it only counts as a takeover.
         if granted.takeover {
@@ -139,7 +147,8 @@ impl Tables {
             call.count(row, measure, false, evidence);
         }
 
-        let fingerprint = served.claim.map(|claim| &claim.fingerprint);
+        // The same change to many entities is no repeated request.
+        let fingerprint = served.claim.filter(|_| !has_revision).map(|claim| &claim.fingerprint);
         if let Some(fingerprint) = fingerprint.filter(|it| it.algorithm != Fingerprint::ALGORITHM_NONE) {
             // Sampled by content, so that both keys of a repeated request are in the sample or neither is.
             let hash = xxh3_64_with_seed(&fingerprint.digest, call.pair_hash);
@@ -175,7 +184,10 @@ impl Tables {
     }
 
     fn refused(&mut self, call: &Call<'_>, reply: &Reply) {
+        let is_out_of_order = matches!(reply, Reply::Superseded(_) | Reply::RevisionConflict(_))
+            || other_revision(call.served, reply).is_some();
         let measures: &[Measure] = match reply {
+            _ if is_out_of_order => &[],
             Reply::InFlight(_) | Reply::Replayed(_) | Reply::InDoubt(_) => &[Measure::Duplicates],
             Reply::Spent(_) => &[Measure::Duplicates, Measure::LateRetry],
             Reply::TooOld => &[Measure::LateRetry],
@@ -185,14 +197,20 @@ impl Tables {
             _ => return,
         };
         let is_duplicate = measures.contains(&Measure::Duplicates);
-        for kind in self.heavy.add(call.address, matches!(reply, Reply::Mismatch(_)), is_duplicate) {
-            call.file(kind, &mut self.evidence);
+        let revision = revision_of(call.served).unwrap_or_default();
+        if self.heavy.add_to_key(call.address, revision, matches!(reply, Reply::Mismatch(_))) {
+            call.file(AlarmKind::HotKey, &mut self.evidence);
+        }
+        if !is_out_of_order && self.heavy.add_to_pair(call.address, is_duplicate) {
+            call.file(AlarmKind::Storm, &mut self.evidence);
         }
         if matches!(reply, Reply::InDoubt(_)) {
             call.file(AlarmKind::InDoubt, &mut self.evidence);
         }
+        // Each revision's grant is in the base, so each revision's duplicate counts.
+        let request_hash = call.served.address_hash.wrapping_add(revision);
         if let Some(last) = measures.last()
-            && self.once.counts(call.served.address_hash, last.kind())
+            && self.once.counts(request_hash, last.kind())
             && let Some(row) = self.pairs.enter(call.pair_hash, call.address)
         {
             for measure in OF_CLAIMS {

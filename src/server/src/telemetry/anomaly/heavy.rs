@@ -1,7 +1,7 @@
 //! The keys and pairs with most refused and replayed claims.
 //!
 //! Contract: each minute is counted afresh, and the top of the minute before is kept. Only guaranteed counts are used, so
-//! no figure is too high.
+//! no figure is too high. A key is hot only by the claims of one revision: those of rising revisions are no loop.
 
 use super::book::Symptom;
 use super::evidence::Evidence;
@@ -24,6 +24,10 @@ pub(super) const KEYS_SHOWN: usize = 50;
 struct Tally {
     claims: u64,
     special: u64,
+    /// The revision with most claims, by a majority vote; 0 for claims without one.
+    revision: u64,
+    /// Its lead in that vote: it has at least so many claims. Without revisions, that is all of them.
+    repeats: u64,
 }
 
 /// The counters of the minute in progress, and the top of the one before.
@@ -38,12 +42,16 @@ impl TwoMinutes {
         Self { current: SpaceSaving::new(COUNTERS), before: Vec::new(), shown }
     }
 
-    /// Counts a claim, and returns the claims of its key in this minute.
-    fn add(&mut self, key: &[u8], is_special: bool) -> u64 {
+    /// Counts a claim, and returns the repeats of its key in this minute.
+    fn add(&mut self, key: &[u8], revision: u64, is_special: bool) -> u64 {
         let tally = self.current.add(key, 1);
         tally.claims += 1;
         tally.special += u64::from(is_special);
-        tally.claims
+        if tally.repeats == 0 {
+            tally.revision = revision;
+        }
+        tally.repeats = if tally.revision == revision { tally.repeats + 1 } else { tally.repeats - 1 };
+        tally.repeats
     }
 
     fn at_least(&self, claims: u32) -> impl Iterator<Item = (&[u8], Tally)> {
@@ -64,7 +72,7 @@ impl TwoMinutes {
             self.before.iter().map(|(key, tally)| (&**key, *tally)).collect();
         let both = self.at_least(1).map(|(key, now)| {
             let before = before.get(key).copied().unwrap_or_default();
-            (key, Tally { claims: now.claims + before.claims, special: now.special + before.special })
+            (key, Tally { claims: now.claims + before.claims, special: now.special + before.special, ..now })
         });
         self.top(both.chain(gone.map(|(key, tally)| (&**key, *tally))))
     }
@@ -96,23 +104,20 @@ impl HeavyHitters {
         }
     }
 
-    /// Counts a refused or replayed claim. Returns the kinds for which it is evidence: those at half their limit.
-    pub(super) fn add(
-        &mut self,
-        address: &Address,
-        is_mismatch: bool,
-        is_duplicate: bool,
-    ) -> impl Iterator<Item = AlarmKind> + use<> {
-        let is_hot = 2 * self.keys.add(address.canonical(), is_mismatch) > self.hot_key_claims.into();
-        let is_storm = 2 * self.pairs.add(address.pair_bytes(), is_duplicate) > self.storm_claims.into();
-        [is_hot.then_some(AlarmKind::HotKey), is_storm.then_some(AlarmKind::Storm)].into_iter().flatten()
+    /// Counts a refused or replayed claim for its key. Returns whether it is evidence: the key is at half its limit.
+    pub(super) fn add_to_key(&mut self, address: &Address, revision: u64, is_mismatch: bool) -> bool {
+        2 * self.keys.add(address.canonical(), revision, is_mismatch) > self.hot_key_claims.into()
+    }
+
+    /// The same for its pair.
+    pub(super) fn add_to_pair(&mut self, address: &Address, is_duplicate: bool) -> bool {
+        2 * self.pairs.add(address.pair_bytes(), 0, is_duplicate) > self.storm_claims.into()
     }
 
     pub(super) fn end_minute(&mut self, labels: &LabelList, now: Moment, symptoms: &mut Vec<Symptom>) {
         let mut hottest: BTreeMap<Pair, (Tally, u64)> = BTreeMap::new();
-        for (pair, tally) in
-            self.keys.at_least(self.hot_key_claims).filter_map(|(key, it)| Some((named(key)?, it)))
-        {
+        let hot = self.keys.at_least(1).filter(|(_, tally)| tally.repeats >= self.hot_key_claims.into());
+        for (pair, tally) in hot.filter_map(|(key, it)| Some((named(key)?, it))) {
             let (most, keys) = hottest.entry(pair).or_default();
             *most = std::cmp::max_by_key(*most, tally, |tally| tally.claims);
             *keys += 1;

@@ -83,6 +83,9 @@ pub(super) struct Row {
     pub(super) followed: u32,
     /// Whether its hit rate was too low in the last minute.
     pub(super) lacks_duplicates: bool,
+    /// Whether it has had claims with revisions. Their retries are replayed or superseded, depending on how busy their
+    /// entity is, so a falling hit rate shows nothing.
+    pub(super) has_revisions: bool,
     sample_mask: u64,
     /// The calls of the minute in progress, and their average over at most a day.
     calls: u32,
@@ -117,7 +120,7 @@ impl Row {
                 found(measure.kind(), unusual, true);
             }
         }
-        let fall = self.shares[Measure::Duplicates as usize].down(rule);
+        let fall = self.shares[Measure::Duplicates as usize].down(rule).filter(|_| !self.has_revisions);
         self.lacks_duplicates = fall.is_some();
         if let Some(unusual) = fall {
             found(AlarmKind::NoDuplicates, unusual, true);

@@ -32,7 +32,8 @@ use crate::telemetry::spans::Spans;
 use crate::telemetry::traffic::Traffic;
 use crate::telemetry::watch::Watchers;
 use futures_util::future::BoxFuture;
-use hapax_core::{Address, Blob, ErrorCode, Event, Money, Refusal};
+use hapax_client::layer::KeyPresence;
+use hapax_core::{Address, Blob, ErrorCode, Event, Money, Operation, Refusal, Tenant};
 use hapax_host::env::{self, Env};
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::served::Served;
@@ -141,6 +142,11 @@ impl Hub {
                  quorum answers.";
             families.single(Kind::Gauge, "hapax_clock_offset_seconds", help, offset_ms as f64 / 1000.0);
         }
+    }
+
+    /// Counts a request that a middleware has brought, by its key.
+    pub fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
+        self.traffic.count_key(&Address::operation_prefix(tenant, operation), key, self.now());
     }
 
     /// The node, from its start until it is gone.

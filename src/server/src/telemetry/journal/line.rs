@@ -1,8 +1,9 @@
-//! An answer in words, and which answers the journal keeps.
+//! An answer in words, and which answers are notable.
 //!
 //! Contract: the words come from fixed texts, numbers and the names of fields. The text of an error, a label and a
 //! reason are left out, because they might quote a key or a payload. Equal answers get equal words.
 
+use crate::telemetry::meaning::{is_transfer, other_revision, revision_of};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::AnswerLine;
 use crate::text::times::span;
@@ -74,13 +75,18 @@ pub(in crate::telemetry) fn is_shown(served: &Served<'_>) -> bool {
         && served.address.is_some_and(|address| !address.is_reserved())
 }
 
-/// Whether the journal keeps an answer: the record does not show it, or soon forgets it.
-pub(super) fn is_kept(served: &Served<'_>) -> bool {
-    let is_notable = match &served.answer.reply {
+/// Whether the record does not show this reply to a live call, or soon forgets it.
+pub(super) fn is_notable(reply: &Reply) -> bool {
+    match reply {
         Reply::Granted(granted) => granted.takeover || granted.recovered || granted.shadow_of.is_some(),
         Reply::Completed(completed) => completed.late,
-        Reply::Renewed(_) | Reply::Ignored | Reply::State(_) | Reply::Page(_) => false,
-        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => false,
+        Reply::Renewed(_)
+        | Reply::Ignored
+        | Reply::State(_)
+        | Reply::Page(_)
+        | Reply::Imported(_)
+        | Reply::Exists(_)
+        | Reply::Exported(_) => false,
         Reply::InFlight(_)
         | Reply::Mismatch(_)
         | Reply::Ended(_)
@@ -99,8 +105,7 @@ pub(super) fn is_kept(served: &Served<'_>) -> bool {
         | Reply::Forgotten
         | Reply::Changed
         | Reply::Error(_) => true,
-    };
-    is_notable && is_shown(served)
+    }
 }
 
 /// When an answer is given. The witness of a read has the time of the last entry, which may be long ago.
@@ -115,7 +120,7 @@ pub(super) fn time_of(served: &Served<'_>, now: Moment) -> u64 {
 /// Replaces `out` with what is known of an answer beyond the name of its reply.
 pub(super) fn describe(served: &Served<'_>, out: &mut String) {
     out.clear();
-    let _infallible = words(served, &served.answer.reply, out);
+    let _infallible = revision(served, out).and_then(|()| words(served, &served.answer.reply, out));
     if let Some(ran_ms) = served.facts.end.and_then(|end| end.ran_ms) {
         let comma = if out.is_empty() { "" } else { ", " };
         let _infallible = write!(out, "{comma}after {}", span(ran_ms));
@@ -127,18 +132,43 @@ pub(super) fn describe(served: &Served<'_>, out: &mut String) {
     }
 }
 
+/// The start of the detail of a claim with a revision.
+fn revision(served: &Served<'_>, out: &mut String) -> fmt::Result {
+    let Some(revision) = served.claim.and_then(|claim| claim.revision) else { return Ok(()) };
+    write!(out, "{}{}", AnswerLine::REVISION, revision.number())?;
+    if let Some(expect) = revision.expect() {
+        write!(out, ", expecting {expect}")?;
+    }
+    out.write_str(": ")
+}
+
 fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
     let (how, event) = (served.facts.end.map(|end| end.how), served.facts.event);
+    let holder = |attempt: u32, out: &mut String| match other_revision(served, reply) {
+        Some(other) => write!(out, "revision {other} "),
+        None => write!(out, "attempt {attempt} "),
+    };
     let text = match reply {
         Reply::Granted(it) => return granted(served, it, out),
-        Reply::InFlight(it) => return write!(out, "attempt {} is running", it.attempt),
-        Reply::InDoubt(it) => return write!(out, "attempt {} may have happened", it.attempt),
+        Reply::InFlight(it) => holder(it.attempt, out).map(|()| "is running")?,
+        Reply::InDoubt(it) => holder(it.attempt, out).map(|()| "may have happened")?,
+        Reply::Mismatch(it) if it.revision && revision_of(served).is_some() => "the record has no revisions",
+        Reply::Mismatch(it) if it.revision => "the record has revisions, and the claim has none",
         Reply::Mismatch(it) => return mismatch(it, out),
+        Reply::Superseded(it) => match it.current.filter(|_| it.current >= revision_of(served)) {
+            Some(current) => return write!(out, "the current one is {current}"),
+            None => "a later one may have happened",
+        },
+        Reply::RevisionConflict(it) => return write!(out, "the current one is {}", it.current),
+        Reply::Imported(state) => return write!(out, "the record is now {}", state.name().replace('_', " ")),
+        Reply::Exists(it) if it.same => "the record agrees",
+        Reply::Exists(_) => "the record has another request or outcome, and stays",
         Reply::Error(it) => return error(it, out),
         Reply::Ended(Ended::Released) => "its claim was released",
         Reply::Ended(Ended::Lapsed) => "its lease had lapsed",
         Reply::Replayed(it) => it.class.name(),
         Reply::Spent(_) => "the result is no longer stored",
+        Reply::TooOld if is_transfer(served.verb) => "it ran longer ago than keys are remembered",
         Reply::TooOld => "first sent longer ago than keys are remembered",
         Reply::Renewed(it) if it.marked => "marked",
         Reply::Completed(it) if it.late => "late: the lease had lapsed",
@@ -151,11 +181,6 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
         Reply::Fenced => "its token no longer holds the key",
         Reply::State(view) => view.state.name(),
         Reply::Renewed(_)
-        | Reply::Superseded(_)
-        | Reply::RevisionConflict(_)
-        | Reply::Imported(_)
-        | Reply::Exists(_)
-        | Reply::Exported(_)
         | Reply::AlreadyCompleted
         | Reply::Released
         | Reply::Resolved
@@ -163,7 +188,8 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
         | Reply::Ignored
         | Reply::Forgotten
         | Reply::Changed
-        | Reply::Page(_) => "",
+        | Reply::Page(_)
+        | Reply::Exported(_) => "",
     };
     out.write_str(text)
 }
@@ -177,6 +203,9 @@ fn granted(served: &Served<'_>, granted: &Granted, out: &mut String) -> fmt::Res
         return out.write_str("shadow");
     }
     write!(out, "attempt {}", granted.attempt)?;
+    if let Some(previous) = granted.previous {
+        write!(out, " (follows {previous})")?;
+    }
     if granted.recovered {
         return out.write_str(" again, for a lost reply");
     }

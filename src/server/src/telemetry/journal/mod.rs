@@ -9,7 +9,8 @@
 //!
 //! | module | contains |
 //! |---|---|
-//! | `line` | which answers are kept, and how an answer is put into words |
+//! | `line` | which answers are notable, and how an answer is put into words |
+//! | `priority` | which answers are kept, and which give way: imports have only a small share, and leave no gap beyond it |
 //! | `recent` | the lines of the last minute, in which repeated answers are counted |
 //! | `loss` | counts of the answers that were left out |
 //! | `block`, `ring`, `writer` | the format, the files, and what is written to them when |
@@ -19,6 +20,7 @@ mod block;
 mod line;
 mod loss;
 mod order;
+mod priority;
 mod recent;
 mod ring;
 mod scan;
@@ -39,6 +41,7 @@ use hapax_raft::base::served::Served;
 use hapax_store::disk::Disk;
 use loss::Cause;
 use parking_lot::Mutex;
+use priority::Priority;
 use recent::Recent;
 use ring::Folder;
 use scan::Scan;
@@ -105,8 +108,10 @@ impl Journal {
     pub fn take(&self, served: &[Served<'_>], now: Moment) {
         let Some(kept) = &self.kept else { return };
         let mut recent = None;
-        for served in served.iter().filter(|served| line::is_kept(served)) {
-            recent.get_or_insert_with(|| kept.recent.lock()).add(served, now);
+        for served in served {
+            if let Some(priority) = Priority::of(served).filter(|_| is_shown(served)) {
+                recent.get_or_insert_with(|| kept.recent.lock()).add(served, priority, now);
+            }
         }
     }
 

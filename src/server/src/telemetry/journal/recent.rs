@@ -6,6 +6,7 @@
 
 use super::line::{Line, describe, time_of};
 use super::loss::{Cause, Loss, Losses};
+use super::priority::{ImportCredit, Priority};
 use crate::telemetry::moment::Moment;
 use foldhash::quality::FixedState;
 use hapax_core::Address;
@@ -14,7 +15,7 @@ use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
-/// The most new lines in a second; further ones are dropped and counted.
+/// The most new lines in a second; further ones are dropped and counted. Ordinary grants of revisions get half of them.
 pub(super) const LINES_PER_SECOND_MAX: u32 = 5000;
 /// How long equal answers are counted in one line, ms.
 const COUNTING_MS: u64 = 60_000;
@@ -75,6 +76,7 @@ pub(super) struct Recent {
     /// The current second of the steady clock, and the new lines in it.
     second: (u64, u32),
     dropped: Losses,
+    imports: ImportCredit,
     /// Reused, so that a repeated answer allocates no text.
     detail: String,
 }
@@ -84,12 +86,17 @@ impl Recent {
     pub(super) fn new(seed: u64, first_id: u64) -> Self {
         let ids = HashMap::with_hasher(FixedState::with_seed(seed));
         let (lines, dropped, detail) = Default::default();
-        Self { lines, first_id, ids, second: (0, 0), dropped, detail }
+        Self { lines, first_id, ids, second: (0, 0), dropped, imports: ImportCredit::full(), detail }
     }
 
     /// Counts an answer in its line, begins a line for it, or counts it as dropped.
-    pub(super) fn add(&mut self, served: &Served<'_>, now: Moment) {
+    pub(super) fn add(&mut self, served: &Served<'_>, priority: Priority, now: Moment) {
         let Some(address) = served.address else { return };
+        let is_import = matches!(priority, Priority::Import | Priority::ImportTrouble);
+        // The room above `LINES_KEPT_MAX` is for live calls.
+        if is_import && !(self.lines.len() < LINES_KEPT_MAX && self.imports.spend(priority)) {
+            return;
+        }
         describe(served, &mut self.detail);
         let answer = (served.verb, served.token, served.answer.reply.name(), &self.detail);
         let sameness = self.ids.hasher().hash_one((address, answer, served.principal, served.from));
@@ -103,7 +110,7 @@ impl Recent {
             held.counted.until_ms = held.counted.until_ms.max(at_ms);
             return;
         }
-        if let Err(cause) = self.admit(now) {
+        if !is_import && let Err(cause) = self.admit(priority, now) {
             return self.dropped.add(cause, Loss { answers: 1, from_ms: at_ms, until_ms: at_ms });
         }
         let id = self.first_id.wrapping_add(self.lines.len() as u64);
@@ -113,18 +120,21 @@ impl Recent {
         self.lines.push_back(Held { address, counted, written: 0, sameness, began_steady_ms });
     }
 
-    fn admit(&mut self, now: Moment) -> Result<(), Cause> {
+    fn admit(&mut self, priority: Priority, now: Moment) -> Result<(), Cause> {
         // Shards read the clock before they take the lock, so their moments may be out of order.
         if now.steady_ms / 1000 > self.second.0 {
             self.second = (now.steady_ms / 1000, 0);
         }
-        if self.second.1 >= LINES_PER_SECOND_MAX {
+        let most =
+            if priority == Priority::Revision { LINES_PER_SECOND_MAX / 2 } else { LINES_PER_SECOND_MAX };
+        if self.second.1 >= most {
             return Err(Cause::Flood);
         }
         if self.lines.len() >= LINES_MAX {
             return Err(Cause::Disk);
         }
         self.second.1 += 1;
+        self.imports.earn();
         Ok(())
     }
 

@@ -1,8 +1,11 @@
 //! The journal on a simulated disk.
 
+mod priority;
+
 use super::recent::LINES_MAX;
 use super::*;
 use crate::telemetry::report::AnswerLine;
+use hapax_core::command::Claim;
 use hapax_core::facts::{ClaimEnd, Facts, How};
 use hapax_core::reply::{CompletedReply, Granted, Mismatch};
 use hapax_core::{Answer, Basis, ErrorCode, LogTime, Principal, Refusal, Reply, Token, TraceParent, Witness};
@@ -24,6 +27,9 @@ pub(in crate::telemetry) struct Given {
     answer: Answer,
     principal: Principal,
     facts: Facts,
+    pub(in crate::telemetry) verb: &'static str,
+    claim: Option<Claim>,
+    pub(in crate::telemetry) is_dry_run: bool,
 }
 
 impl Given {
@@ -31,20 +37,29 @@ impl Given {
         let witness = Witness { shard: 0, index: 7, position: 0, time: LogTime(5), basis: Basis::Read };
         let answer = Answer { reply, witness: Some(witness) };
         let principal = Principal::new("web-3").expect("a name");
-        Self { address: address(key), answer, principal, facts: Facts::default() }
+        Self {
+            address: address(key),
+            answer,
+            principal,
+            facts: Facts::default(),
+            verb: "claim",
+            claim: None,
+            is_dry_run: false,
+        }
     }
 
     pub(in crate::telemetry) fn served(&self) -> Served<'_> {
         Served {
             shard: 0,
-            verb: "claim",
+            verb: self.verb,
             address: Some(&self.address),
             address_hash: address_hash(&self.address),
-            claim: None,
+            claim: self.claim.as_ref(),
             token: None,
             answer: &self.answer,
             facts: self.facts,
             stopped_duplicate: false,
+            is_dry_run: self.is_dry_run,
             principal: &self.principal,
             from: Some([10, 0, 3, 9].into()),
             trace: TraceParent::new([0x4b; 16], [1; 8], 1),

@@ -3,15 +3,28 @@
 //! The counters of all verbs and replies are created in advance: updating one takes an index and an atomic operation.
 
 use super::{counter_vec, register};
+use crate::telemetry::meaning::is_transfer;
 use hapax_core::{ErrorCode, Refusal, Reply};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Registry};
 
 /// The verbs, by their stable names.
-const VERBS: [&str; 8] = ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list"];
+const VERBS: [&str; 10] =
+    ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list", "import", "export"];
 
 /// The possible replies to each of [`VERBS`], except `error`.
-const REPLIES: [&[&str]; 8] = [
-    &["granted", "in_flight", "mismatch", "ended", "in_doubt", "replayed", "spent", "too_old"],
+const REPLIES: [&[&str]; 10] = [
+    &[
+        "granted",
+        "in_flight",
+        "mismatch",
+        "ended",
+        "in_doubt",
+        "replayed",
+        "spent",
+        "too_old",
+        "superseded",
+        "revision_conflict",
+    ],
     &["renewed", "fenced", "ignored"],
     &["completed", "already_completed", "conflict", "fenced", "ignored"],
     &["released", "fenced", "ignored"],
@@ -19,6 +32,8 @@ const REPLIES: [&[&str]; 8] = [
     &["forgotten", "changed"],
     &["state"],
     &["page"],
+    &["imported", "exists", "too_old"],
+    &["exported"],
 ];
 
 /// Upper bounds of the latency buckets, s: from an answer out of memory to the longest wait.
@@ -96,12 +111,17 @@ impl Operations {
         }
     }
 
-    /// The number of operations answered since the process started.
+    /// The number of operations answered since the process started, without imports and exports.
     pub(super) fn total(&self) -> u64 {
         let of_verb = |verb: &Verb| {
             verb.replies.iter().map(|(_, counter)| counter.get()).sum::<u64>() + verb.errors.get()
         };
-        self.verbs.iter().map(of_verb).sum()
+        VERBS
+            .iter()
+            .zip(&self.verbs)
+            .filter(|(name, _)| !is_transfer(name))
+            .map(|(_, verb)| of_verb(verb))
+            .sum()
     }
 
     /// Counts a call that was refused before its verb was examined.

@@ -42,6 +42,20 @@ fn operations_are_counted_by_verb_and_reply() {
 }
 
 #[test]
+fn imports_and_exports_are_counted_but_not_in_the_base_of_anomalies() {
+    let metrics = metrics();
+    for verb in ["claim", "import", "export"] {
+        metrics.operations.answered(
+            verb,
+            &Reply::Error(Refusal::definite(ErrorCode::Overloaded, "busy")),
+            10,
+        );
+    }
+    assert_eq!(value(&text(&metrics), r#"hapax_operations_total{reply="error",verb="import"}"#), 1.0);
+    assert_eq!(metrics.counts().operations, 1);
+}
+
+#[test]
 fn errors_are_counted_by_code_and_certainty() {
     let metrics = metrics();
     let refusal = Refusal::indefinite(ErrorCode::Unavailable, "no quorum");

@@ -20,7 +20,8 @@ pub struct AnswerLine {
     pub verb: String,
     /// The stable name of the reply.
     pub reply: String,
-    /// What else is known, in words: an error's code, the fields that differ, how a claim ended. May be empty.
+    /// What else is known, in words: an error's code, the fields that differ, how a claim ended. May be empty. For a
+    /// claim with a revision it begins with `revision` and its number.
     pub detail: String,
     /// The client; empty in a cluster without security.
     pub client: String,
@@ -32,6 +33,17 @@ pub struct AnswerLine {
     pub pair: Option<Pair>,
     /// The key; only in a watch.
     pub key: Option<ShownKey>,
+}
+
+impl AnswerLine {
+    /// The start of the detail of a claim with a revision.
+    pub(in crate::telemetry) const REVISION: &str = "revision ";
+
+    /// The revision that the claim asked for.
+    #[must_use]
+    pub fn revision(&self) -> Option<u64> {
+        self.detail.strip_prefix(Self::REVISION)?.split([':', ',']).next()?.parse().ok()
+    }
 }
 
 /// How much of the past one node's lines cover.

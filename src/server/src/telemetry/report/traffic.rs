@@ -78,6 +78,10 @@ pub struct PairRow {
     pub stopped: Option<f64>,
     /// The share of claims answered mismatch, from 0 to 1; `None` if it is not known.
     pub mismatch: Option<f64>,
+    /// The same for superseded.
+    pub superseded: Option<f64>,
+    /// The same for revision_conflict.
+    pub revision_conflict: Option<f64>,
     /// The calls of any verb that were answered with an error; `None` if that is not known.
     pub errors: Option<u64>,
     /// The 99th percentile of the time to serve a call, without the time held, ms; `None` if it is not known.

@@ -35,6 +35,7 @@ impl Call {
             answer: &self.1,
             facts: Facts::default(),
             stopped_duplicate: false,
+            is_dry_run: false,
             principal: &self.2,
             from: None,
             trace: TraceParent::new([1; 16], [2; 8], flags),

@@ -1,6 +1,7 @@
 //! What one answer means for the counts, and for the service levels.
 
 use super::histogram::bucket_of;
+use crate::telemetry::meaning::{is_transfer, other_revision};
 use hapax_core::facts::ClaimEnd;
 use hapax_core::{ErrorCode, Money, Refusal, Reply};
 use hapax_raft::base::served::{Served, Timing};
@@ -18,15 +19,32 @@ pub(super) enum ClaimReply {
     Spent,
     TooOld,
     Error,
+    Superseded,
+    RevisionConflict,
+    /// `in_flight` or `in_doubt` because of another revision than the claim's.
+    OtherRevision,
 }
 
 impl ClaimReply {
     /// The stable names, in the order of the discriminants.
-    pub(super) const NAMES: [&str; 9] =
-        ["granted", "in_flight", "mismatch", "ended", "in_doubt", "replayed", "spent", "too_old", "error"];
+    pub(super) const NAMES: [&str; 12] = [
+        "granted",
+        "in_flight",
+        "mismatch",
+        "ended",
+        "in_doubt",
+        "replayed",
+        "spent",
+        "too_old",
+        "error",
+        "superseded",
+        "revision_conflict",
+        "other_revision",
+    ];
 
-    fn of(reply: &Reply) -> Option<Self> {
+    fn of(served: &Served<'_>, reply: &Reply) -> Option<Self> {
         Some(match reply {
+            _ if other_revision(served, reply).is_some() => Self::OtherRevision,
             Reply::Granted(_) => Self::Granted,
             Reply::InFlight(_) => Self::InFlight,
             Reply::Mismatch(_) => Self::Mismatch,
@@ -36,6 +54,8 @@ impl ClaimReply {
             Reply::Spent(_) => Self::Spent,
             Reply::TooOld => Self::TooOld,
             Reply::Error(_) => Self::Error,
+            Reply::Superseded(_) => Self::Superseded,
+            Reply::RevisionConflict(_) => Self::RevisionConflict,
             _ => return None,
         })
     }
@@ -128,7 +148,7 @@ pub(super) struct Call<'a> {
 impl<'a> Call<'a> {
     /// `None` if the answer counts nowhere.
     pub(super) fn of(served: &'a Served<'_>, slow_us: u64) -> Option<Self> {
-        let address = served.address.filter(|address| !address.is_reserved())?;
+        let address = served.address.filter(|address| !address.is_reserved() && !is_transfer(served.verb))?;
         let (reply, timing) = (&served.answer.reply, &served.timing);
         let us = timing.serve_us();
         let grade = match reply {
@@ -142,8 +162,8 @@ impl<'a> Call<'a> {
         let granted = if let Reply::Granted(granted) = reply { Some(granted) } else { None };
         Some(Self {
             pair: address.pair_bytes(),
-            claim: ClaimReply::of(reply).filter(|_| !is_error || served.verb == "claim"),
-            shadow_of: granted.and_then(|granted| ClaimReply::of(granted.shadow_of.as_deref()?)),
+            claim: ClaimReply::of(served, reply).filter(|_| !is_error || served.verb == "claim"),
+            shadow_of: granted.and_then(|granted| ClaimReply::of(served, granted.shadow_of.as_deref()?)),
             end: served.facts.end,
             granted_value: granted.filter(|it| !it.token.is_none()).and_then(|_| served.claim?.value),
             stopped_duplicate: served.stopped_duplicate,

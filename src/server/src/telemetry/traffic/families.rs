@@ -3,8 +3,10 @@
 use super::call::{ClaimReply, Level};
 use super::histogram::{Histogram, LONG_BOUNDS, SHORT_BOUNDS};
 use super::rows::{Counts, OperationCounts, PairCounts, Row, others_of};
+use crate::telemetry::meaning::Import;
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::{Doubts, OTHER, Pair};
+use hapax_client::layer::KeyPresence;
 use hapax_core::facts::How;
 use hapax_raft::base::served::Stage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +18,7 @@ type OperationRows = [Row<String, OperationCounts>];
 /// Adds all families; `doubts` are those of the shards that this node leads.
 pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
     of_claims(&counts.pairs, families);
+    of_adoption(&counts.pairs, families);
     of_money(&counts.pairs, families);
     of_doubts(&counts.pairs, doubts, families);
     of_levels(&counts.operations, families);
@@ -25,7 +28,7 @@ pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
 fn of_claims(rows: &PairRows, families: &mut Families) {
     let claims = rows.iter().flat_map(|row| by(&row.label, "reply", ClaimReply::NAMES, row.counts.claims));
     let help = "Counts the claims that this node answered, by reply. A claim that is sent on to the leader \
-                counts there.";
+                counts there. other_revision is in_flight or in_doubt because of another revision of the key.";
     families.labelled(Kind::Counter, "hapax_claims_total", help, claims);
     let shadows = rows.iter().filter_map(|row| Some((row, row.counts.shadows.as_ref()?.shown())));
     // The first reply is the grant, which has no shadow.
@@ -40,6 +43,21 @@ fn of_claims(rows: &PairRows, families: &mut Families) {
     let help = "Counts the logical calls that were kept from running an operation again; each once, however \
                 often it is sent to the same leader.";
     families.labelled(Kind::Counter, "hapax_duplicates_stopped_total", help, stopped);
+}
+
+fn of_adoption(rows: &PairRows, families: &mut Families) {
+    let names = std::array::from_fn(|i| KeyPresence::ALL[i].name());
+    let keys =
+        rows.iter().filter_map(|row| Some(by(&row.label, "key", names, row.counts.keys.as_ref()?.shown())));
+    let help = "Counts the requests that a middleware brought to this node, by their key: present, missing or \
+                invalid. A middleware brings no request that lacks the key of a header, a path or a function.";
+    families.labelled(Kind::Counter, "hapax_middleware_keys_total", help, keys.flatten());
+    let imports = rows.iter().filter_map(|row| {
+        Some(by(&row.label, "result", Import::NAMES, row.counts.imports.as_ref()?.shown()))
+    });
+    let help = "Counts the rows of imports, without dry runs. exists and differs changed nothing; with differs, the \
+                record has another request or outcome than the row.";
+    families.labelled(Kind::Counter, "hapax_imports_total", help, imports.flatten());
 }
 
 fn of_money(rows: &PairRows, families: &mut Families) {

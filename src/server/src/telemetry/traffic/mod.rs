@@ -2,7 +2,7 @@
 //!
 //! Contract: it is pure, and its memory is bounded. The counters follow the cluster's [`LabelList`], and change their rows
 //! only at a scrape. The figures for people have real names, and depend neither on that list nor on scrapes. Listings, the
-//! cluster's own records and `not_leader` refusals count nowhere.
+//! cluster's own records and `not_leader` refusals count nowhere. Imports have counters of their own, and count in nothing else.
 
 mod activity;
 mod call;
@@ -23,12 +23,14 @@ pub use labels::{Candidates, LabelList, next_labels};
 pub use summary::{Merged, TrafficReport, merge};
 
 use crate::config::MetricsSection;
+use crate::telemetry::meaning::Import;
 use crate::telemetry::metrics::Families;
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::Doubts;
 use call::Call;
 use currency::Currencies;
 use day::LastDay;
+use hapax_client::layer::KeyPresence;
 use hapax_core::{Address, Money};
 use hapax_raft::base::served::Served;
 use parking_lot::{Mutex, MutexGuard};
@@ -76,6 +78,9 @@ impl Traffic {
         let State { elapsed_ms, currencies, rows, recent, day, .. } = &mut *self.state_at(now);
         let figures = day.at(*elapsed_ms);
         for served in served {
+            if let Some((address, import)) = served.address.zip(Import::of(served)) {
+                rows.count_import(rows.route(address.pair_bytes()), import);
+            }
             let Some(call) = Call::of(served, self.slow_us) else { continue };
             let route = recent.count(&call, || rows.route(call.pair));
             rows.count(route, &call);
@@ -85,6 +90,16 @@ impl Traffic {
                 rows.protect(route, currencies.of(value), 0);
             }
         }
+    }
+
+    /// Counts a request of a middleware by its key; `pair` is [`Address::pair_bytes`].
+    pub fn count_key(&self, pair: &[u8], key: KeyPresence, now: Moment) {
+        let State { rows, recent, .. } = &mut *self.state_at(now);
+        // Such a request makes no claim, and a pair that has only those needs a label too.
+        if key != KeyPresence::Present {
+            recent.weigh(pair);
+        }
+        rows.count_key(rows.route(pair), key);
     }
 
     /// Counts the value of a key whose second run was stopped.

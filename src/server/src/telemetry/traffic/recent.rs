@@ -36,6 +36,10 @@ pub(super) struct Tally {
     pub(super) hits_and_misses: u64,
     pub(super) hits: u64,
     pub(super) mismatches: u64,
+    #[serde(default)]
+    pub(super) superseded: u64,
+    #[serde(default)]
+    pub(super) revision_conflicts: u64,
     pub(super) errors: u64,
     /// The calls in each bucket of the time to serve.
     pub(super) latency: [u64; SHORT_BOUNDS + 1],
@@ -48,6 +52,8 @@ impl Tally {
             self.hits_and_misses += u64::from(reply.is_hit_or_miss());
             self.hits += u64::from(reply.is_hit());
             self.mismatches += u64::from(reply == ClaimReply::Mismatch);
+            self.superseded += u64::from(reply == ClaimReply::Superseded);
+            self.revision_conflicts += u64::from(reply == ClaimReply::RevisionConflict);
         }
         self.errors += u64::from(call.is_error);
         if let Some(latency) = call.latency {
@@ -61,6 +67,8 @@ impl Tally {
         self.hits_and_misses = by(self.hits_and_misses, other.hits_and_misses);
         self.hits = by(self.hits, other.hits);
         self.mismatches = by(self.mismatches, other.mismatches);
+        self.superseded = by(self.superseded, other.superseded);
+        self.revision_conflicts = by(self.revision_conflicts, other.revision_conflicts);
         self.errors = by(self.errors, other.errors);
         for (own, other) in self.latency.iter_mut().zip(other.latency) {
             *own = by(*own, other);
@@ -205,6 +213,12 @@ impl Recent {
         let Some(figures) = self.pairs.note(call.pair, call.has_weight()) else { return find_route() };
         figures.minute.0.at(self.slot).count(call);
         *figures.route.get_or_insert_with(find_route)
+    }
+
+    /// Gives a pair and its operation the weight of one claim.
+    pub(super) fn weigh(&mut self, pair: &[u8]) {
+        self.operations.note(operation_in(pair), true);
+        self.pairs.note(pair, true);
     }
 
     /// Must be called when the rows of the metrics have changed.

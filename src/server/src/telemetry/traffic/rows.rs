@@ -10,8 +10,10 @@ use super::call::{Call, ClaimReply, Grade, Level, operation_in};
 use super::currency::Currency;
 use super::histogram::Histogram;
 use super::labels::{LabelList, pair_bytes};
+use crate::telemetry::meaning::Import;
 use crate::telemetry::report::{OTHER, Pair};
 use foldhash::HashMap;
+use hapax_client::layer::KeyPresence;
 use hapax_core::facts::How;
 use hapax_raft::base::served::Stage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +45,11 @@ pub(super) struct OnDemand<T> {
 }
 
 impl<T: Copy + Default> OnDemand<T> {
+    /// Counters whose series exist from the start.
+    fn at_once() -> Self {
+        Self { value: T::default(), was_shown: true }
+    }
+
     /// The value to show.
     pub(super) fn shown(&self) -> T {
         if self.was_shown { self.value } else { T::default() }
@@ -60,6 +67,9 @@ pub(super) struct PairCounts {
     pub(super) duplicates_stopped: u64,
     pub(super) protected: BTreeMap<Currency, OnDemand<u128>>,
     pub(super) shadows: Option<OnDemand<ByReply>>,
+    /// The requests of middleware.
+    pub(super) keys: Option<OnDemand<[u64; KeyPresence::ALL.len()]>>,
+    pub(super) imports: Option<OnDemand<[u64; Import::NAMES.len()]>>,
 }
 
 /// The counters of an operation.
@@ -120,7 +130,9 @@ pub(super) struct Rows {
 impl Rows {
     pub(super) fn new() -> Self {
         let mut rest = Row::<_, PairCounts>::new(others_of(OTHER));
-        rest.counts.shadows = Some(OnDemand { was_shown: true, ..OnDemand::default() });
+        rest.counts.shadows = Some(OnDemand::at_once());
+        rest.counts.keys = Some(OnDemand::at_once());
+        rest.counts.imports = Some(OnDemand::at_once());
         let (pairs, operations) = (vec![rest], vec![Row::new(OTHER.to_owned())]);
         let counts = Counts { pairs, operations, stages: Default::default(), held: Histogram::default() };
         Self {
@@ -171,6 +183,14 @@ impl Rows {
         }
     }
 
+    pub(super) fn count_key(&mut self, route: Route, key: KeyPresence) {
+        self.counts.pairs[route.pair].counts.keys.get_or_insert_default().value[key as usize] += 1;
+    }
+
+    pub(super) fn count_import(&mut self, route: Route, import: Import) {
+        self.counts.pairs[route.pair].counts.imports.get_or_insert_default().value[import as usize] += 1;
+    }
+
     /// Adds a protected amount.
     pub(super) fn protect(&mut self, route: Route, currency: Currency, minor_units: u128) {
         let mut row = route.pair;
@@ -208,6 +228,8 @@ impl Rows {
         for Row { counts, .. } in &mut self.counts.pairs {
             counts.protected.values_mut().for_each(|amount| amount.was_shown = true);
             counts.shadows.iter_mut().for_each(|shadows| shadows.was_shown = true);
+            counts.keys.iter_mut().for_each(|keys| keys.was_shown = true);
+            counts.imports.iter_mut().for_each(|imports| imports.was_shown = true);
         }
         let pairs = self.counts.pairs.iter_mut().map(|row| &mut row.retired);
         for retired in pairs.chain(self.counts.operations.iter_mut().map(|row| &mut row.retired)).flatten() {

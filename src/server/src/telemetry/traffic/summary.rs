@@ -41,7 +41,9 @@ impl TrafficReport {
         let rest = (rest.size() > 0).then(|| (OTHER.to_owned(), rest));
         let has_all_pairs = has_all_pairs && pairs.len() <= REPORTED_PAIRS_MAX;
         pairs.sort_unstable_by(|a, b| b.1.claims.cmp(&a.1.claims).then_with(|| a.0.cmp(&b.0)));
-        select(&mut pairs, REPORTED_PAIRS_MAX, |(_, it)| (it.hits + it.mismatches + it.errors) as f64);
+        select(&mut pairs, REPORTED_PAIRS_MAX, |(_, it)| {
+            (it.hits + it.mismatches + it.superseded + it.revision_conflicts + it.errors) as f64
+        });
         Self {
             day,
             covered_ms,
@@ -160,10 +162,11 @@ fn merge_pairs(reports: &[TrafficReport], heavy: &[Heavy]) -> Vec<PairRow> {
         sums.into_iter().map(|(pair, sum)| pair_row(pair, labelled.contains(&hash(pair)), &sum)).collect();
     rows.sort_by(|a, b| b.claims_per_second.total_cmp(&a.claims_per_second));
     select(&mut rows, MERGED_PAIRS_MAX, |row| {
-        let mismatches = row.claims_per_second * row.mismatch.unwrap_or(0.0);
+        let shares = [row.mismatch, row.superseded, row.revision_conflict];
+        let misfits = row.claims_per_second * shares.into_iter().flatten().sum::<f64>();
         // Without a tally, all known claims are refused or replayed ones.
         let refused = row.errors.map_or(row.claims_per_second, |errors| errors as f64 / 60.0);
-        row.stopped_per_second + mismatches + refused
+        row.stopped_per_second + misfits + refused
     });
     rows
 }
@@ -179,6 +182,8 @@ fn pair_row(pair: &Pair, is_labelled: bool, sum: &PairSum) -> PairRow {
         stopped_per_second: sum.reported.1.max(heavy.1),
         stopped: tally.and_then(|it| share(it.hits, it.hits_and_misses)),
         mismatch: tally.and_then(|it| share(it.mismatches, it.claims)),
+        superseded: tally.and_then(|it| share(it.superseded, it.claims)),
+        revision_conflict: tally.and_then(|it| share(it.revision_conflicts, it.claims)),
         errors: tally.map(|it| it.errors),
         p99_ms: tally.and_then(|it| p99_ms(&it.latency)),
     }

@@ -93,3 +93,25 @@ fn subscriptions_are_few_and_end_without_polls() {
     watchers.take(&[], at(30_000));
     assert!(!watchers.is_watched.load(Ordering::Relaxed));
 }
+
+#[test]
+fn only_a_filter_with_a_key_or_a_reply_matches_imports() {
+    let all = WatchFilter::default;
+    let import = |key, is_dry_run| {
+        let mut given = given("acme", "pay", key, Reply::Imported(hapax_core::StateKind::Completed));
+        (given.verb, given.is_dry_run) = ("import", is_dry_run);
+        given
+    };
+    let answers =
+        [import("a", false), import("a", true), import("b", false), given("acme", "pay", "c", Reply::Fenced)];
+    for (filter, expected) in [
+        (all(), "c"),
+        (WatchFilter { key_hex: Some("61".to_owned()), ..all() }, "a"),
+        (WatchFilter { reply: Some("imported".to_owned()), ..all() }, "ab"),
+    ] {
+        let watchers = Watchers::new("node-1", [7; 16]);
+        watchers.poll(1, &filter, at(0)).unwrap();
+        watchers.take(&answers.each_ref().map(Given::served), at(0));
+        assert_eq!(keys(&watchers.poll(1, &filter, at(1)).unwrap()), expected);
+    }
+}

@@ -1,7 +1,7 @@
 //! Every recording rule and every query of the dashboards returns data from a cluster under load.
 
 use super::prometheus::Prometheus;
-use super::traffic::{Charge, Load, NAMED, Shop};
+use super::traffic::{Charge, Load, Shop};
 use super::{deployed, read};
 use anyhow::{Context as _, Result, ensure};
 use hapax_tests::{Spec, TestCluster, note, program};
@@ -16,10 +16,17 @@ const VARIABLES: [(&str, [&str; 2]); 6] = [
     ("$__rate_interval", ["10s", "10s"]),
     ("$__range", ["5m", "5m"]),
     ("$job", ["hapax", "hapax"]),
-    ("$tenant", [".*", "acme"]),
+    ("$tenant", [".*", "acme|trial"]),
     ("$operation", [".*", r"payments\\.charge"]),
     ("$node", [".*", "node-1|node-2"]),
 ];
+
+/// Two pairs with labels from the start, of which one is only observed.
+const PAIRS: &str = r#"[[policies.rules]]
+tenant = "trial"
+mode = "observe"
+[metrics]
+named = ["acme:payments.charge", "trial:payments.charge"]"#;
 
 /// Adds the queries of the panels and the variables in a part of a dashboard.
 fn collect(part: &Value, queries: &mut BTreeSet<String>) {
@@ -72,13 +79,20 @@ fn lint(scrape: &str, file: &Path) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by .ci/run full"]
 async fn every_rule_is_healthy_and_every_query_returns_data() -> Result<()> {
-    let spec = Spec::nodes(3).shards(3).extra(NAMED).extra("[anomaly]\nminute_ms = 1000");
+    let spec = Spec::nodes(3).shards(3).extra(PAIRS).extra("[anomaly]\nminute_ms = 1000");
     let cluster = TestCluster::start(program!(), spec).await?;
     let shop = Shop::start(&cluster).await?;
     Charge::new(&cluster, "acme", "lost").leave_in_doubt().await?;
-    let _loads =
-        [Load::charges(&cluster), Load::constant_key(&cluster), Load::requests(&shop.gateway, "/charges")];
+    let _loads = [
+        Load::charges(&cluster),
+        Load::constant_key(&cluster),
+        Load::adoption(&cluster),
+        Load::requests(&shop.gateway, "/charges"),
+    ];
     let prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
+    let import = ["import", "-", "--tenant", "acme", "--operation", "payments.charge", "--key", "id"];
+    let imported = cluster.command().run_with(b"id\nold-1\nold-2\n", &import).await?;
+    ensure!(imported.status == 0, "{}", imported.stderr);
 
     let rules = prometheus.healthy_rules().await?;
     let files = read("prometheus/rules.yml")? + &read("prometheus/alerts.yml")?;

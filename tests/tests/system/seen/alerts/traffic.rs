@@ -97,6 +97,25 @@ impl Load {
         })
     }
 
+    /// What a migration adds: a middleware's duplicates for the tenant `trial`, and late revisions of `acme`.
+    pub(super) fn adoption(cluster: &TestCluster) -> Self {
+        let api = cluster.api_addr(0);
+        Self::start(move |key| {
+            let entity = Charge { api: api.clone(), tenant: "acme", key: format!("entity-{key}") };
+            let http = json!({"method": "POST", "host": "shop", "target": "/charges", "body": ""});
+            let request = Charge { api: api.clone(), tenant: "trial", key }.addressed(json!({"http": http}));
+            async move {
+                for _ in 0..2 {
+                    http::post(&entity.api, "/v1/http/claim", &request.to_string(), CALL_TIMEOUT).await?;
+                }
+                let claim = |revision: u64| json!({"request": {}, "revision": revision});
+                let token = entity.call("claim", claim(7), "granted").await?["token"].take();
+                entity.call("complete", json!({"token": token, "result": "done"}), "completed").await?;
+                entity.call("claim", claim(6), "superseded").await.map(drop)
+            }
+        })
+    }
+
     /// Requests with new keys to a path of a gateway.
     pub(super) fn requests(gateway: &Gateway, path: &'static str) -> Self {
         let at = gateway.at().to_owned();
@@ -142,7 +161,8 @@ impl Shop {
     pub(super) async fn start(cluster: &TestCluster) -> Result<Self> {
         let (listener, ports) = (TcpListener::bind("127.0.0.1:0").await?, Ports::take()?);
         let config = format!(
-            "backend = \"http://{}\"\ncluster = \"{}\"\ncaller = \"one\"\n[[route]]\nmatch = \"POST /charges\"\n",
+            "backend = \"http://{}\"\ncluster = \"{}\"\ncaller = \"one\"\n[[route]]\nmatch = \"POST /charges\"\n\
+             operation = \"payments.charge\"\n",
             listener.local_addr()?,
             cluster.seeds()
         );

@@ -11,15 +11,16 @@ use super::calls::{self, Line};
 use super::encoding::{self, Encoding, Shown};
 use super::status_codes::{self, Rendered};
 use super::strict_json::{Members, invalid};
-use super::{Api, shared_fields};
+use super::{Api, Backend, shared_fields};
 use crate::security::Identified;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use bodies::{HttpClaim, HttpEnd, HttpResolve};
-use hapax_client::layer::Problem;
 use hapax_client::layer::remote::{Calls, Context, Handled, Keyed, Step};
-use hapax_core::{Address, Answer, Ask, Nonce, Operation, Reason, Refusal, Reply, Tenant};
+use hapax_client::layer::{KeyPresence, Problem};
+use hapax_core::request::ReleaseAsk;
+use hapax_core::{Address, Answer, Ask, Key, Nonce, Operation, Reason, Refusal, Reply, Tenant, Token};
 use hapax_host::env::Env;
 use messages::ReadyResponse;
 use serde::Serialize;
@@ -74,6 +75,20 @@ pub(super) struct HttpReply {
 struct Cluster<'a> {
     line: Line<'a>,
     env: &'a Env,
+    backend: &'a dyn Backend,
+}
+
+impl Cluster<'_> {
+    /// Counts a request by its key, unless the caller may not use these names: it must not get a label for them.
+    fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
+        // The role for a holder's call does not depend on its key.
+        let Ok(any) = Key::new("-") else { return };
+        let ask =
+            ReleaseAsk { address: Address::new(tenant, operation, &any), token: Token::NONE, reason: None };
+        if self.line.security.access().check(&self.line.caller.principal, &Ask::Release(ask)).is_ok() {
+            self.backend.count_key(tenant, operation, key);
+        }
+    }
 }
 
 impl Calls for Cluster<'_> {
@@ -101,7 +116,8 @@ pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request
         let body = api.room.read_up_to(request, CALL_BYTES_MAX).await?;
         let members = Members::read(body.text()?, "the body")?;
         let service = api.service()?;
-        let cluster = Cluster { line: api.as_caller(&*service, caller, trace), env: &api.env };
+        let cluster =
+            Cluster { line: api.as_caller(&*service, caller, trace), env: &api.env, backend: &*api.backend };
         match call {
             Call::Claim => claim(&cluster, HttpClaim::read(members)?, body).await,
             Call::End => end(&cluster, HttpEnd::read(members)?).await,
@@ -137,7 +153,17 @@ async fn claim(
     };
     let identified = if is_slow { aside(identify).await } else { Some(identify()) };
     let stopping = || Refusal::definite(hapax_core::ErrorCode::Unavailable, "the node is stopping");
-    let (Keyed { key, print, context, fallback }, route) = match identified.ok_or_else(stopping)? {
+    let identified = identified.ok_or_else(stopping)?;
+    let presence = match &identified.0 {
+        // A claim that waits is the second call for its request.
+        Ok(Some(_)) => terms.wait_ms.is_none_or(|ms| ms == 0).then_some(KeyPresence::Present),
+        Ok(None) => Some(KeyPresence::Missing),
+        Err(problem) => problem.key_fault(),
+    };
+    if let Some(presence) = presence {
+        cluster.count_key(&tenant, &operation, presence);
+    }
+    let (Keyed { key, print, context, fallback }, route) = match identified {
         (Ok(Some(keyed)), route) => (keyed, route),
         (Ok(None), _) => {
             return Ok(Rendered {

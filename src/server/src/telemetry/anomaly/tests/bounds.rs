@@ -64,7 +64,7 @@ fn a_flood_of_alarms_is_bounded_and_leaves_room_for_other_kinds_and_for_the_node
 fn bytes_when_full(pair: usize, key: usize, client: usize) -> usize {
     // Each allocation has a header or is rounded up, and each entry of a map has some slack.
     let (pair, address, client, entry) = (pair + 16, pair + key + 16, client + 16, 48);
-    let counter = 72 + entry;
+    let counter = 88 + entry;
     let file = 2 * entry
         + evidence::EXAMPLES_MAX * (size_of::<evidence::Sighting>() + address)
         + evidence::CLIENTS_MAX * 48;

@@ -4,6 +4,7 @@ mod bounds;
 mod kinds;
 mod leadership;
 mod reports;
+mod revisions;
 mod week;
 
 use super::{Alarms, Readings};
@@ -38,6 +39,8 @@ struct Rig {
     /// Who makes the next calls, and in which shard.
     client: Principal,
     shard: u32,
+    /// The verb of the next calls without a token.
+    verb: &'static str,
     indexes: [u64; 16],
     serial: u64,
 }
@@ -60,6 +63,7 @@ impl Rig {
             sync_p99_ms: (Some(2.0), vec![2.0, 2.0]),
             client: Principal::new("checkout").unwrap(),
             shard: 0,
+            verb: "claim",
             indexes: [0; 16],
             serial: 0,
         }
@@ -91,7 +95,7 @@ impl Rig {
         let witness = Some(Witness { shard, index: *index, position: 0, time, basis: Basis::Applied });
         let served = Served {
             shard,
-            verb: if token.is_some() { "complete" } else { "claim" },
+            verb: if token.is_some() { "complete" } else { self.verb },
             address: Some(address),
             address_hash: address_hash(address),
             claim,
@@ -99,6 +103,7 @@ impl Rig {
             answer: &Answer { reply, witness },
             facts: Facts { event: None, end: how.map(|how| ClaimEnd { how, ran_ms: None }) },
             stopped_duplicate: false,
+            is_dry_run: false,
             principal: &self.client,
             from: Some([10, 0, 3, 7].into()),
             trace: TraceParent::new([0xab; 16], [1; 8], 1),
@@ -120,28 +125,7 @@ impl Rig {
     fn grant_for(&mut self, address: &Address, fingerprint: Fingerprint) -> Token {
         self.serial += 1;
         let token = Token::from(self.serial);
-        let terms = Terms {
-            on_lapse: OnLapse::default(),
-            mode: Mode::Enforce,
-            max_hold_ms: 0,
-            abandoned_ms: 0,
-            retention_success_ms: 0,
-            memory_ms: 0,
-        };
-        let claim = Claim {
-            fingerprint,
-            fields: Fields::default(),
-            nonce: Nonce::try_from([1; 16]).unwrap(),
-            lease_ms: LEASE_MS,
-            first_sent: None,
-            label: None,
-            trace: None,
-            value: None,
-            name_fields: false,
-            terms,
-            revision: None,
-        };
-        self.send(address, Reply::Granted(granted(token)), None, (Some(&claim), None));
+        self.send(address, Reply::Granted(granted(token)), None, (Some(&claim(fingerprint)), None));
         token
     }
 
@@ -229,6 +213,30 @@ fn fingerprint(content: u64) -> Fingerprint {
     let mut digest = [0; 32];
     digest[..8].copy_from_slice(&content.to_be_bytes());
     Fingerprint { algorithm: Fingerprint::ALGORITHM_OPAQUE, digest }
+}
+
+fn claim(fingerprint: Fingerprint) -> Claim {
+    let terms = Terms {
+        on_lapse: OnLapse::default(),
+        mode: Mode::Enforce,
+        max_hold_ms: 0,
+        abandoned_ms: 0,
+        retention_success_ms: 0,
+        memory_ms: 0,
+    };
+    Claim {
+        fingerprint,
+        fields: Fields::default(),
+        nonce: Nonce::try_from([1; 16]).unwrap(),
+        lease_ms: LEASE_MS,
+        first_sent: None,
+        label: None,
+        trace: None,
+        value: None,
+        name_fields: false,
+        terms,
+        revision: None,
+    }
 }
 
 fn granted(token: Token) -> Granted {

@@ -1,5 +1,6 @@
 //! What the tests share: answers, a node's traffic with its clocks, and a scraper.
 
+mod adoption;
 mod counters;
 mod figures;
 mod labels;
@@ -78,6 +79,7 @@ struct Answered {
     answer: Answer,
     facts: Facts,
     stopped_duplicate: bool,
+    is_dry_run: bool,
     principal: Principal,
     timing: Timing,
 }
@@ -91,6 +93,7 @@ impl Answered {
             stopped_duplicate: matches!(reply, Reply::InFlight(_)),
             answer: Answer { reply, witness: None },
             facts: Facts::default(),
+            is_dry_run: false,
             principal: Principal::default(),
             timing: Timing::default(),
         }
@@ -146,6 +149,7 @@ impl Answered {
             answer: &self.answer,
             facts: self.facts,
             stopped_duplicate: self.stopped_duplicate,
+            is_dry_run: self.is_dry_run,
             principal: &self.principal,
             from: None,
             trace: None,
