@@ -12,8 +12,8 @@ use crate::limits;
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
-use crate::policy::{DURATION_MAX_MS, Policy, Terms};
-use crate::record::{Completed, History, InDoubt, Matching, Open, OpenCause, Record, Spent, State};
+use crate::policy::{DURATION_MAX_MS, OnLapse, Policy, Terms};
+use crate::record::{Completed, History, InDoubt, Matching, Open, OpenCause, Prior, Record, Spent, State};
 use crate::revision::{Revision, Revisions};
 use crate::tagged;
 use crate::text::{Label, Principal};
@@ -58,7 +58,7 @@ pub enum PortableState {
     Spent(PortableSpent),
     /// It may have happened.
     InDoubt(PortableDoubt),
-    /// The last revision has no outcome, and the record exists for its numbers.
+    /// No caller holds it, but the next one needs its numbers, its checkpoint or its mark.
     Open(PortableOpen),
 }
 tagged!(PortableState {
@@ -98,15 +98,19 @@ pub struct PortableDoubt {
     pub checkpoint: Blob,
 }
 
-/// A revision without an outcome.
+/// A request without an outcome or a holder.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct PortableOpen {
     /// Since when.
     pub since: LogTime,
     /// When the record ends.
     pub until: LogTime,
-    /// Whether the revision certainly changed nothing.
+    /// Whether it has revisions, and the last one certainly changed nothing.
     pub is_void: bool,
+    /// Whether the last attempt was marked.
+    pub is_marked: bool,
+    /// The recovery point; empty if there is none.
+    pub checkpoint: Blob,
 }
 
 /// One page of one shard's export, in canonical order.
@@ -166,18 +170,38 @@ impl Record {
         let doubt = |since, checkpoint: &Blob| {
             Some(PortableState::InDoubt(PortableDoubt { since, checkpoint: checkpoint.clone() }))
         };
-        let open = |since, until, is_void: bool| {
-            let revisions = self.revisions()?;
-            let is_needed = revisions.current.is_some() || revisions.floor.is_some() || !is_void;
-            is_needed.then_some(PortableState::Open(PortableOpen { since, until, is_void }))
+        // A mark counts unless every holder has vouched that nothing happened.
+        let open = |open: PortableOpen, mark_counts: bool| {
+            let has_numbers =
+                self.revisions().is_some_and(|it| it.current.or(it.floor).is_some() || !open.is_void);
+            let is_needed = has_numbers || mark_counts || !open.checkpoint.is_empty();
+            let is_void = open.is_void && self.history.is_some();
+            is_needed.then_some(PortableState::Open(PortableOpen { is_void, ..open }))
         };
         match &self.state {
-            State::Claimed(claimed) if claimed.marked => doubt(claimed.claimed_at, &claimed.checkpoint),
-            State::Claimed(claimed) => {
-                let until = claimed.claimed_at.after(self.terms.abandoned_ms).max(self.kept_until());
-                open(claimed.claimed_at, until, !self.is_uncertain())
+            State::Claimed(it) if it.marked || self.terms.on_lapse == OnLapse::AlwaysInDoubt => {
+                doubt(it.claimed_at, &it.checkpoint)
             }
-            State::Open(it) => open(it.since, self.open_ends_at(it), self.is_void()),
+            State::Claimed(it) => {
+                let released = PortableOpen {
+                    since: it.claimed_at,
+                    until: it.deadline.after(self.terms.abandoned_ms).max(self.kept_until()),
+                    is_void: !self.is_uncertain(),
+                    is_marked: it.prior.is_marked(),
+                    checkpoint: it.checkpoint.clone(),
+                };
+                open(released, it.prior == Prior::Marked)
+            }
+            State::Open(it) => {
+                let left = PortableOpen {
+                    since: it.since,
+                    until: self.open_ends_at(it),
+                    is_void: self.is_void(),
+                    is_marked: it.marked,
+                    checkpoint: it.checkpoint.clone(),
+                };
+                open(left, it.marked && it.cause != OpenCause::Vouched)
+            }
             State::InDoubt(it) => doubt(it.since, &it.checkpoint),
             State::Completed(completed) => Some(PortableState::Completed(PortableCompleted {
                 outcome: completed.outcome.clone(),
@@ -200,8 +224,9 @@ impl Portable {
     pub fn payload_bytes(&self) -> usize {
         match &self.state {
             PortableState::Completed(completed) => completed.outcome.size_bytes(),
-            PortableState::InDoubt(doubt) => doubt.checkpoint.len(),
-            PortableState::Spent(_) | PortableState::Open(_) => 0,
+            PortableState::InDoubt(PortableDoubt { checkpoint, .. })
+            | PortableState::Open(PortableOpen { checkpoint, .. }) => checkpoint.len(),
+            PortableState::Spent(_) => 0,
         }
     }
 
@@ -273,10 +298,11 @@ impl Portable {
             PortableState::Spent(it) if is_before(it.forgotten_at, it.at) => {
                 invalid("forgotten_at", "before the completion")
             }
-            PortableState::InDoubt(it) if it.checkpoint.len() > limits::CHECKPOINT_BYTES => {
+            PortableState::InDoubt(_) | PortableState::Open(_)
+                if self.payload_bytes() > limits::CHECKPOINT_BYTES =>
+            {
                 Err(Refusal::too_large("checkpoint", limits::CHECKPOINT_BYTES as u64))
             }
-            PortableState::Open(_) if self.revisions.is_none() => invalid("state", "open needs a revision"),
             _ => Ok(()),
         }
     }
@@ -312,9 +338,9 @@ impl Portable {
             PortableState::Spent(it) => spent(end(it.forgotten_at, usual_expiry)),
             PortableState::InDoubt(it) => doubt(it.checkpoint.clone()),
             PortableState::Open(it) => {
-                terms.abandoned_ms = terms.abandoned_ms.min(it.until.left_at(at));
-                let (cause, checkpoint) = (OpenCause::Released, Blob::default());
-                State::Open(Open { cause, since: at, checkpoint, marked: false })
+                terms.abandoned_ms = it.until.left_at(at);
+                let (cause, checkpoint) = (OpenCause::Released, it.checkpoint.clone());
+                State::Open(Open { cause, since: at, checkpoint, marked: it.is_marked })
             }
         }
     }

@@ -44,12 +44,17 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     (first == second).then_some(first)
 }
 
-/// The reply to a claim whose record may have been lost: it finds none, and was first sent before its shard was restored or
-/// recovered at `seeded`. `None` for every other command.
+/// The reply to a claim that may have run in a part of the log that is lost: it was first sent before its shard was restored or
+/// recovered at `seeded`, and finds no record, or one of another revision. `None` for every other command.
 #[must_use]
 pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, seeded: LogTime) -> Option<Reply> {
     let Verb::Claim(claim) = &command.verb else { return None };
-    if claim.first_sent? >= seeded || found.is_some_and(|record| record.settle(at.latest()).is_some()) {
+    let is_about_claim = |record: &Record| {
+        record.revisions().zip(claim.revision).is_none_or(|(kept, asked)| kept.last == asked.number())
+    };
+    let is_known =
+        || found.and_then(|record| record.settle(at.latest())).is_some_and(|it| is_about_claim(&it));
+    if claim.first_sent? >= seeded || is_known() {
         return None;
     }
     match claim.terms.mode {

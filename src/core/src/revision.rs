@@ -73,7 +73,8 @@ pub struct Revisions {
     pub last: u64,
     /// The highest revision that was completed as a success. Nothing at or below it is granted.
     pub current: Option<u64>,
-    /// The highest revision that gave way to another although it may have happened. Nothing below it is granted.
+    /// The highest revision that gave way to another although it may have happened, or one more if that was a doubt.
+    /// Nothing below it is granted.
     pub floor: Option<u64>,
 }
 

@@ -5,7 +5,7 @@
 //! - They last as long as the record, and the record lasts at least until `kept_until`. So whatever a later revision
 //!   does, it cannot shorten their time.
 
-use super::{Completed, OpenCause, Record, State};
+use super::{Completed, OpenCause, Record, Spent, State};
 use crate::outcome::OutcomeClass;
 use crate::revision::Revisions;
 use crate::time::LogTime;
@@ -98,6 +98,12 @@ impl Record {
         self.history.as_ref().is_some_and(|history| history.is_uncertain)
     }
 
+    /// The floor that its revision `last` leaves when it gives way without being void. A doubt, and what was erased before it
+    /// ended, can no longer be resolved then, so that revision itself must not run again either.
+    pub(crate) fn floor_above(&self, last: u64) -> u64 {
+        last + u64::from(matches!(self.state, State::InDoubt(_) | State::Spent(Spent { class: None, .. })))
+    }
+
     /// When the lease lapsed, if the record is open although its holder had set the mark.
     fn marked_lapse(&self) -> Option<LogTime> {
         match &self.state {
@@ -120,7 +126,7 @@ impl Record {
     pub(crate) fn history_of_next_request(&self, revision: u64, now: LogTime) -> Option<Box<History>> {
         let mut history = self.history.clone()?;
         if !self.is_void() {
-            history.raise_floor(history.revisions.last, self.remembered_until(now));
+            history.raise_floor(self.floor_above(history.revisions.last), self.remembered_until(now));
         }
         (history.revisions.last, history.is_uncertain) = (revision, false);
         Some(history)

@@ -1,8 +1,8 @@
 //! import: make a record for what ran elsewhere.
 //!
-//! What is there wins. An import makes an absent record, replaces an open one, and gives an imported doubt its outcome.
-//! With revisions it also raises `current` and `floor`, and a higher revision replaces a lower one that no caller here
-//! still has to answer for. So a repeated import changes nothing, and the order of an entity's rows does not matter.
+//! What is there wins. An import makes an absent record, replaces an open one, gives an imported doubt its outcome, and
+//! lengthens the memory of what was imported. With revisions it also raises `current` and `floor`, and a higher revision
+//! replaces a lower one that no caller here still has to answer for. So a repeated import changes nothing, and the order of an entity's rows does not matter.
 
 use crate::command::Import;
 use crate::error::Invalid;
@@ -31,22 +31,42 @@ fn decide(imported: &Record, scene: &Scene<'_>) -> Transition {
         Ok(token) => token,
         Err(refusal) => return Transition::keep(Reply::Error(refusal)),
     };
-    let new = earlier(Record { incarnation: token, token, ..imported.clone() }, ahead_ms);
-    let Some(new) = new.settle(scene.now()) else { return Transition::keep(Reply::TooOld) };
+    let brought = earlier(Record { incarnation: token, token, ..imported.clone() }, ahead_ms);
+    let Some(new) = brought.settle(scene.now()) else { return Transition::keep(Reply::TooOld) };
     let Some(found) = scene.found else {
         return Transition::put(Reply::Imported(new.state.kind()), new.into_owned());
     };
-    let is_replaced = replaces(&new, found);
-    let (winner, loser) = if is_replaced { (&*new, found) } else { (found, &*new) };
-    let record = joined(winner, loser);
+    // A result is compared even if its retention is over.
+    let (is_replaced, same) = (replaces(&new, found), is_same(&brought, found));
+    let mut record = if is_replaced { joined(&new, found) } else { joined(found, &new) };
+    if same && !is_replaced {
+        lengthen_memory(&mut record, &new);
+    }
     let is_changed = record != *found;
-    // Two accounts of one request are compared, even if the second has moved a number.
-    let reply = if is_replaced || (is_changed && order(&new, found) != Some(Ordering::Equal)) {
+    // Even if a number has moved, two accounts of one request are compared, and a doubt that finds no place is reported.
+    let is_compared = match order(&new, found) {
+        Some(Ordering::Equal) => true,
+        Some(Ordering::Greater) => matches!(new.state, State::InDoubt(_)),
+        Some(Ordering::Less) | None => false,
+    };
+    let reply = if is_replaced || (is_changed && !is_compared) {
         Reply::Imported(record.state.kind())
     } else {
-        Reply::Exists(Exists { state: found.state.kind(), same: is_same(&new, found) })
+        Reply::Exists(Exists { state: found.state.kind(), same })
     };
     if is_changed { Transition::put(reply, record) } else { Transition::keep(reply) }
+}
+
+/// Gives an imported record the memory of an equal one, if that is longer. With revisions, `kept_until` does this.
+fn lengthen_memory(record: &mut Record, equal: &Record) {
+    if record.imported.is_none() || record.history.is_some() {
+        return;
+    }
+    let more_ms = equal.terms.memory_ms.saturating_sub(record.terms.memory_ms);
+    record.terms.memory_ms += more_ms;
+    if let State::Spent(spent) = &mut record.state {
+        spent.forgotten_at = spent.forgotten_at.after(more_ms);
+    }
 }
 
 /// The record with all its times moved back.
@@ -118,8 +138,13 @@ fn joined(winner: &Record, loser: &Record) -> Record {
 
 fn join(ours: &mut History, theirs: &History, loser: &Record) {
     let is_proof = theirs.revisions.current == ours.revisions.current && ours.success.is_none();
+    let lower = ours.revisions.current.min(theirs.revisions.current);
     if theirs.revisions.current > ours.revisions.current || is_proof {
         (ours.revisions.current, ours.success) = (theirs.revisions.current, theirs.success.clone());
+    }
+    // A correction of the success here must not take back the imported one.
+    if let Some(success) = &mut ours.success {
+        success.before = success.before.max(lower);
     }
     ours.revisions.floor = ours.revisions.floor.max(theirs.revisions.floor);
     ours.keep_until(theirs.kept_until);
@@ -127,9 +152,7 @@ fn join(ours: &mut History, theirs: &History, loser: &Record) {
     if lost == ours.revisions.last {
         ours.is_uncertain |= theirs.is_uncertain;
     } else if !loser.is_void() {
-        // A doubt that gives way can no longer be resolved, so its own revision must not run again either.
-        let is_doubt = matches!(loser.state, State::InDoubt(_));
-        ours.raise_floor(lost + u64::from(is_doubt), loser.memory_ends_at());
+        ours.raise_floor(loser.floor_above(lost), loser.memory_ends_at());
     }
 }
 

@@ -5,7 +5,9 @@ use crate::stages::{Stage, stage as stage_of};
 use crate::world::success;
 use hapax_core::access::{AccessError, ClientTable};
 use hapax_core::command::ForgetMode;
-use hapax_core::request::{ForgetAsk, GetAsk, ListAsk, ReleaseAsk, RenewAsk, ResolveAsk};
+use hapax_core::request::{
+    ExportAsk, ForgetAsk, GetAsk, ImportAsk, ListAsk, ReleaseAsk, RenewAsk, ResolveAsk,
+};
 use hapax_core::{
     Access, AccessTable, Address, Ask, ErrorCode, Key, LogTime, Operation, OutcomeClass, Permit, Principal,
     ReadRights, Reason, Reply, Role, StateKind, Tenant, Token, View, ViewLevel,
@@ -315,6 +317,23 @@ fn a_listing_of_all_tenants_needs_a_reader_or_an_operator_of_everything() {
             let role = ask(&access, "ann", &Ask::List(listing.clone())).map(|permit| permit.role.name());
             assert_eq!(role, expected.map_err(str::to_owned), "{grant}");
         }
+    }
+}
+
+#[test]
+fn an_import_needs_an_operator_and_an_export_a_reader() {
+    let import = |tenant| Ask::Import(ImportAsk { address: at(tenant, "pay"), ..crate::imports::any_ask() });
+    let export = |range: Ask| Ask::Export(ExportAsk { list: range.range().unwrap().clone(), since: None });
+    let all = Ask::List(ListAsk::of_all_tenants(0));
+    let asks = [import("acme"), import("zeta"), export(list("acme", None)), export(all), import(".cluster")];
+    for (grant, expected) in [
+        ("operator = ['acme']", [true, false, false, false, false]),
+        ("reader = ['acme']", [false, false, true, false, false]),
+        ("reader = ['*']\noperator = ['*']\nadmin = ['*']", [true, true, true, true, false]),
+        ("caller = ['*']\nresolver = ['*']\nadmin = ['*']", [false; 5]),
+    ] {
+        let access = access(&format!("[clients.ann]\n{grant}"));
+        assert_eq!(asks.each_ref().map(|it| ask(&access, "ann", it).is_ok()), expected, "{grant}");
     }
 }
 

@@ -179,6 +179,23 @@ fn a_record_s_bytes_since_format_2() {
 }
 
 #[test]
+fn the_bytes_of_a_record_with_revisions() {
+    let mut world = World::new();
+    let revision =
+        |n, number| claim_with(n, |claim| claim.revision = hapax_core::Revision::new(number, None).ok());
+    let seven = world.grant(1, &revision(1, 7));
+    world.run(2, &complete(seven));
+    let eight = world.grant(3, &revision(2, 8));
+    world.run(4, &release(eight));
+    let record =
+        Record { imported: Some(hapax_core::record::Matching::Any), ..world.record().unwrap().clone() };
+    // Flags; last, current, floor; kept until; not uncertain; token and digest of the success; matching; state.
+    let end =
+        "30 08 0107 0107 fb63ea 00 01fd0010000000000001f217a5cf75d420bb2bb33bde7373715300 03 0204040000";
+    assert!(encode(&record).ends_with(&end.replace(' ', "")), "{}", encode(&record));
+}
+
+#[test]
 fn a_record_s_bytes_are_read_back() {
     for at in Stage::ALL.into_iter().filter(|at| *at != Stage::Absent) {
         let staged = stage(at);

@@ -13,9 +13,11 @@ use hapax_core::command::{
     Verdict, VerdictComplete,
 };
 use hapax_core::policy::{Mode, OnLapse};
+use hapax_core::portable::{PortableCompleted, PortableDoubt, PortableRequest, PortableSpent, PortableState};
+use hapax_core::request::ImportAsk;
 use hapax_core::{
-    Blob, Label, LogTime, Outcome, OutcomeClass, Policy, Principal, ReadAt, ReadRights, Reason, Reply,
-    ShardState, Token, Trace, apply_batch, read_get, read_verb,
+    Blob, Forms, Label, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt, ReadRights,
+    Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_batch, read_get, read_verb,
 };
 use std::error::Error;
 
@@ -28,6 +30,8 @@ struct Script {
     policy: Policy,
     tokens: Vec<Token>,
     last: Option<Command>,
+    /// The key of commands that name none.
+    key: String,
 }
 
 impl Script {
@@ -39,6 +43,7 @@ impl Script {
             policy: Policy::default(),
             tokens: Vec::new(),
             last: None,
+            key: "order-1".to_owned(),
         }
     }
 
@@ -61,12 +66,19 @@ impl Script {
         {
             self.tokens.push(granted.token);
         }
+        if let (Reply::Imported(_), Some(record)) =
+            (&replies[0], self.records.0.get(&batch.commands[0].address))
+            && !self.tokens.contains(&record.token)
+        {
+            self.tokens.push(record.token);
+        }
         Ok(tell::reply(&replies[0], &self.tokens))
     }
 
     fn verb(&self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<Verb, Failure> {
         Ok(match name {
             "claim" => Verb::Claim(self.claim(args)?),
+            "import" => self.import(args)?,
             "renew" => {
                 let token = self.token(args.next_pos().ok_or("whose?")?)?;
                 Verb::Renew(Renew {
@@ -149,8 +161,45 @@ impl Script {
             value: None,
             name_fields: self.policy.name_fields,
             terms: self.policy.terms(),
-            revision: None,
+            revision: Revision::optional(number(args, "revision")?, number(args, "expect")?)?,
         })
+    }
+
+    /// `import success RESULT`, `import as=spent` or `import as=in_doubt`, as the leader prepares it.
+    fn import(&self, args: &mut ArgumentConsumer<'_>) -> Result<Verb, Failure> {
+        let at = LogTime(args.take_key("at").map_or(Ok(self.now), duration)?);
+        let state = match args.take_key("as") {
+            Some("in_doubt") => {
+                PortableState::InDoubt(PortableDoubt { since: at, checkpoint: Blob::default() })
+            }
+            Some("spent") => PortableState::Spent(PortableSpent {
+                class: Some(OutcomeClass::Success),
+                at,
+                forgotten_at: None,
+            }),
+            _ => {
+                let outcome = outcome_of(args)?;
+                PortableState::Completed(PortableCompleted {
+                    outcome,
+                    at,
+                    expires_at: None,
+                    forgotten_at: None,
+                })
+            }
+        };
+        let request = match args.take_key("request").unwrap_or("x") {
+            "unknown" => PortableRequest::Unknown,
+            "any" => PortableRequest::Any,
+            name => PortableRequest::Known(Forms { fingerprint: fingerprint(letter(name)), exact: None }),
+        };
+        let revisions = number(args, "revision")?.map(Revisions::first);
+        let ask = ImportAsk {
+            address: crate::world::address(),
+            record: Portable { state, request, revisions, label: None, value: None },
+            remember_ms: args.take_key("remember").map(duration).transpose()?,
+            dry_run: args.take_key("dry_run").is_some(),
+        };
+        Ok(crate::imports::prepared(ask, &self.policy)?.verb)
     }
 
     fn retention(&self, outcome: &Outcome, args: &mut ArgumentConsumer<'_>) -> Result<u64, Failure> {
@@ -196,7 +245,8 @@ impl Script {
     }
 
     fn read(&self, command: Option<&Command>, stamp: u64, fingerprint_of: Option<&str>) -> String {
-        let address = command.map_or_else(default_address, |command| command.address.clone());
+        let address =
+            command.map_or_else(|| address_of("acme", "pay", &self.key), |command| command.address.clone());
         let found = self.records.0.get(&address).map(|record| &**record);
         let at = ReadAt { applied: self.state.time.max(LogTime(self.now)), stamp: LogTime(stamp) };
         let reply = match command {
@@ -230,6 +280,10 @@ impl Runner for Script {
                 self.set_policy(&mut args)?;
                 String::new()
             }
+            "key" => {
+                args.next_pos().ok_or("which?")?.clone_into(&mut self.key);
+                String::new()
+            }
             "again" => self.apply(self.last.clone().ok_or("nothing was sent")?)?,
             "get" => {
                 let fingerprint_of = args.take_key("request");
@@ -240,7 +294,7 @@ impl Runner for Script {
                 let address = address_of(
                     args.take_key("tenant").unwrap_or("acme"),
                     args.take_key("operation").unwrap_or("pay"),
-                    args.take_key("key").unwrap_or("order-1"),
+                    args.take_key("key").unwrap_or(&self.key),
                 );
                 let principal = Principal::new(args.take_key("by").unwrap_or(""))?;
                 let not_after = args.take_key("not_after").map(duration).transpose()?.map(LogTime);
@@ -258,8 +312,8 @@ impl Runner for Script {
     }
 }
 
-fn default_address() -> hapax_core::Address {
-    address_of("acme", "pay", "order-1")
+fn number(args: &mut ArgumentConsumer<'_>, name: &str) -> Result<Option<u64>, Failure> {
+    Ok(args.take_key(name).map(str::parse).transpose()?)
 }
 
 fn outcome_of(args: &mut ArgumentConsumer<'_>) -> Result<Outcome, Failure> {

@@ -6,7 +6,23 @@ use std::fmt::Write as _;
 
 pub(crate) fn reply(reply: &Reply, tokens: &[Token]) -> String {
     let name = reply.name();
-    match reply {
+    let revision = match reply {
+        Reply::Granted(it) => number("previous", it.previous),
+        Reply::InFlight(it) => number("revision", it.revision),
+        Reply::InDoubt(it) => number("revision", it.revision),
+        Reply::Superseded(it) => number("current", it.current),
+        Reply::RevisionConflict(it) => number("current", Some(it.current)),
+        Reply::State(view) => view.revisions.map_or_else(String::new, |it| {
+            number("last", Some(it.last)) + &number("current", it.current) + &number("floor", it.floor)
+        }),
+        _ => String::new(),
+    };
+    let line = match reply {
+        Reply::Imported(state) => format!("imported {}", state.name()),
+        Reply::Exists(it) => {
+            format!("exists {} {}", it.state.name(), if it.same { "same" } else { "differs" })
+        }
+        Reply::Mismatch(mismatch) if mismatch.revision => "mismatch revision".to_owned(),
         Reply::Granted(granted) => grant(granted, tokens),
         Reply::InFlight(in_flight) => format!(
             "in_flight attempt={} lease_left={} retry_after={}",
@@ -50,7 +66,12 @@ pub(crate) fn reply(reply: &Reply, tokens: &[Token]) -> String {
         Reply::State(view) => state(view, tokens),
         Reply::Error(refusal) => refusal.to_string(),
         _ => name.to_owned(),
-    }
+    };
+    line + &revision
+}
+
+fn number(name: &str, number: Option<u64>) -> String {
+    number.map_or_else(String::new, |number| format!(" {name}={number}"))
 }
 
 fn grant(granted: &Granted, tokens: &[Token]) -> String {
@@ -90,6 +111,9 @@ fn state(view: &View, tokens: &[Token]) -> String {
     }
     if view.marked {
         line.push_str(" marked");
+    }
+    if view.imported {
+        line.push_str(" imported");
     }
     match &view.detail {
         None => line.push_str(" (no detail)"),

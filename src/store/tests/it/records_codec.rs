@@ -1,11 +1,16 @@
 //! The bytes on disk and in the log. A golden value that changes means that old data can no longer be read.
 
 use crate::records_support::{address, batch, claim, command, complete, release, renew, terms};
-use hapax_core::command::{Correction, Forget, ForgetMode, Release, Resolve, Verdict, VerdictComplete};
-use hapax_core::record::{Claimed, Completed, InDoubt, Open, OpenCause, Prior, Resolution, Spent};
+use hapax_core::command::{
+    Correction, Forget, ForgetMode, Import, Release, Resolve, Verdict, VerdictComplete,
+};
+use hapax_core::record::{
+    Claimed, Completed, History, InDoubt, Matching, Open, OpenCause, Prior, Resolution, Spent,
+};
 use hapax_core::{
     Batch, Blob, Command, FieldDigest, Fields, Fingerprint, Label, LogTime, Metadata, Money, Nonce, Omitted,
-    Outcome, OutcomeClass, Payload, Principal, Reason, Record, State, Token, Trace, Verb, content_digest,
+    Outcome, OutcomeClass, Payload, Principal, Reason, Record, Revision, Revisions, State, Token, Trace,
+    Verb, content_digest,
 };
 use hapax_store::codec::CodecError;
 use hapax_store::codec::batch::{command_bytes_max, decode_batch, encode_batch};
@@ -279,6 +284,34 @@ fn the_largest_command_fits_the_bound_of_decoding() {
     assert_eq!(decode_batch(&encode_batch(&batch)), Ok(batch));
 }
 
+/// The largest record that an import of this request and outcome carries.
+fn imported(claim: &hapax_core::command::Claim, outcome: &Outcome, principal: &str) -> Record {
+    let (end, number) = (LogTime(u64::MAX), Some(Revision::MAX));
+    let completed =
+        Completed { outcome: outcome.clone(), digest: [255; 16], completed_at: end, expires_at: end };
+    let revisions = Revisions { last: Revision::MAX, current: number, floor: number };
+    Record {
+        fingerprint: claim.fingerprint,
+        fields: Fields::default(),
+        incarnation: Token::NONE,
+        token: Token::NONE,
+        nonce: claim.nonce,
+        attempt: 1,
+        principal: Principal::new(principal).expect("valid"),
+        first_trace: None,
+        value: claim.value,
+        label: claim.label.clone(),
+        terms: claim.terms,
+        resolution: None,
+        exact: Some([255; 16]),
+        release_reason: None,
+        is_protected: false,
+        history: Some(Box::new(History { kept_until: end, ..History::new(revisions) })),
+        imported: Some(Matching::Fingerprint),
+        state: State::Completed(completed),
+    }
+}
+
 /// Every verb with the largest numbers and texts of these lengths.
 fn filled(length: usize) -> Vec<Command> {
     let text = |max: usize| "x".repeat(length.min(max));
@@ -316,7 +349,10 @@ fn filled(length: usize) -> Vec<Command> {
     let omits = VerdictComplete { outcome: Outcome { result, ..outcome.clone() }, retention_ms: u64::MAX };
     let correction = Verdict::Correct(Correction { replaces: [255; 16], complete: omits });
     let checkpoint = Some(vec![3; length.min(4096)].into());
+    let revision = Revision::new(Revision::MAX, Some(Revision::MAX - 1)).ok();
     let verbs = vec![
+        Verb::Import(Box::new(Import { record: imported(&claim, &outcome, &text(128)), dry_run: true })),
+        Verb::Claim(hapax_core::command::Claim { revision, ..claim.clone() }),
         Verb::Claim(claim),
         Verb::Renew(hapax_core::command::Renew {
             token,

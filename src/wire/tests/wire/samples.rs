@@ -1,7 +1,7 @@
 //! One fixed example of every message, of every verb asked and of every reply: the golden bytes are
 //! theirs, and the hostile tests start from them.
 
-use crate::founding;
+use crate::{founding, revisions};
 use bytes::BytesMut;
 use hapax_core::command::ForgetMode;
 use hapax_core::record::Resolution;
@@ -87,17 +87,21 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(to_server().into_iter().map(|(name, message)| (name.to_owned(), Sample::ToServer(message))));
     all.extend(to_client().into_iter().map(|(name, message)| (name.to_owned(), Sample::ToClient(message))));
     let named = |ask: Ask| (ask.name(), ask);
-    all.extend(asks().into_iter().map(named).chain(newer_asks()).map(|(name, ask)| {
-        let name = format!("calls_{name}");
-        let request = Request { not_after: Some(LogTime(1_800_000_000_000)), ask };
-        let calls = vec![Call { id: 7, deadline_ms: 2_500, request, trace: None }];
-        (name, Sample::ToServer(ToServer::Calls(Calls { calls, malformed: Vec::new() })))
-    }));
+    all.extend(asks().into_iter().map(named).chain(newer_asks()).chain(revisions::asks()).map(
+        |(name, ask)| {
+            let name = format!("calls_{name}");
+            let request = Request { not_after: Some(LogTime(1_800_000_000_000)), ask };
+            let calls = vec![Call { id: 7, deadline_ms: 2_500, request, trace: None }];
+            (name, Sample::ToServer(ToServer::Calls(Calls { calls, malformed: Vec::new() })))
+        },
+    ));
     let named = |reply: Reply| (reply.name(), reply);
-    all.extend(replies().into_iter().map(named).chain(newer_replies()).map(|(name, reply)| {
-        let name = format!("answer_{name}");
-        (name, Sample::ToClient(ToClient::Answer(Answer { id: 7, answer: answer(reply) })))
-    }));
+    all.extend(replies().into_iter().map(named).chain(newer_replies()).chain(revisions::replies()).map(
+        |(name, reply)| {
+            let name = format!("answer_{name}");
+            (name, Sample::ToClient(ToClient::Answer(Answer { id: 7, answer: answer(reply) })))
+        },
+    ));
     all.extend(bodies().into_iter().map(|(name, body)| {
         (format!("peer_{name}"), Sample::Peer(PeerFrame { rpc: 0x0102_0304_0506_0708, body }))
     }));
@@ -505,7 +509,7 @@ fn fingerprint() -> Fingerprint {
     Fingerprint { algorithm: Fingerprint::ALGORITHM_SHA256_BYTES, digest: [0xf1; 32] }
 }
 
-fn outcome() -> Outcome {
+pub(crate) fn outcome() -> Outcome {
     Outcome { class: OutcomeClass::Rejected, result: "declined".into(), metadata: metadata() }
 }
 
@@ -525,7 +529,7 @@ fn reason() -> Reason {
     Reason::new("card network said so").unwrap()
 }
 
-fn claim_ask() -> ClaimAsk {
+pub(crate) fn claim_ask() -> ClaimAsk {
     ClaimAsk {
         address: address(),
         fingerprint: Some(fingerprint()),
@@ -652,7 +656,7 @@ pub(crate) fn answer(reply: Reply) -> hapax_core::Answer {
     hapax_core::Answer { reply, witness: Some(witness) }
 }
 
-fn granted() -> Granted {
+pub(crate) fn granted() -> Granted {
     Granted {
         token: token(),
         attempt: 2,
@@ -679,7 +683,7 @@ fn replayed() -> Replayed {
     }
 }
 
-fn view() -> View {
+pub(crate) fn view() -> View {
     View {
         state: StateKind::Completed,
         token: token(),

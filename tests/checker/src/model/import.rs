@@ -22,9 +22,9 @@ impl<'h> Model<'h> {
         if import.at_ms > now.hi.saturating_add(AHEAD_MS) {
             return;
         }
-        let mut brought = Vec::new();
-        self.settle(cell.with(self.brought(import, event, now)), now, &mut brought);
-        for (new, now) in brought {
+        let (brought, mut settled) = (self.brought(import, event, now), Vec::new());
+        self.settle(cell.with(brought), now, &mut settled);
+        for (new, now) in settled {
             let mut answer = |expected: Reply, next: Option<Record<'h>>| {
                 let next = next.filter(|_| !import.dry_run).map(|record| cell.with(record));
                 match event.reply {
@@ -39,11 +39,18 @@ impl<'h> Model<'h> {
                 (None, Some(new)) => answer(imported(&new), Some(new)),
                 (Some(old), Some(new)) => {
                     let is_replaced = replaces(&new, &old);
-                    let next = if is_replaced { self.joined(&new, &old) } else { self.joined(&old, &new) };
+                    let same = is_same(&old, &brought);
+                    let next = match old.order {
+                        _ if is_replaced => self.joined(&new, &old),
+                        None if same && old.origin.is_import() => remembered_for(&old, new.memory_ms),
+                        _ => self.joined(&old, &new),
+                    };
                     let is_moved = old.order.map(|it| it.shown()) != next.order.map(|it| it.shown());
                     // Two accounts of one request are compared, whatever becomes of the numbers.
                     let (may_change, may_stay) = match old.order {
                         _ if is_replaced => (true, false),
+                        // A doubt that is not kept is reported.
+                        _ if is_imported_doubt(&new) && new.last() > old.last() => (false, true),
                         Some(before) if rank(&new, &old).is_some_and(Ordering::is_ne) => {
                             let kept = self.kept_by_loser(&new);
                             (
@@ -57,7 +64,7 @@ impl<'h> Model<'h> {
                         answer(imported(&next), Some(next));
                     }
                     if may_stay && (event.exact || import.dry_run || !is_moved) {
-                        let exists = Reply::Exists { state: old.stage.kind(), same: is_same(&old, &new) };
+                        let exists = Reply::Exists { state: old.stage.kind(), same };
                         answer(exists, (next != old).then_some(next));
                     }
                 }
@@ -169,12 +176,23 @@ impl<'h> Model<'h> {
             order.is_uncertain |= lost.is_uncertain;
             order.keep_until(lost.kept_until);
         } else {
-            let ruled_out = (!loser.is_void()).then(|| lost.last + u64::from(is_imported_doubt(loser)));
+            let ruled_out = (!loser.is_void()).then(|| lost.last + u64::from(loser.is_undecided()));
             order.floor = order.floor.max(ruled_out);
             order.keep_until(self.kept_by_loser(loser));
         }
         Record { order: Some(order), ..*winner }.staged(winner.stage)
     }
+}
+
+/// The record with a memory of at least this length.
+fn remembered_for<'h>(record: &Record<'h>, memory_ms: u64) -> Record<'h> {
+    let (before_ms, memory_ms) = (record.memory_ms, record.memory_ms.max(memory_ms));
+    let mut stage = record.stage;
+    if let Stage::Spent { late_from, forgotten, .. } = &mut stage {
+        *forgotten = forgotten.after(memory_ms - before_ms);
+        *late_from = late_from.after(memory_ms.div_ceil(2) - before_ms.div_ceil(2));
+    }
+    Record { memory_ms, stage, ..*record }
 }
 
 /// The higher of two, or of equal ones that which has a token. A correction of it cannot undo the other.

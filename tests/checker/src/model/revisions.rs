@@ -101,6 +101,11 @@ impl<'h> Record<'h> {
         }
     }
 
+    /// Whether its last request is in doubt, or was erased without an outcome. It never runs after it has given way.
+    pub(super) fn is_undecided(&self) -> bool {
+        matches!(self.stage, Stage::InDoubt { .. } | Stage::Spent { class: None, .. })
+    }
+
     /// The record in a state that it has just come to: one that ends it lasts as long as its numbers do.
     pub(super) fn staged(&self, mut stage: Stage<'h>) -> Self {
         match (self.order, &mut stage) {
@@ -155,7 +160,7 @@ impl<'h> Model<'h> {
             return Order::first(revision);
         };
         if !old.is_void() {
-            order.floor = order.floor.max(Some(order.last));
+            order.floor = order.floor.max(Some(order.last + u64::from(old.is_undecided())));
             order.keep_until(self.remembered(old, now));
         }
         Order { last: revision, is_uncertain: false, ..order }

@@ -86,7 +86,13 @@ fn state(key: &Key, fingerprint: &Fingerprint, at: LogTime, is_entity: bool, rng
         }
         _ => {
             let until = at.after(rng.below(SPAN_MS));
-            PortableState::Open(PortableOpen { since: at, until, is_void: rng.chance(500) })
+            PortableState::Open(PortableOpen {
+                since: at,
+                until,
+                is_void: rng.chance(500),
+                is_marked: false,
+                checkpoint: Blob::default(),
+            })
         }
     }
 }
