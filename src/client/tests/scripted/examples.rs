@@ -54,6 +54,11 @@ async fn message_consumer_holds() {
 }
 
 #[tokio::test]
+async fn partition_consumer_holds() {
+    holds("partition_consumer").await;
+}
+
+#[tokio::test]
 async fn long_operation_holds() {
     holds("long_operation").await;
 }

@@ -21,6 +21,8 @@ mod once;
 mod release_946a75a;
 #[cfg(feature = "testing")]
 mod recovering;
+#[cfg(feature = "testing")]
+mod revisions;
 mod routing;
 #[cfg(feature = "testing")]
 mod testing;

@@ -198,7 +198,7 @@ pub(super) struct Problem {
     definite: bool,
     /// What to do, if a person has to decide.
     #[serde(skip_serializing_if = "Option::is_none")]
-    advice: Option<&'static str>,
+    advice: Option<String>,
     #[serde(flatten)]
     about: About,
     /// The log position that the answer is based on.
@@ -239,7 +239,14 @@ pub(super) fn render(answer: &Answer, in_batch: bool) -> Rendered {
 pub(super) fn render_as(answer: &Answer, body: fn(&Reply) -> Body, in_batch: bool) -> Rendered {
     let (status, witness) = (status(&answer.reply), answer.witness.as_ref().map(Witness::from));
     if let Reply::Error(refusal) = &answer.reply {
-        return problem(name(refusal), status, refusal.definite, About::Error(trouble(refusal)), witness);
+        return problem(
+            name(refusal),
+            status,
+            refusal.definite,
+            About::Error(trouble(refusal)),
+            witness,
+            None,
+        );
     }
     let reply = body(&answer.reply);
     if status < 400 {
@@ -247,11 +254,30 @@ pub(super) fn render_as(answer: &Answer, body: fn(&Reply) -> Body, in_batch: boo
         return Rendered { status, retry_after_s: None, text };
     }
     // A protocol refusal describes the record; the call itself has changed nothing.
-    let mut rendered = problem(answer.reply.name(), status, true, About::Reply(reply), witness);
+    let mut rendered =
+        problem(answer.reply.name(), status, true, About::Reply(reply), witness, advice(&answer.reply));
     if let Reply::InFlight(it) = &answer.reply {
         rendered.retry_after_s = Some(it.retry_after_ms.div_ceil(1000).max(1));
     }
     rendered
+}
+
+/// What to do, if a person has to decide or the title would mislead. The SDKs put it into their errors.
+fn advice(reply: &Reply) -> Option<String> {
+    let usual = || find(reply.name()).map_or("", |kind| kind.advice);
+    match reply {
+        Reply::InDoubt(doubt) => Some(match doubt.revision {
+            Some(revision) => {
+                format!("Revision {revision} is in doubt, and no other one runs meanwhile. {}", usual())
+            }
+            None => usual().to_owned(),
+        }),
+        Reply::Mismatch(it) if it.revision => Some(
+            "Only one of the record and this claim has a revision. A key is used always with one, or never."
+                .into(),
+        ),
+        _ => None,
+    }
 }
 
 /// Renders a body that means: continue.
@@ -268,7 +294,7 @@ pub(super) fn refuse(refusal: &Refusal) -> Rendered {
 /// Renders an HTTP error, such as 404.
 pub(super) fn refuse_path(name: &'static str, status: u16) -> Rendered {
     let detail = find(name).map_or("", |kind| kind.advice).to_owned();
-    problem(name, status, true, About::Error(Trouble { reply: name, detail, field: None }), None)
+    problem(name, status, true, About::Error(Trouble { reply: name, detail, field: None }), None, None)
 }
 
 fn problem(
@@ -277,10 +303,9 @@ fn problem(
     definite: bool,
     about: About,
     witness: Option<Witness>,
+    advice: Option<String>,
 ) -> Rendered {
-    let kind = find(name);
-    let title = kind.map_or("", |kind| kind.title);
-    let advice = kind.filter(|kind| kind.name == "in_doubt").map(|kind| kind.advice);
+    let title = find(name).map_or("", |kind| kind.title);
     let text =
         json(&Problem { kind: format!("{PATH}{name}"), title, status, definite, advice, about, witness });
     Rendered { status, retry_after_s: matches!(status, 429 | 503 | 504).then_some(1), text }

@@ -256,7 +256,7 @@ fn a_scrape_at_all_bounds_is_under_1_mib() {
     let text = node.text(&doubts);
     let scrape = Scrape::of(&text);
     assert!(scrape.family(MONEY).count() >= 512);
-    assert_eq!(scrape.family("hapax_shadow_claims_total").count(), 165 * 8);
+    assert_eq!(scrape.family("hapax_shadow_claims_total").count(), 165 * 11);
     // As if every count had seven digits.
     let short = text.lines().filter(|it| !it.starts_with('#')).flat_map(|it| it.rsplit_once(' '));
     let grown = text.len() + short.map(|(_, value)| 7usize.saturating_sub(value.len())).sum::<usize>();
