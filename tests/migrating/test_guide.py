@@ -146,6 +146,7 @@ class Steps:
         responses |= {charge: self.site.through_gateway(charge) for charge in HISTORY}
         big = Charge("m-1", "big", note="x" * 300_000)
         self.assertEqual(self.site.through_gateway(big).status, 201)
+        longer_than_an_argument = self.site.through_gateway(Charge("m-1", "long", note="x" * 140_000)).body.decode()
         with ThreadPoolExecutor(1) as pool:
             self.shop.may_finish.clear()
             answer = pool.submit(self.site.through_gateway, running)
@@ -162,6 +163,7 @@ class Steps:
         for charge, first in responses.items():
             again = self.site.through_gateway(charge)
             self.assertEqual((again, again.is_replay), (first, False), charge)
+        self.assertTrue(self.shop.keys.begin("m-1", "long", "")["response"] == longer_than_an_argument)
         self.assertEqual(self.site.directly(Charge("m-1", "big")).status, 410)
         self.assertEqual(self.site.directly(Charge("m-1", "before", 99)).status, 422)
         self.assert_each_ran_once()

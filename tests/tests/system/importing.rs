@@ -134,7 +134,8 @@ async fn an_export_that_is_imported_elsewhere_is_exported_the_same() -> Result<(
     import(&to, file.as_bytes(), "", 0, json!({"imported": 6, "in_doubt": 1, "spent": 1})).await?;
     let (before, after) = (export(&from, "").await?, export(&to, "").await?);
     ensure!(before == after, "{before:#?}\n{after:#?}");
-    import(&from, file.as_bytes(), "", 0, json!({"imported": 0, "already_there": 6})).await?;
+    // Only the running claim is not as its row says.
+    import(&from, file.as_bytes(), "", 1, json!({"imported": 0, "already_there": 5, "differs": 1})).await?;
 
     let replay = ["claim", "pay", "--key-hex", "00ff", "--json-body", "-", "--json"];
     let replayed = to.run_with(b"[9007199254740993]", &replay).await?.json()?;

@@ -14,7 +14,7 @@ caller = ["header:x-merchant", "header:x-account"]
 [[route]]
 match = "POST /charges/{id}/refund"
 operation = "refund"
-ignore = ["/sent"]
+"ignore" = ["/sent"]
 
 [[route]]
 match = "POST /orders/{id}"

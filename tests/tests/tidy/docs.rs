@@ -236,7 +236,9 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
 fn metrics(text: &str) -> BTreeSet<&str> {
     let crates = ["core", "wire", "tls", "store", "host", "raft", "server", "cli", "client"];
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let is_name = |rest: &str| !rest.is_empty() && !rest.ends_with('_') && !crates.contains(&rest);
+    // `hapax_export` is a member of an export's first and last line.
+    let is_name =
+        |rest: &str| !rest.is_empty() && !rest.ends_with('_') && !crates.contains(&rest) && rest != "export";
     words.filter(|word| word.strip_prefix("hapax_").is_some_and(is_name)).collect()
 }
 

@@ -12,7 +12,7 @@ const ORDERS: [(&str, &[&str]); 12] = [
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
     ("src/store/src/records", &["engine", "snapshot", "shard"]),
-    ("src/client/src", &["fingerprint", "link", "execute", "layer", "testing"]),
+    ("src/client/src", &["released", "fingerprint", "link", "execute", "layer", "testing"]),
     (
         "src/raft/src",
         &[

@@ -31,7 +31,7 @@ pub(super) struct ClaimArgs {
     #[command(flatten)]
     print: Print,
     #[command(flatten)]
-    revision: RevisionArgs,
+    pub(super) revision: RevisionArgs,
     /// Identify this call by 32 hex digits: a retry with the same nonce gets the same grant; default: random
     #[arg(long, value_name = "HEX", value_parser = values::nonce)]
     nonce: Option<Nonce>,

@@ -23,7 +23,7 @@ pub(super) struct ForgetArgs {
     /// Delete only if this is the record's last token; default: read from the record
     #[arg(long, value_name = "TOKEN", value_parser = token)]
     pub(super) token: Option<Token>,
-    /// Also delete the memory that the key was used, so that it may run again
+    /// Also delete the memory that the key was used, so that it may run again; an entity loses its revisions, so that all old ones may
     #[arg(long)]
     reset: bool,
     /// Also delete a running claim

@@ -135,6 +135,24 @@ pub fn definition() -> clap::Command {
     <Cli as clap::CommandFactory>::command()
 }
 
+impl Cli {
+    /// Refuses what only two options together make wrong.
+    fn checked(self) -> Result<Self, clap::Error> {
+        let revision = match &self.command {
+            Command::Claim(args) => args.revision,
+            Command::Run(args) => args.revision,
+            _ => return Ok(self),
+        };
+        let usage = |it: hapax_core::Invalid| {
+            clap::Error::raw(
+                clap::error::ErrorKind::ValueValidation,
+                format!("--{} is {}\n", it.field, it.why),
+            )
+        };
+        revision.checked().map(|_| self).map_err(usage)
+    }
+}
+
 /// Parses the command line, runs the command, and returns its exit status.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     run_in(arguments, World::real)
@@ -142,7 +160,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
 
 /// Like [`run()`]; `world` creates the environment of a node when it starts.
 pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce() -> World) -> Exit {
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match Cli::try_parse_from(arguments).and_then(Cli::checked) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version are not errors: clap prints them to standard output.

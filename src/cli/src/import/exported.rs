@@ -9,7 +9,7 @@ use hapax_core::portable::{
     PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
 };
 use hapax_core::{
-    Address, Fingerprint, Forms, Key, Label, LogTime, Metadata, Omitted, Operation, Outcome, Payload,
+    Address, Blob, Fingerprint, Forms, Key, Label, LogTime, Metadata, Omitted, Operation, Outcome, Payload,
     Portable, Revision, Revisions, Tenant,
 };
 use hapax_server::text::values;
@@ -36,7 +36,7 @@ macro_rules! object {
 object!(Line {
     tenant: String, operation: String, key: String, state: String,;
     key_encoding: Base64, outcome: String, completed_at_ms: u64, since_ms: u64, expires_at_ms: u64,
-    forgotten_at_ms: u64, void: bool, revisions: Numbers, fingerprint: Print, replay_unchecked: bool, label: String,
+    forgotten_at_ms: u64, void: bool, marked: bool, revisions: Numbers, fingerprint: Print, replay_unchecked: bool, label: String,
     value: String, metadata: About, result: String, result_encoding: Base64, result_omitted: Digest,
     checkpoint: String, checkpoint_encoding: Base64,
 });
@@ -135,13 +135,12 @@ pub(crate) fn line(address: &Address, record: &Portable) -> String {
             (line.completed_at_ms, line.forgotten_at_ms) = (Some(at.0), ms(*forgotten_at));
         }
         PortableState::InDoubt(PortableDoubt { since, checkpoint }) => {
-            line.since_ms = Some(since.0);
-            if !checkpoint.is_empty() {
-                (line.checkpoint, line.checkpoint_encoding) = encoded(checkpoint.as_slice());
-            }
+            line.set_unfinished(*since, checkpoint)
         }
-        PortableState::Open(PortableOpen { since, until, is_void }) => {
-            (line.since_ms, line.forgotten_at_ms, line.void) = (Some(since.0), Some(until.0), Some(*is_void));
+        PortableState::Open(PortableOpen { since, until, is_void, is_marked, checkpoint }) => {
+            line.set_unfinished(*since, checkpoint);
+            (line.forgotten_at_ms, line.void, line.marked) =
+                (Some(until.0), Some(*is_void), Some(*is_marked));
         }
     }
     to_line(&line)
@@ -194,6 +193,13 @@ impl ExportReader {
 }
 
 impl Line {
+    fn set_unfinished(&mut self, since: LogTime, checkpoint: &Blob) {
+        self.since_ms = Some(since.0);
+        if !checkpoint.is_empty() {
+            (self.checkpoint, self.checkpoint_encoding) = encoded(checkpoint.as_slice());
+        }
+    }
+
     fn record(mut self) -> Result<(Address, Portable), Fault> {
         let state = self.state()?;
         let key = Key::new(decoded("key", self.key, self.key_encoding.as_ref())?).map_err(bad)?;
@@ -240,6 +246,8 @@ impl Line {
         let (at, since) =
             (|| time("completed_at_ms", self.completed_at_ms), || time("since_ms", self.since_ms));
         let forgotten_at = self.forgotten_at_ms.map(LogTime);
+        let checkpoint = self.checkpoint.take().unwrap_or_default();
+        let checkpoint = decoded("checkpoint", checkpoint, self.checkpoint_encoding.as_ref())?.into();
         Ok(match &*self.state {
             "completed" => {
                 let result = match (self.result.take(), &self.result_omitted) {
@@ -257,15 +265,13 @@ impl Line {
                 PortableState::Completed(PortableCompleted { outcome, at: at()?, expires_at, forgotten_at })
             }
             "spent" => PortableState::Spent(PortableSpent { class, at: at()?, forgotten_at }),
-            "in_doubt" => {
-                let text = self.checkpoint.take().unwrap_or_default();
-                let checkpoint = decoded("checkpoint", text, self.checkpoint_encoding.as_ref())?.into();
-                PortableState::InDoubt(PortableDoubt { since: since()?, checkpoint })
-            }
+            "in_doubt" => PortableState::InDoubt(PortableDoubt { since: since()?, checkpoint }),
             "open" => PortableState::Open(PortableOpen {
                 since: since()?,
                 until: time("forgotten_at_ms", self.forgotten_at_ms)?,
                 is_void: self.void.ok_or_else(|| missing("void"))?,
+                is_marked: self.marked.ok_or_else(|| missing("marked"))?,
+                checkpoint,
             }),
             _ => return Err(bad("state is not completed, spent, in_doubt or open")),
         })

@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 use hapax_cli::exit::Exit;
 use std::path::{Path, PathBuf};
 
-const EXITS: [Exit; 16] = [
+const EXITS: [Exit; 18] = [
     Exit::Ok,
     Exit::Error,
     Exit::Usage,
@@ -19,6 +19,8 @@ const EXITS: [Exit; 16] = [
     Exit::Conflict,
     Exit::Ended,
     Exit::TooOld,
+    Exit::Superseded,
+    Exit::RevisionConflict,
     Exit::LeaseLost,
     Exit::RunFailed,
     Exit::NotExecutable,

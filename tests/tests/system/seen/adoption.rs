@@ -94,7 +94,8 @@ async fn revisions_and_imports_are_counted_and_explained_but_protect_nothing() -
         ("revision_conflict", 1),
     ];
     counted(scrape, ("hapax_claims_total", &PAIR), "reply", &claims).await?;
-    let text = counted(scrape, ("hapax_slo_calls_total", &[]), "operation", &[("sync", 5)]).await?;
+    // Five calls above, and the get of `explain`.
+    let text = counted(scrape, ("hapax_slo_calls_total", &[]), "operation", &[("sync", 6)]).await?;
     for family in [
         "hapax_duplicates_stopped_total",
         "hapax_protected_value_minor_units_total",

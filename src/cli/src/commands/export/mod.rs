@@ -19,7 +19,8 @@ use std::time::Duration;
 
 /// Write records to standard output, as JSON Lines that `hapax import` reads
 ///
-/// A running claim is exported as in doubt if it has the no-return mark, and is left out otherwise. This is not a backup:
+/// A running claim is exported as in doubt if it has the no-return mark. Without it, only its checkpoint and revisions
+/// are kept. This is not a backup:
 /// shards are read one after another. Use `hapax backup` for that.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -35,7 +36,7 @@ pub(super) struct ExportArgs {
     /// Export only this operation, such as payments.charge
     #[arg(long, value_name = "OPERATION", value_parser = operation)]
     operation: Option<Operation>,
-    /// Export only this state: completed, spent, in_doubt, or open (which only a key with revisions has)
+    /// Export only this state: completed, spent, in_doubt, or open
     #[arg(long, value_name = "STATE", value_parser = state)]
     state: Option<StateKind>,
     /// Export only records that were completed, or came into their state, within this time, such as 7d

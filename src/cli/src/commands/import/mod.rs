@@ -28,7 +28,7 @@ const FILE: &str = "Reading the file";
 /// Make records for operations that ran elsewhere, so that their retries do not run again
 ///
 /// Reads CSV, TSV or JSON Lines, also gzipped. The whole file is checked before the first write. A record that is there
-/// already stays, so an import can be repeated, or started again after it was interrupted.
+/// already stays, unless the row has a higher revision. So an import can be repeated, or started again after it was interrupted.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:

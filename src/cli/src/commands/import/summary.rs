@@ -104,7 +104,7 @@ impl Report<'_> {
             self.error.iter().map(|error| format!("error: {}: {error}", self.name)).collect();
         if it.too_old > 0 {
             hints.push(
-                "note: a key that is too old runs again if it is retried; --remember keeps older ones".into(),
+                "note: a key that is too old runs again if it is retried; import again with --remember to keep it".into(),
             );
         }
         match &args.rejects {

@@ -106,7 +106,7 @@ pub(super) struct RunArgs {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
-    revision: RevisionArgs,
+    pub(super) revision: RevisionArgs,
     /// Let the claim last this long after a crash of this run, such as 30s; it is renewed while the command runs;
     /// default: from the policy
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
@@ -335,7 +335,7 @@ impl Run<'_> {
             },
             patience: self.args.kill_after,
         };
-        match job.attend(watch).await {
+        match Box::pin(job.attend(watch)).await {
             Ok(attended) if attended.is_output_cut => {
                 self.ended(granted, attended, lease, signals).await.map(with_cut_output)
             }

@@ -1,5 +1,6 @@
 //! The two passes of an import: one checks the whole file, and one writes.
 
+mod notes;
 mod pace;
 mod records;
 mod repeats;
@@ -12,13 +13,12 @@ mod tests;
 pub(crate) use send::Sending;
 pub(crate) use tally::{Rejects, Summary, Tally, Trouble};
 
-use super::fault::quoted;
 use super::map::Mapping;
 use super::read::Input;
 use anyhow::Context as _;
 use hapax_client::Client;
-use hapax_core::portable::{PortableRequest, PortableState};
 use indicatif::ProgressBar;
+use notes::Notes;
 use records::{Content, Entry, Records};
 use repeats::{Keys, Repeats};
 use send::Sender;
@@ -46,7 +46,7 @@ impl Import {
     /// Reads every row. What is ambiguous is an error.
     pub(crate) fn check(&mut self, bar: &ProgressBar) -> anyhow::Result<Checked> {
         let (mut keys, mut rows, mut bad) = (Keys::new(), 0, 0);
-        let (mut unreachable, mut guessed) = (None, None);
+        let mut notes = Notes::new(self.input.is_encoding_guessed());
         let mut records = Records::new(&self.input, self.mapping.as_mut());
         while let Some(Entry { line, content, .. }) = records.next()? {
             rows += 1;
@@ -55,25 +55,11 @@ impl Import {
             let Content::Record(record) = content else { continue };
             let (address, record) = &*record;
             keys.add(line, address, record).context(NO_ROOM)?;
-            if record.request == PortableRequest::Unknown
-                && matches!(record.state, PortableState::Completed(_))
-            {
-                unreachable.get_or_insert(line);
-            }
-            if guessed.is_none() && self.input.is_encoding_guessed() && !address.key().is_ascii() {
-                let key = quoted(&String::from_utf8_lossy(address.key()));
-                guessed =
-                    Some(format!("line {line} has the key {key}; if that is misspelled, give --encoding"));
-            }
+            notes.add(line, address, record);
         }
-        let unreachable = unreachable.filter(|_| self.mapping.is_some()).map(|line| {
-            format!(
-                "rows without a request, such as line {line}, become spent and lose their result; --request or \
-                 --replay-unchecked keeps it"
-            )
-        });
-        let notes = guessed.into_iter().chain(unreachable).collect();
-        Ok(Checked { rows, bad, notes, repeats: keys.repeats().context(NO_ROOM)? })
+        let repeats = keys.repeats().context(NO_ROOM)?;
+        let notes = if self.mapping.is_some() { notes.texts(repeats.count) } else { Vec::new() };
+        Ok(Checked { rows, bad, notes, repeats })
     }
 
     /// Counts the rows of a file that is not sent. Only those that cannot be read are rejects.

@@ -35,7 +35,10 @@ struct Digests {
 pub(super) struct Keys(Sorter<48>);
 
 /// The repeats of a file, by line.
-pub(super) struct Repeats(Sorted<24>);
+pub(super) struct Repeats {
+    pub(super) count: u64,
+    lines: Sorted<24>,
+}
 
 impl Keys {
     pub(super) fn new() -> Self {
@@ -64,7 +67,7 @@ impl Keys {
 
     pub(super) fn repeats(self) -> io::Result<Repeats> {
         let (mut rows, mut repeats) = (self.0.finish()?, Sorter::new(ENTRIES_MAX));
-        let mut standing: Option<Digests> = None;
+        let (mut standing, mut count): (Option<Digests>, u64) = (None, 0);
         while let Some(entry) = rows.pop()? {
             let [first, second, line, class, request, result] = numbers(&entry);
             let row = Digests { key: [first, second], line, class, request, result };
@@ -75,11 +78,12 @@ impl Keys {
                     let is_equal =
                         agree(it.class, class) && agree(it.request, request) && agree(it.result, result);
                     repeats.push(bytes(&[line, it.line, is_equal.into()]))?;
+                    count += 1;
                 }
                 _ => standing = Some(row),
             }
         }
-        repeats.finish().map(Repeats)
+        Ok(Repeats { count, lines: repeats.finish()? })
     }
 }
 
@@ -88,9 +92,9 @@ impl Repeats {
     pub(super) fn at(&mut self, line: u64) -> io::Result<Option<Repeat>> {
         let mut found = None;
         while let Some([at, of, is_equal]) =
-            self.0.peek().map(|it| numbers::<3>(it)).filter(|[at, ..]| *at <= line)
+            self.lines.peek().map(|it| numbers::<3>(it)).filter(|[at, ..]| *at <= line)
         {
-            self.0.pop()?;
+            self.lines.pop()?;
             found = (at == line).then_some(Repeat { of, is_equal: is_equal == 1 });
         }
         Ok(found)

@@ -149,9 +149,10 @@ impl<'a> Sender<'a> {
     }
 
     fn of_reply(&self, reply: &Reply, address: &Address, repeat: Option<Repeat>) -> Counted {
-        let key = || quoted(&String::from_utf8_lossy(address.key()));
+        let key = || format!("{} of {}", quoted(&String::from_utf8_lossy(address.key())), address.tenant());
         let unlike = |it: Repeat| {
-            let why = format!("the key {} has another request or outcome in line {}", key(), it.of);
+            let why =
+                format!("the key {} has another request or outcome in line {}, which is kept", key(), it.of);
             Counted::Problem(Trouble::RepeatedDiffers, why)
         };
         match (reply, repeat) {
@@ -166,7 +167,7 @@ impl<'a> Sender<'a> {
             (Reply::Exists(_), Some(it)) if !it.is_equal => unlike(it),
             (Reply::Exists(found), _) => {
                 let why = format!(
-                    "the key {} is {} in the cluster, and not as in this row",
+                    "the key {} stays {} in the cluster, with another request, outcome or result",
                     key(),
                     found.state.name()
                 );

@@ -4,7 +4,9 @@ use crate::import::exported;
 use crate::import::map::Meaning;
 use crate::import::read::{FileOptions, Source};
 use clap::Parser;
-use hapax_core::portable::{PortableCompleted, PortableDoubt, PortableOpen, PortableSpent};
+use hapax_core::portable::{
+    PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
+};
 use hapax_core::{
     Address, Fingerprint, Forms, Key, Label, LogTime, Metadata, Money, Operation, Outcome, OutcomeClass,
     Portable, Revisions, Tenant,
@@ -91,6 +93,17 @@ fn repeats_are_compared_with_the_row_that_stands() {
     );
 }
 
+#[test]
+fn keys_that_look_wrong_only_together_get_a_note() {
+    let notes = |options: &str, file: &str| {
+        import(Some(options), file).check(&ProgressBar::hidden()).unwrap().notes.concat()
+    };
+    let rounded = "id\n1234567890123450000\n7\n";
+    assert!(notes("--state success", rounded).contains("\"1234567890123450000\" in line 2"));
+    assert_eq!(notes("--state success", &format!("{rounded}1234567890123450001\n")), "");
+    assert!(notes("--state success", "id\na\na\na\n").starts_with("2 of 3 rows repeat the key"));
+}
+
 fn records_of_every_kind() -> Vec<(Address, Portable)> {
     let (at, later) = (LogTime(5), Some(LogTime(9)));
     let headers = vec![("b".to_owned(), "1".to_owned()), ("a".to_owned(), "\u{202e}".to_owned())];
@@ -108,7 +121,13 @@ fn records_of_every_kind() -> Vec<(Address, Portable)> {
         completed(hapax_client::omitted(b"large"), Metadata::default()),
         PortableState::Spent(PortableSpent { class: None, at, forgotten_at: later }),
         PortableState::InDoubt(PortableDoubt { since: at, checkpoint: vec![0, 200].into() }),
-        PortableState::Open(PortableOpen { since: at, until: LogTime(9), is_void: false }),
+        PortableState::Open(PortableOpen {
+            since: at,
+            until: LogTime(9),
+            is_void: false,
+            is_marked: true,
+            checkpoint: vec![1].into(),
+        }),
     ];
     let forms = Forms { fingerprint: Fingerprint { algorithm: 130, digest: [7; 32] }, exact: Some([8; 16]) };
     let requests = [PortableRequest::Known(forms), PortableRequest::Unknown, PortableRequest::Any];

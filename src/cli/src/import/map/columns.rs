@@ -165,16 +165,24 @@ fn damage(text: &str) -> Option<&'static str> {
     } else if has_zero_fraction || is_grouped(number) {
         "is formatted as a number, which may have changed it: export the column as text"
     } else if text.starts_with("=\"") || text.strip_prefix('\'').is_some_and(is_digits) {
-        "has a spreadsheet's sign for text"
+        "has a spreadsheet's sign for text: remove it, or export the file again without one"
     } else if NO_VALUES.contains(&text) {
         "may mean no value: --null says so"
     } else if text.strip_prefix("\\x").and_then(hex).is_some() {
         "may be bytes in hex digits: --hex COLUMN decodes them"
     } else if text.chars().any(|c| is_special(c) || c == char::REPLACEMENT_CHARACTER) {
         "has a character that cannot be seen, or that was lost in a conversion"
+    } else if is_utf_8_read_as_latin_1(text) {
+        "looks like UTF-8 that was read as Latin-1, as many servers read headers: convert it back to what clients send"
     } else {
         return None;
     })
+}
+
+/// Whether a text is like `schlÃ¼ssel`.
+fn is_utf_8_read_as_latin_1(text: &str) -> bool {
+    let bytes = || text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<Vec<u8>>>();
+    !text.is_ascii() && bytes().is_some_and(|bytes| str::from_utf8(&bytes).is_ok())
 }
 
 /// Whether a text is a number with signs between its thousands.

@@ -68,6 +68,7 @@ fn one_time_has_many_spellings() {
     for (format, text) in [
         ("", "2026-03-04 10:00:00"),
         ("", "2026-03-04 10:00:00 CET"),
+        ("", "Wed, 04 Mar 2026 10:00:00 CET"),
         ("day-first", "04.03.2026, 10:00"),
         ("month-first", "3/4/2026 10:00:00 AM"),
         ("spreadsheet", "46085,41666666"),
@@ -90,6 +91,7 @@ fn a_time_with_two_readings_names_the_option_that_decides() {
         ("20260304", "--time-format"),
         ("1.77261E+09", "rounded"),
         ("2026-03-04 10:00 EST", "--timezone"),
+        ("Wed, 04 Mar 2026 10:00:00 CST", "--timezone"),
         ("2025-10-26 02:30", "--clock-change"),
         ("2025-03-30 02:30", "--clock-change"),
     ] {
@@ -133,6 +135,7 @@ fn a_key_has_the_bytes_of_its_row() {
         "#N/A",
         "None",
         "\\x41",
+        "schlÃ¼ssel",
         "a\0",
     ] {
         is_ambiguous(key("--key id", id), "--as-written id");

@@ -121,8 +121,7 @@ impl Times {
     fn of_calendar(&self, text: &str) -> Result<i64, Fault> {
         let mut rest = Rest(text);
         let Some(numbers) = rest.date() else {
-            let other = |_| bad("is no date; --time-format takes a pattern for other forms");
-            return DateTime::parse_from_rfc2822(text).map(|it| it.timestamp_millis()).map_err(other);
+            return self.of_rfc_2822(text);
         };
         let date = self.date(numbers)?;
         let local = date.and_time(rest.time().ok_or_else(no_date)?);
@@ -133,6 +132,17 @@ impl Times {
             }
             zone => Ok(at_offset(local, offset(zone).ok_or_else(no_date)?)),
         }
+    }
+
+    /// The standard takes `CST` and its like for American zones, but the writer may have meant another.
+    fn of_rfc_2822(&self, text: &str) -> Result<i64, Fault> {
+        let other = |_| bad("is no date; --time-format takes a pattern for other forms");
+        let (start, zone) = text.rsplit_once(' ').unwrap_or_default();
+        if zone.bytes().all(|byte| byte.is_ascii_alphabetic()) && zone != "UT" && offset(zone).is_none() {
+            let local = DateTime::parse_from_rfc2822(&format!("{start} +0000")).map_err(other)?.naive_utc();
+            return self.of_local(local, Some(zone));
+        }
+        DateTime::parse_from_rfc2822(text).map(|it| it.timestamp_millis()).map_err(other)
     }
 
     fn date(&self, numbers: [&str; 3]) -> Result<NaiveDate, Fault> {

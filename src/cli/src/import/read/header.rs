@@ -31,8 +31,16 @@ struct Candidate {
     header: Header,
     /// How many of the needed columns it names.
     found: usize,
-    /// A line above it that has a value for each of its names.
-    full_above: Option<u64>,
+    /// A line above it that may be a row: it is as wide, and has more than a title.
+    row_above: Option<u64>,
+}
+
+/// A line before a candidate.
+struct Above {
+    line: u64,
+    width: usize,
+    /// How many of its fields have a value.
+    filled: usize,
 }
 
 impl Header {
@@ -59,7 +67,7 @@ impl Header {
             let Header { names, line, .. } = &it.header;
             (names.len() != options.columns.len(), needed.len() - it.found, *line, usize::MAX - names.len())
         };
-        let Some(Candidate { mut header, full_above, .. }) = candidates.into_iter().min_by_key(rank) else {
+        let Some(Candidate { mut header, row_above, .. }) = candidates.into_iter().min_by_key(rank) else {
             // With the wrong separator, an error only means that; here every one has failed.
             let dialect =
                 Dialect { separator: stated.unwrap_or(b','), is_postgres, is_trimmed: options.trim };
@@ -80,7 +88,7 @@ impl Header {
             }
         }
         header.positions = needed.iter().map(|it| header.position(&it.name)).collect::<Result<_, _>>()?;
-        if let (Some(above), Some(line), None) = (full_above, header.line, options.header_line) {
+        if let (Some(above), Some(line), None) = (row_above, header.line, options.header_line) {
             bail!(
                 "line {above} looks like a row, but stands above the header in line {line}: --header-line {line} \
                  ignores what is above"
@@ -127,7 +135,7 @@ fn best_row(
     options: &FileOptions,
     needed: &[Column],
 ) -> Option<Candidate> {
-    let (mut best, mut above): (Option<Candidate>, Vec<(u64, usize)>) = (None, Vec::new());
+    let (mut best, mut above): (Option<Candidate>, Vec<Above>) = (None, Vec::new());
     while above.len() <= TITLE_ROWS_MAX {
         let Ok(Some(row)) = rows.next() else { break };
         let names: Vec<String> =
@@ -138,8 +146,10 @@ fn best_row(
         }
         let found = needed.iter().filter(|column| !matches(&names, &column.name).is_empty()).count();
         let is_better = |it: &Candidate| (found, filled > 1) > (it.found, it.header.names.len() > 1);
+        let width = names.len();
         if filled > 0 && best.as_ref().is_none_or(is_better) {
-            let is_full = |(_, width): &&(u64, usize)| filled > 1 && *width == filled;
+            let is_row = |it: &&Above| it.width == names.len() && it.filled >= filled.min(2);
+            let row_above = above.iter().find(is_row).map(|it| it.line);
             let header = Header {
                 dialect,
                 line: Some(row.line),
@@ -148,19 +158,23 @@ fn best_row(
                 is_all_quoted: rows.fields().all(|it| it.is_quoted || it.bytes.is_empty()),
                 positions: Vec::new(),
             };
-            best = Some(Candidate { header, found, full_above: above.iter().find(is_full).map(|it| it.0) });
+            best = Some(Candidate { header, found, row_above });
             if found == needed.len() || options.header_line.is_some() || !options.columns.is_empty() {
                 break;
             }
         }
-        above.push((row.line, filled));
+        above.push(Above { line: row.line, width, filled });
     }
     best
 }
 
+/// A name without what does not tell it from another: case, spaces and hyphens.
+pub(super) fn loose(name: &str) -> String {
+    name.trim().to_lowercase().replace([' ', '-'], "_")
+}
+
 /// The columns with this name; if none has it exactly, those that differ in case, spaces or hyphens.
 fn matches(names: &[String], name: &str) -> Vec<usize> {
-    let loose = |name: &str| name.trim().to_lowercase().replace([' ', '-'], "_");
     let all =
         |is_it: &dyn Fn(&str) -> bool| (0..names.len()).filter(|at| is_it(&names[*at])).collect::<Vec<_>>();
     let exact = all(&|it| it.trim() == name);

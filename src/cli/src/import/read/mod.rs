@@ -121,7 +121,9 @@ impl Input {
             (line, None) => line.starts_with(b"{") && options.columns.is_empty(),
         };
         if !is_json && columns.is_empty() {
-            bail!("it is not a file of `hapax export`: say with --key and --operation what its columns mean");
+            bail!(
+                "it is not the JSON Lines of `hapax export`: say with --key and --operation what its columns mean"
+            );
         }
         let header = (!is_json).then(|| Header::find(&source, charset, &options, &columns)).transpose()?;
         Ok(Self { source, charset, header, options, columns })

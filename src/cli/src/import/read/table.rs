@@ -1,7 +1,7 @@
 //! The rows of a table below its header, as cells of the needed columns.
 
 use super::fields::{Field, Split, Splitter, unescaped};
-use super::header::Header;
+use super::header::{Header, loose};
 use super::lines::without_end;
 use super::{Cell, Cells, Column, FileOptions, Kind, Row};
 use crate::import::fault::{Fault, ambiguous, bad};
@@ -49,7 +49,27 @@ impl Table<'_> {
         }
         let (names, fields) = (&self.header.names, || self.splitter.fields().map(|it| it.bytes.trim_ascii()));
         let is_header = names.len() > 1 && fields().eq(names.iter().map(|name| name.as_bytes().trim_ascii()));
+        if !is_header && self.names_the_columns() {
+            bail!(
+                "line {line}: this is another header, whose columns may be in another order: import each part by itself"
+            );
+        }
         Ok(is_header || text == b"\\." || fields().all(<[u8]>::is_empty))
+    }
+
+    /// Whether the row has the names of all needed columns, and of at least two, in any order and case.
+    fn names_the_columns(&self) -> bool {
+        let Header { names, positions, .. } = self.header;
+        let has = |name: &str| {
+            let name = name.trim();
+            let may_be = |it: &Field<'_>| it.bytes.trim_ascii().len() == name.len();
+            self.splitter
+                .fields()
+                .filter(may_be)
+                .any(|it| loose(&String::from_utf8_lossy(it.bytes)) == loose(name))
+        };
+        positions.iter().all(|at| has(&names[*at]))
+            && names.iter().filter(|name| !name.trim().is_empty() && has(name)).count() > 1
     }
 
     fn cells(&self) -> Result<Cells, Fault> {

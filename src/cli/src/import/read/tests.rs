@@ -105,12 +105,20 @@ fn a_broken_row_is_named_and_swallows_no_other() {
         ("id|body\n--+----\n", "error: line 2: this is psql's table"),
         ("id,body,id\n", "error: line 1: columns 1 and 3 are both named id"),
         ("1,a\nid,body\n", "error: line 1 looks like a row, but stands above the header in line 2"),
+        ("1,a,\nid,body,error\n2,b,\n", "error: line 1 looks like a row"),
+        ("id,body\n1,a\nBody,ID\nb,2\n", "error: line 3: this is another header"),
         ("title\nid,text\n", "error: no column is named body: line 2 has \"id\", \"text\""),
         ("\n \n", "error: it is empty"),
         ("PK\x03\x04", "error: it is a workbook"),
     ] {
         has(&read(file), expected);
     }
+}
+
+#[test]
+fn a_sorted_list_does_not_lose_the_rows_above_its_header() {
+    let error = open(b"ch_1\nid\nre_3\n", FileOptions::default(), &["id"]).err().unwrap();
+    has(&error.to_string(), "line 1 looks like a row");
 }
 
 #[test]
