@@ -9,8 +9,9 @@ use tokio::time::Instant;
 const WINDOW_MIN: u32 = 16;
 /// Well below what a connection allows.
 const WINDOW_MAX: u32 = 2048;
-/// How much longer than at best the answers may take.
-const QUEUEING_MAX: Duration = Duration::from_millis(30);
+/// Answers may take half as long again as at best, or this much longer. A live call waits about as long as a row, so
+/// its caller keeps more than half of its rate.
+const QUEUEING: Duration = Duration::from_micros(1500);
 /// How much of a rate's unused time is made up for.
 const BURST_MAX: Duration = Duration::from_millis(20);
 
@@ -36,7 +37,7 @@ impl Pace {
         match rows_per_second {
             Some(rate) => Self::Rate { interval: Duration::from_secs(1) / rate.max(1), next: now },
             None => Self::Yielding(Window {
-                rows: 4 * WINDOW_MIN,
+                rows: WINDOW_MIN,
                 best: Duration::MAX,
                 answers: 0,
                 total: Duration::ZERO,
@@ -73,7 +74,7 @@ impl Pace {
         }
         let mean = std::mem::take(&mut window.total) / std::mem::take(&mut window.answers);
         window.best = window.best.min(mean);
-        if mean <= window.best + QUEUEING_MAX {
+        if mean <= window.best + QUEUEING.max(window.best / 2) {
             window.rows = (window.rows + window.rows / 4).min(WINDOW_MAX);
         } else if window.rows > WINDOW_MIN {
             window.rows = (window.rows * 2 / 3).max(WINDOW_MIN);
@@ -100,10 +101,10 @@ mod tests {
     #[test]
     fn the_window_shrinks_while_answers_queue_and_grows_afterwards() {
         let mut pace = Pace::new(None, Instant::now());
-        assert_eq!(window_after(&mut pace, 30, 2, 1), 2048);
-        assert!((20..=40).contains(&window_after(&mut pace, 30, 2, 1000)));
+        assert_eq!(window_after(&mut pace, 30, 2, 0), 2048);
+        assert!((25..=50).contains(&window_after(&mut pace, 30, 2, 40)));
         assert_eq!(window_after(&mut pace, 5, 500, 0), 16);
-        assert_eq!(window_after(&mut pace, 30, 2, 1), 2048);
+        assert_eq!(window_after(&mut pace, 30, 2, 0), 2048);
     }
 
     #[test]

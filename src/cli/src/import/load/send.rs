@@ -134,7 +134,8 @@ impl<'a> Sender<'a> {
         if !self.is_stopped.get() {
             let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
             let begun = Instant::now();
-            let answer = self.client.send(Request { not_after: None, ask }).await;
+            // Boxed, since this future is large, and the row's is moved several times.
+            let answer = Box::pin(self.client.send(Request { not_after: None, ask })).await;
             self.pace.borrow_mut().answered(begun.elapsed());
             counted = match answer {
                 Ok(answer) => self.of_reply(&answer.reply, &address, repeat),
