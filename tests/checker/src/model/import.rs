@@ -45,7 +45,9 @@ impl<'h> Model<'h> {
                         None if same && old.origin.is_import() => remembered_for(&old, new.memory_ms),
                         _ => self.joined(&old, &new),
                     };
-                    let is_moved = old.order.map(|it| it.shown()) != next.order.map(|it| it.shown());
+                    // What a correction would restore counts too, although no get shows it.
+                    let numbers = |record: &Record<'h>| record.order.map(|it| (it.shown(), it.current));
+                    let is_moved = numbers(&old) != numbers(&next);
                     // Two accounts of one request are compared, whatever becomes of the numbers.
                     let (may_change, may_stay) = match old.order {
                         _ if is_replaced => (true, false),
