@@ -58,6 +58,8 @@ pub enum Waiting {
     Learners(BTreeSet<ReplicaId>),
     /// Too few of the voters to be answer.
     Quorum,
+    /// Its leader has lost its vote, and is about to step down.
+    Leader,
 }
 
 /// The next step towards these voters.
@@ -69,6 +71,10 @@ pub fn next(wanted: &BTreeSet<ReplicaId>, group: &Group) -> Step {
     let Some(target) = group.voters.last() else { return Step::Wait(Waiting::Commit) };
     if group.voters.len() > 1 {
         return group.successor_in(target).map_or(Step::Finish, Step::HandOver);
+    }
+    // openraft would still take a change from it, against an assertion of its own.
+    if !target.contains(&group.me) && (target != wanted || !group.learners.is_empty()) {
+        return Step::Wait(Waiting::Leader);
     }
     let unwanted: BTreeSet<ReplicaId> = group.learners.difference(wanted).copied().collect();
     if !unwanted.is_empty() {
@@ -152,6 +158,13 @@ mod tests {
         // A single replica moves: there is none to hand over to.
         assert_eq!(next(&set(&[4]), &group(&[&[1]], &[4], &[1, 4])), Step::Vote(set(&[4])));
         assert_eq!(next(&set(&[4]), &group(&[&[1], &[4]], &[], &[1, 4])), Step::Finish);
+    }
+
+    #[test]
+    fn a_leader_that_has_left_begins_no_further_change() {
+        let left = group(&[&[2, 3, 4]], &[], &[1, 2, 3, 4]);
+        assert_eq!(next(&set(&[2, 3, 5]), &left), Step::Wait(Waiting::Leader));
+        assert_eq!(next(&set(&[2, 3, 4]), &left), Step::Done);
     }
 
     #[test]
