@@ -11,7 +11,7 @@ const WINDOW_MIN: u32 = 16;
 const WINDOW_MAX: u32 = 2048;
 /// Answers may take half as long again as at best, or this much longer. A live call waits about as long as a row, so
 /// its caller keeps more than half of its rate.
-const QUEUEING: Duration = Duration::from_micros(1500);
+const QUEUEING_MAX: Duration = Duration::from_micros(1500);
 /// How much of a rate's unused time is made up for.
 const BURST_MAX: Duration = Duration::from_millis(20);
 
@@ -74,7 +74,7 @@ impl Pace {
         }
         let mean = std::mem::take(&mut window.total) / std::mem::take(&mut window.answers);
         window.best = window.best.min(mean);
-        if mean <= window.best + QUEUEING.max(window.best / 2) {
+        if mean <= window.best + QUEUEING_MAX.max(window.best / 2) {
             window.rows = (window.rows + window.rows / 4).min(WINDOW_MAX);
         } else if window.rows > WINDOW_MIN {
             window.rows = (window.rows * 2 / 3).max(WINDOW_MIN);
