@@ -102,6 +102,7 @@ impl Replica {
         let scheduler_limits = Limits {
             queued: limits.queued_calls_per_shard,
             entries: limits.entries_in_flight.max(1),
+            entry_commands: hapax_core::limits::ENTRY_COMMANDS,
             waiters_per_address: limits.waiters_per_address,
             waiters_per_node: limits.waiters_per_node,
         };

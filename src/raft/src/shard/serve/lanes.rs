@@ -39,16 +39,6 @@ impl<T> Lanes<T> {
         self.lanes.get(lane).map_or(0, VecDeque::len)
     }
 
-    /// The names of the lanes that are not empty.
-    pub fn names(&self) -> impl Iterator<Item = &[u8]> {
-        self.turns.iter().map(|name| &**name)
-    }
-
-    /// The lengths of those lanes, in the order of their turns.
-    pub fn lengths(&self) -> impl Iterator<Item = usize> {
-        self.names().map(|name| self.len_of(name))
-    }
-
     /// Appends an item to a lane.
     pub fn push(&mut self, lane: &[u8], item: T) {
         self.len += 1;

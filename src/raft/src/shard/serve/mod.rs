@@ -20,7 +20,6 @@ pub mod run;
 pub mod scheduler;
 pub mod stale;
 pub mod stopwatch;
-pub mod window;
 
 use hapax_core::LeaderHint;
 use std::sync::Arc;

@@ -5,7 +5,6 @@ use super::{Action, AppliedEntry, EntryError, Now, Scheduler, refusals};
 use crate::base::types::Proposal;
 use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::group_commit::Backlog;
-use crate::shard::serve::window::NextEntry;
 use hapax_core::facts::Facts;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LogTime, Record, Refusal, Reply, Witness, limits,
@@ -25,8 +24,6 @@ pub(super) struct Entry {
     pub(super) number: u64,
     time: LogTime,
     proposed_at: Instant,
-    /// Its share of the pipeline.
-    slots: usize,
     /// The calls of its commands, in order. Some may have been answered because their deadline has passed.
     calls: Vec<CallId>,
     /// The addresses of those answered calls.
@@ -74,56 +71,50 @@ impl Scheduler {
         self.calls.set_stage(id, Stage::Queued);
     }
 
-    /// Proposes as many entries as the pipeline has slots for.
+    /// Proposes as many entries as the pipeline has room for.
     pub(super) fn propose(&mut self, now: &Now<'_>) {
         self.delayed_until = None;
         let Some((term, stamp)) = now.leads else { return };
-        self.window.seen(self.ready.names(), now.at);
         loop {
-            let next = NextEntry::new(self.ready.len(), self.ready.lengths(), self.window.share(now.at));
-            let is_due = self.report_backlog(next, now.at);
+            let commands = self.ready.len().min(self.limits.entry_commands);
+            let is_full = commands == self.limits.entry_commands;
+            let is_due = self.report_backlog(is_full, now.at);
             let is_tick_due = self.is_tick_wanted && self.tick_retry_at.is_none_or(|at| now.at >= at);
-            if next.commands == 0 && !is_tick_due {
+            if commands == 0 && !is_tick_due {
                 return;
             }
-            let taken: usize = self.entries.iter().map(|entry| entry.slots).sum();
-            if taken + next.slots(next.commands, self.limits.entries) > self.limits.entries {
+            if self.entries.len() >= self.limits.entries {
                 return;
             }
-            if !is_due && !is_tick_due && !next.is_full {
+            if !is_due && !is_tick_due && !is_full {
                 return;
             }
             self.refuse_without_room(now);
-            let calls = self.cut(next.commands, now);
+            let calls = self.cut(commands, now);
             // Commands that were left out only for their size do not wait again.
-            if calls.len() == next.commands || self.ready.is_empty() {
+            if calls.len() == commands || self.ready.is_empty() {
                 self.group_commit.proposed();
                 self.new_loads = 0;
             }
             if calls.is_empty() && !is_tick_due {
                 continue;
             }
-            // Large commands fill an entry with fewer of them.
-            let slots = next.slots(calls.len(), self.limits.entries);
-            self.propose_entry((term, stamp), calls, slots, now);
+            self.propose_entry((term, stamp), calls, now);
         }
     }
 
     /// Adds this shard's calls to those of the node; returns whether its ready commands have waited enough.
-    fn report_backlog(&mut self, next: NextEntry, now: Instant) -> bool {
+    fn report_backlog(&mut self, is_full: bool, now: Instant) -> bool {
         if self.is_closed {
             return true;
         }
         // A call that waits for the disk is mostly a retry. The entry confirms its reply even if the read ends later.
         let reads = self.confirmations.replies() + self.new_loads;
-        let ready = if next.commands > 0 { self.ready.len() + reads } else { 0 };
+        let ready = if self.ready.is_empty() { 0 } else { self.ready.len() + reads };
         let oldest = self.entries.front().map_or(Duration::ZERO, |entry| now - entry.proposed_at);
         // A shard with more than its next entry takes waits for no other, so none must wait for it.
-        let backlog = if next.is_full {
-            Backlog::default()
-        } else {
-            Backlog { ready, proposed: self.calls.proposed() }
-        };
+        let backlog =
+            if is_full { Backlog::default() } else { Backlog { ready, proposed: self.calls.proposed() } };
         let advice = self.group_commit.report(backlog, oldest, now);
         if advice.wakes_others {
             self.actions.push(Action::WakeShards);
@@ -132,13 +123,7 @@ impl Scheduler {
         advice.is_due
     }
 
-    fn propose_entry(
-        &mut self,
-        (term, time): (u64, LogTime),
-        calls: Vec<CallId>,
-        slots: usize,
-        now: &Now<'_>,
-    ) {
+    fn propose_entry(&mut self, (term, time): (u64, LogTime), calls: Vec<CallId>, now: &Now<'_>) {
         (self.is_tick_wanted, self.tick_retry_at) = (false, None);
         let commands: Vec<&Command> =
             calls.iter().filter_map(|id| command_of(&self.calls.get(*id)?.call)).collect();
@@ -156,7 +141,7 @@ impl Scheduler {
             self.calls.set_stage(*id, Stage::Proposed(number));
         }
         let abandoned = Vec::new();
-        self.entries.push_back(Entry { number, time, proposed_at: now.at, slots, calls, abandoned });
+        self.entries.push_back(Entry { number, time, proposed_at: now.at, calls, abandoned });
         self.actions.push(Action::Propose { entry: number, term, proposal: Proposal(bytes), commands });
     }
 
@@ -248,7 +233,6 @@ impl Scheduler {
         let mut waiters = Vec::new();
         match result {
             Ok(applied) => {
-                self.window.applied(now.at - entry.proposed_at, now.at);
                 self.group_commit.applied(now.at - entry.proposed_at);
                 self.confirmations.succeeded(number);
                 self.answer_applied(entry.calls, applied, (&mut freed, &mut waiters), now);

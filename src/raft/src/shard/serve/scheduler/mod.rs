@@ -31,7 +31,6 @@ use crate::shard::consensus::leadership::Unconfirmed;
 use crate::shard::serve::call::{QueuedCall, RangeRead, Work};
 use crate::shard::serve::group_commit::{GroupCommit, Member};
 use crate::shard::serve::lanes::Lanes;
-use crate::shard::serve::window::Window;
 use address_order::Lines;
 use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
@@ -167,6 +166,8 @@ pub struct Limits {
     pub queued: usize,
     /// Entries in flight.
     pub entries: usize,
+    /// Commands in one entry; at most [`hapax_core::limits::ENTRY_COMMANDS`].
+    pub entry_commands: usize,
     /// Calls that wait for the holder of one key.
     pub waiters_per_address: usize,
     /// Calls that wait for a holder, on the whole node.
@@ -190,7 +191,6 @@ pub struct Scheduler {
     /// About how many records are being read for calls that came since the last entry. A slow read must not count as a
     /// caller of every wave.
     new_loads: usize,
-    window: Window,
     /// Whether an entry must be proposed even without commands, to advance log time.
     is_tick_wanted: bool,
     /// No entry is proposed only for that before this time.
@@ -227,7 +227,6 @@ impl Scheduler {
             entries: VecDeque::new(),
             group_commit: Member::new(shard, group_commit),
             new_loads: 0,
-            window: Window::default(),
             is_tick_wanted: false,
             tick_retry_at: None,
             ticking: Vec::new(),
