@@ -11,7 +11,7 @@ use crate::cluster::map_edit::{EditError, edit, read_newest};
 use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
-use crate::router::Router;
+use crate::router::{Router, http_hint};
 use crate::shard::consensus::halts::Halts;
 use crate::shard::context::Context;
 use crate::shard::health::Health;
@@ -155,6 +155,7 @@ impl Node {
         hapax_host::task::spawn(moves::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(planner::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(repair::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(http_hint::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(clock_poll::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(confirm_leadership::confirm_idle(Arc::clone(replicas), stop()));

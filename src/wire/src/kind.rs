@@ -138,3 +138,7 @@ pub const FOUNDING_REPLY: u8 = 108;
 pub const TELEMETRY_ASK: u8 = 109;
 /// Peers: its report.
 pub const TELEMETRY_REPLY: u8 = 110;
+/// Peers: asks where the node serves the HTTP API.
+pub const HTTP_ASK: u8 = 111;
+/// Peers: that address.
+pub const HTTP_REPLY: u8 = 112;

@@ -6,9 +6,9 @@ use hapax_core::facts::Facts;
 use hapax_core::{Answer, Ask, Principal, Request, TraceParent};
 use std::collections::HashSet;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tokio::sync::watch;
+use std::sync::{Arc, Weak};
+use tokio::sync::Notify;
 
 /// Cancelled calls remembered for one connection: more than may be in flight on it.
 const CANCELLED_MAX: usize = 2 * hapax_wire::limits::IN_FLIGHT;
@@ -63,15 +63,13 @@ pub struct Caller {
 struct GivenUp {
     calls: HashSet<u64>,
     is_all: bool,
-    /// Notifies when a caller gives up. Created for the first subscriber, since most calls end before there is one.
-    changes: Option<watch::Sender<()>>,
+    /// Notified when a caller gives up.
+    watchers: Vec<Weak<Notify>>,
 }
 
 impl GivenUp {
     fn notify(&self) {
-        if let Some(changes) = &self.changes {
-            changes.send_replace(());
-        }
+        self.watchers.iter().filter_map(Weak::upgrade).for_each(|watcher| watcher.notify_one());
     }
 }
 
@@ -186,10 +184,14 @@ impl Caller {
         given_up.notify();
     }
 
-    /// Notifies whenever [`Caller::wants`] may have changed for a call.
-    #[must_use]
-    pub fn changes(&self) -> watch::Receiver<()> {
-        self.given_up.lock().changes.get_or_insert_with(|| watch::Sender::new(())).subscribe()
+    /// Notifies `watcher`, for as long as it lives, whenever [`Caller::wants`] may have changed for a call.
+    pub fn watch(&self, watcher: &Arc<Notify>) {
+        let watchers = &mut self.given_up.lock().watchers;
+        if watchers.len() == watchers.capacity() {
+            watchers.retain(|watcher| watcher.strong_count() > 0);
+            watchers.reserve(watchers.len());
+        }
+        watchers.push(Arc::downgrade(watcher));
     }
 
     /// Whether the caller still waits for the reply to this call.

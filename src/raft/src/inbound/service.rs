@@ -251,6 +251,7 @@ async fn take_request(
             let context = replicas.context();
             replies.send(rpc, context.health.report(has_counted && context.links.reach_a_majority()));
         }
+        PeerBody::HttpAsk(_) => replies.send(rpc, router.http_hint.answer()),
         PeerBody::LoadAsk(_) => {
             let context = replicas.context();
             replies.send(

@@ -4,6 +4,7 @@
 //! answered exactly once, through its connection's sink.
 
 pub(crate) mod forward;
+pub mod http_hint;
 
 use crate::base::call::{Call, Caller};
 use crate::shard::context::Context;
@@ -43,6 +44,9 @@ pub struct Router {
     named: Mutex<HashMap<u32, NodeId>>,
     /// Counts how often a node that was asked for a shard did not lead it. Selects the node to ask next.
     turn: AtomicUsize,
+    forwarding: forward::Queues,
+    /// Where callers over HTTP are served best.
+    pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
     pub(crate) exports: Arc<Semaphore>,
 }
@@ -60,7 +64,14 @@ impl Router {
     #[must_use]
     pub fn new(replicas: Arc<Replicas>) -> Self {
         let exports = Arc::new(Semaphore::new(CONCURRENT_EXPORTS_MAX));
-        Self { replicas, named: Mutex::default(), turn: AtomicUsize::new(0), exports }
+        Self {
+            replicas,
+            named: Mutex::default(),
+            turn: AtomicUsize::new(0),
+            forwarding: forward::Queues::default(),
+            http_hint: http_hint::HttpHint::default(),
+            exports,
+        }
     }
 
     /// The replicas of this node.
@@ -141,7 +152,7 @@ impl Router {
             self.submit_to(shard, queued);
         }
         for (node, calls) in remote {
-            forward::forward(self, node, calls, Arc::clone(caller));
+            forward::forward(self, node, calls, caller);
         }
     }
 

@@ -119,6 +119,7 @@ impl Guest {
                 | PeerBody::Clock(_)
                 | PeerBody::DigestsAsk(_)
                 | PeerBody::HealthAsk(_)
+                | PeerBody::HttpAsk(_)
                 | PeerBody::LoadAsk(_)
                 | PeerBody::MapAsk(_)
                 | PeerBody::JoinAsk(_)

@@ -148,6 +148,10 @@ impl Backend for NodeHealth {
         Some(Arc::new(self.audited(self.node()?)))
     }
 
+    fn http_leader(&self) -> Option<Arc<str>> {
+        self.node()?.router().http_hint.leader()
+    }
+
     fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         if let Some((_, inspection)) = self.inspection() {
             inspection.hub().count_key(tenant, operation, key);

@@ -78,6 +78,7 @@ impl Running {
         let health = NodeHealth::new(doing, Arc::clone(&world.disk), &config, certificates.clone());
         let http = hapax_host::task::spawn(serve_http(&config, ports.http, &security, &metrics, &health));
         let (backend, env) = (Arc::<NodeHealth>::clone(&health), world.env.clone());
+        let api_number = ports.api.local_addr().context("api.listen")?.port();
         let api_port = (ports.api, world.tuning.sockets.api);
         let api = http::Port::start(api_port, backend, Arc::clone(&metrics), env, Arc::clone(&security));
         let opened = Storage::open(&config, &world, (&health, &security), &stop).await;
@@ -107,6 +108,7 @@ impl Running {
             storage.close().await?;
             return joined.map(|_| None);
         };
+        set_http_addr(&node, api_number);
         let observing = hub.start(&node);
         let inspection = Arc::new(Inspection::new(hub));
         health.set_inspection(&inspection);
@@ -195,6 +197,15 @@ async fn stop_once_refused(context: Arc<Context>, stop: StopFlag) {
         if context.boot_records.save().await.is_ok() {
             return stop.raise();
         }
+    }
+}
+
+/// Takes the host under which clients know this node for that of its HTTP API too.
+fn set_http_addr(node: &Node, port: u16) {
+    let context = node.context();
+    let client_addr = context.links.client_addr(context.config.node).unwrap_or_default();
+    if let Some((host, _)) = client_addr.rsplit_once(':') {
+        node.router().http_hint.set_own(format!("{host}:{port}"));
     }
 }
 

@@ -23,7 +23,7 @@ impl Answer {
     pub fn spoken_in(mut self, version: u16) -> Self {
         if version < 4 {
             self.answer.reply.hide_release_reasons();
-            self.answer.reply.hide_revisions();
+            self.answer.reply.hide_format_3();
         }
         if version < 2 {
             without_omitted(&mut self.answer.reply);

@@ -1,6 +1,7 @@
 //! Frames between nodes: a request id and one of the bodies.
 
 use super::content::{ContentAsk, ContentReply};
+use super::http::{HttpAsk, HttpReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::{
     Append, AppendReply, BeatReplies, Beats, BootReportAsk, BootReportReply, Clock, ClockReply, Digests,
@@ -244,6 +245,10 @@ bodies! {
     TelemetryAsk,
     /// Its report.
     TelemetryReply,
+    /// Asks where the node serves the HTTP API.
+    HttpAsk,
+    /// That address.
+    HttpReply,
     /// The request cannot be served.
     Refused,
 }

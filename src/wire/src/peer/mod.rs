@@ -20,6 +20,7 @@ mod forward;
 mod founding;
 mod health;
 mod hello;
+mod http;
 mod load;
 mod map;
 mod meet;
@@ -49,6 +50,7 @@ pub use forward::{Forward, ForwardCancel, ForwardReplies, Forwarded, ForwardedAn
 pub use founding::{FoundingAsk, FoundingReply};
 pub use health::{Health, HealthAsk, Setting};
 pub use hello::{Channel, PeerHello};
+pub use http::{HttpAsk, HttpReply};
 pub use load::{Load, LoadAsk};
 pub use map::{JoinAsk, MapAsk, MapReply};
 pub use meet::{MeetAsk, MeetReply};

@@ -39,7 +39,7 @@ use crate::service::Service;
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
@@ -61,6 +61,10 @@ use strict_json::Members;
 pub trait Backend: Health {
     /// The service that processes calls; `None` while the node is not serving.
     fn service(&self) -> Option<Arc<dyn Service>>;
+    /// The HTTP address of the other node that leads most shards, if there is one.
+    fn http_leader(&self) -> Option<Arc<str>> {
+        None
+    }
     /// Counts a request that a middleware has brought, by its key.
     fn count_key(&self, _: &Tenant, _: &Operation, _: KeyPresence) {}
 }
@@ -147,11 +151,19 @@ async fn answer(
         return Ok(api.refuse(&Refusal::definite(ErrorCode::Forbidden, WEB_PAGE)));
     }
     let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
-    match verb.filter(|_| request.method() == Method::POST) {
-        Some(verb) => Ok(one(api, verb, caller, request).await),
-        None => router.call(request).await,
+    let leader = api.backend.http_leader();
+    let mut response = match verb.filter(|_| request.method() == Method::POST) {
+        Some(verb) => one(api, verb, caller, request).await,
+        None => router.call(request).await?,
+    };
+    if let Some(leader) = leader.and_then(|addr| HeaderValue::from_str(&addr).ok()) {
+        response.headers_mut().insert(LEADER, leader);
     }
+    Ok(response)
 }
+
+/// The header that names the node whose answers need less forwarding.
+const LEADER: HeaderName = HeaderName::from_static("hapax-leader");
 
 /// The error for both kinds of request that a web page could send.
 const WEB_PAGE: &str =

@@ -208,9 +208,10 @@ async fn before_the_node_serves_a_call_is_definitely_refused() {
 /// The one call that is held, once its caller is gone.
 async fn given_up(fake: &Fake) {
     let (id, caller) = fake.held.lock().pop().expect("a call is held");
-    let mut changes = caller.changes();
+    let changes = Arc::default();
+    caller.watch(&changes);
     while caller.wants(id) {
-        timeout(TEST_TIMEOUT, changes.changed()).await.expect("the caller is known to be gone").unwrap();
+        timeout(TEST_TIMEOUT, changes.notified()).await.expect("the caller is known to be gone");
     }
 }
 
