@@ -45,6 +45,8 @@ pub struct ClaimRequest {
     pub(crate) trace: Option<Trace>,
     pub(crate) value: Option<Money>,
     pub(crate) revision: Option<Revision>,
+    /// Only with a nonce that this library drew, and a client with `not_after`.
+    pub(crate) mark: bool,
 }
 
 impl ClaimRequest {
@@ -63,6 +65,7 @@ impl ClaimRequest {
             trace: None,
             value: None,
             revision: None,
+            mark: false,
         }
     }
 
@@ -147,6 +150,7 @@ impl ClaimRequest {
             trace: self.trace.clone(),
             value: self.value,
             revision: self.revision,
+            mark: self.mark,
         }
     }
 }
@@ -172,6 +176,7 @@ impl ClaimRequest {
             trace,
             value,
             revision,
+            mark,
         } = ask;
         Self {
             address,
@@ -185,6 +190,7 @@ impl ClaimRequest {
             trace,
             value,
             revision,
+            mark,
         }
     }
 }
@@ -200,6 +206,15 @@ impl Client {
 
     /// Claims until the wait is over, and returns the protocol's own reply.
     pub(crate) async fn claim_reply(&self, claim: ClaimRequest) -> Result<Replied<Reply>, Error> {
+        self.claim_noting(claim, &mut false).await
+    }
+
+    /// The same; sets `in_doubt` if a copy was left without a definite answer.
+    pub(crate) async fn claim_noting(
+        &self,
+        claim: ClaimRequest,
+        in_doubt: &mut bool,
+    ) -> Result<Replied<Reply>, Error> {
         // All copies come from this process: a forked one must not be granted the same claim.
         let inner = self.inner();
         let sent = inner.env.now();
@@ -210,10 +225,9 @@ impl Client {
         let nonce = claim.nonce.map_or_else(|| inner.env.nonce(), Ok)?;
         let ask = Ask::Claim(claim.ask(nonce));
         let until = self.until(sent, claim.wait);
-        let mut in_doubt = false;
         loop {
             let asked = inner.env.now();
-            let answer = inner.call(self.request(ask.clone()), until, &mut in_doubt).await?;
+            let answer = inner.call(self.request(ask.clone()), until, in_doubt).await?;
             let reply = answer.reply;
             let left =
                 until.wait.map_or(Duration::ZERO, |wait| wait.saturating_duration_since(inner.env.now()));

@@ -6,7 +6,7 @@ use crate::call::Until;
 use crate::config::ClientConfig;
 use crate::env::{self, Env, Instant};
 use crate::error::Error;
-use crate::execute::Slots;
+use crate::execute::{Marking, Slots};
 use crate::fork::Home;
 use crate::link::{Call, Origin, ask_init};
 use crate::pool::Pool;
@@ -61,6 +61,7 @@ pub(crate) struct Inner {
     pub(crate) cache: Cache,
     pub(crate) counts: Counts,
     pub(crate) executions: Arc<Slots>,
+    pub(crate) marking: Marking,
     /// Held while one caller requests the table; the others wait for its result.
     refreshing: tokio::sync::Mutex<()>,
 }
@@ -373,6 +374,11 @@ impl Client {
         Self { not_after: None, ..self.clone() }
     }
 
+    /// The log time after which its verbs have no effect, if any.
+    pub(crate) fn latest_time(&self) -> Option<LogTime> {
+        self.not_after
+    }
+
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout
     }
@@ -409,6 +415,7 @@ impl Inner {
             cache: Cache::new(config.cache),
             counts: Counts::default(),
             executions: Slots::new(config.max_executions),
+            marking: Marking::default(),
             refreshing: tokio::sync::Mutex::new(()),
             heir: OnceLock::new(),
             first_known: OnceLock::new(),

@@ -1,11 +1,10 @@
 //! Executions that are cancelled with their caller.
 
 use super::payload::{self, Payload};
-use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, OwnClaim, Raw, not_granted};
+use super::{Acquired, Ending, Execute, ExecuteError, Executed, Execution, Raw, not_granted};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::future::Future;
-use std::sync::Arc;
 
 /// A prepared execution that is dropped with the future that runs it; returned by [`Execute::cancel_with_caller`].
 #[must_use = "nothing happens before `run`"]
@@ -52,9 +51,8 @@ impl Acquired {
     {
         match self {
             Self::Ours(claim) => {
-                let OwnClaim { execute, granted, previous, running } = *claim;
-                let work = work(Execution::new(granted, previous, Arc::clone(running.holding())));
-                execute.conclude(running, work, payload).await
+                let (execute, running, execution) = claim.begin();
+                execute.conclude(running, work(execution), payload).await
             }
             Self::Not(replied) => not_granted(*replied, payload),
         }

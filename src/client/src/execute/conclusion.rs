@@ -19,9 +19,10 @@ use tokio::sync::oneshot;
 use tracing::Instrument as _;
 
 /// How long a conclusion is resent.
-const CONCLUSION_RESEND_TIMEOUT: Duration = Duration::from_secs(3600);
+pub(super) const CONCLUSION_RESEND_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The backoff between two attempts, from the first to the longest.
-const CONCLUSION_RESEND_BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
+pub(super) const CONCLUSION_RESEND_BACKOFF: (Duration, Duration) =
+    (Duration::from_millis(500), Duration::from_secs(15));
 
 /// A holder's last message about its claim.
 #[derive(Clone, Debug)]
@@ -120,7 +121,7 @@ pub(super) async fn deliver(mut running: Running, mut conclusion: Conclusion) ->
 }
 
 /// Resends it until a node accepts it or permanently refuses it, or an hour has passed.
-async fn offer(holding: &Holding, mut conclusion: Conclusion) {
+pub(super) async fn offer(holding: &Holding, mut conclusion: Conclusion) {
     let (env, address) = (holding.client().env(), holding.address());
     let until = env::after(env.now(), CONCLUSION_RESEND_TIMEOUT);
     let mut pause = Backoff::new(CONCLUSION_RESEND_BACKOFF);
@@ -145,7 +146,7 @@ async fn offer(holding: &Holding, mut conclusion: Conclusion) {
 }
 
 /// Whether a retry may succeed later: the cluster's state is the cause, not the request.
-fn may_pass(error: &Error) -> bool {
+pub(super) fn may_pass(error: &Error) -> bool {
     // A message unknown to nodes of an earlier version succeeds after their upgrade.
     let passing = [ErrorCode::Unavailable, ErrorCode::Deadline, ErrorCode::Overloaded, ErrorCode::Version];
     !error.is_definite() || passing.contains(&error.code())

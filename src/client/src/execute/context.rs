@@ -114,7 +114,7 @@ impl Execution {
     /// # Errors
     /// [`HoldError::Lost`], or the call's own error: do not begin the effect then.
     pub async fn mark(&self) -> Result<(), HoldError> {
-        self.holding.renew_in_time(None, true).await
+        self.holding.set_mark().await
     }
 
     /// How long the work may still act without a renewal; zero once the lease is lost. A shadow has no lease: returns

@@ -1,6 +1,6 @@
 //! Guards for an execution that is dropped before its end.
 
-use super::conclusion::Conclusion;
+use super::conclusion::{Conclusion, may_pass, offer};
 use super::holding::Holding;
 use super::slots::Slot;
 use crate::claim::ClaimRequest;
@@ -56,16 +56,22 @@ impl Drop for Claiming {
 pub(super) struct Running {
     holding: Arc<Holding>,
     slot: Arc<Slot>,
+    has_begun: bool,
     ended: bool,
 }
 
 impl Running {
     pub(super) fn new(holding: Arc<Holding>, slot: Arc<Slot>) -> Self {
-        Self { holding, slot, ended: false }
+        Self { holding, slot, has_begun: false, ended: false }
     }
 
     pub(super) fn holding(&self) -> &Arc<Holding> {
         &self.holding
+    }
+
+    /// Notes that the work is about to begin: from now on, the mark means that its effect may have happened.
+    pub(super) fn work_begins(&mut self) {
+        self.has_begun = true;
     }
 
     /// Notes that the work ended: the owner of this value closes the claim.
@@ -85,14 +91,21 @@ impl Drop for Running {
         if self.ended || holding.is_shadow() {
             return;
         }
-        let Some(mut conclusion) = Conclusion::without_result(holding, "the work was cut off") else {
-            return;
+        let is_marked_in_vain = !self.has_begun && holding.mark_was_asked();
+        let conclusion = match is_marked_in_vain {
+            true => Some(Conclusion::nothing(holding, "the work never began")),
+            false => Conclusion::without_result(holding, "the work was cut off"),
         };
+        let Some(mut conclusion) = conclusion else { return };
         let (holding, slot) = (Arc::clone(holding), Arc::clone(&self.slot));
         let env = holding.client().env().clone();
         env.spawn_on(async move {
-            let _lapses_otherwise = conclusion.send(&holding).await;
+            let said = conclusion.send(&holding).await;
             drop(slot);
+            // Any other claim lapses into the right state.
+            if is_marked_in_vain && said.is_err_and(|error| may_pass(&error)) {
+                offer(&holding, conclusion).await;
+            }
         });
     }
 }

@@ -32,6 +32,7 @@ pub(super) struct Holding {
     shadow_of: Option<Reply>,
     lease_ms: Option<u64>,
     witness: Option<Witness>,
+    is_marked_by_claim: bool,
     lease: Mutex<Lease>,
     /// The number of the last renewal; held while one is under way.
     renewing: tokio::sync::Mutex<u64>,
@@ -53,7 +54,7 @@ pub(super) enum Mark {
     Unset,
     /// It was sent, and may be stored.
     Asked,
-    /// A successful renewal confirmed it.
+    /// The grant or a successful renewal confirmed it.
     Kept,
 }
 
@@ -61,11 +62,12 @@ impl Holding {
     pub(super) fn begin(
         client: &Client,
         claim: &ClaimRequest,
-        granted: &Granted,
+        (granted, is_marked_by_claim): (&Granted, bool),
         (sent, suspended): (Instant, Duration),
         witness: Option<Witness>,
     ) -> Arc<Self> {
         let (act_until, beat_at) = times(sent + suspended, granted.lease_left_ms);
+        let mark = if is_marked_by_claim { Mark::Kept } else { Mark::Unset };
         Arc::new(Self {
             client: client.clone(),
             address: claim.address.clone(),
@@ -74,7 +76,8 @@ impl Holding {
             shadow_of: granted.shadow_of.as_deref().cloned(),
             lease_ms: claim.lease.map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
             witness,
-            lease: Mutex::new(Lease { act_until, beat_at, mark: Mark::Unset }),
+            is_marked_by_claim,
+            lease: Mutex::new(Lease { act_until, beat_at, mark }),
             renewing: tokio::sync::Mutex::new(0),
             lost: watch::Sender::new(false),
             heart: Mutex::new(None),
@@ -178,6 +181,15 @@ impl Holding {
         let until = lease_end.min(env::after(self.env().now(), self.client.timeout()));
         let renewed = self.renew(checkpoint, mark, until).await;
         if self.is_lost() { Err(HoldError::Lost) } else { renewed }
+    }
+
+    /// Sets the mark, unless the claim has set it.
+    pub(super) async fn set_mark(&self) -> Result<(), HoldError> {
+        match self.is_marked_by_claim {
+            true if self.is_lost() => Err(HoldError::Lost),
+            true => Ok(()),
+            false => self.renew_in_time(None, true).await,
+        }
     }
 
     pub(super) fn fresh<T>(&self, class: OutcomeClass, value: T) -> Fresh<T> {

@@ -32,6 +32,7 @@ mod doubt;
 mod ending;
 mod guard;
 mod holding;
+mod marking;
 mod payload;
 mod reconcile;
 mod recover;
@@ -44,6 +45,7 @@ pub use context::Execution;
 pub(crate) use doubt::resolve;
 pub use doubt::{Doubt, Finding};
 pub use ending::{Ending, ExecuteError, Executed, Fresh, HoldError, Replay};
+pub(crate) use marking::Marking;
 pub use payload::Raw;
 #[cfg(feature = "tower")]
 pub(crate) use payload::{Stored, omit_result, stored};
@@ -67,6 +69,7 @@ use holding::Holding;
 use payload::Payload;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use slots::Slot;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -83,6 +86,7 @@ pub struct Execute {
     client: Client,
     claim: ClaimRequest,
     retention: Option<Duration>,
+    marks_first: bool,
 }
 
 impl Client {
@@ -113,7 +117,7 @@ impl Client {
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
         let claim = ClaimRequest::new(address).fingerprint(print).wait(DEFAULT_WAIT_TIMEOUT);
-        Execute { client: self.clone(), claim, retention: None }
+        Execute { client: self.clone(), claim, retention: None, marks_first: false }
     }
 }
 
@@ -159,6 +163,17 @@ impl Execute {
     /// How long the result is replayed; by default as the policy says for its class.
     pub fn retention(mut self, retention: Duration) -> Self {
         self.retention = Some(retention);
+        self
+    }
+
+    /// Asks for the mark with the claim, for work that calls [`Execution::mark`] before anything else. That call then
+    /// usually needs no round trip. The work must still make it: a takeover, a grant after a wait, and a cluster of an
+    /// earlier version give no mark with the claim.
+    ///
+    /// Work that fails before its own call of `mark` may now leave the record in doubt, and so does a process that dies while
+    /// its claim is under way.
+    pub fn mark_with_claim(mut self) -> Self {
+        self.marks_first = true;
         self
     }
 
@@ -247,15 +262,9 @@ impl Execute {
         let slot = self.client.inner().executions.take(&self.claim.address)?;
         let whole_wait = crate::env::after(env.now(), self.claim.wait);
         for _ in 0..CLAIMS_MAX {
-            // The nonce is this attempt's own: after a claim whose reply was permanently lost, a new claim takes a new
-            // nonce.
-            let nonce = env.nonce()?;
-            self.claim = self.claim.clone().nonce(nonce);
             let suspended = env.suspended();
-            let claiming = Claiming::new(&claimant, &self.claim, &slot);
-            let replied = claimant.claim_reply(self.claim.clone()).await;
-            claiming.ended(&replied);
-            let Replied { reply, witness, cached, sent } = replied?;
+            let Replied { reply, witness, cached, sent } = self.claim_once(&claimant, &slot).await?;
+            let is_marked = matches!(&reply, hapax_core::Reply::Granted(granted) if granted.marked);
             let RevisionClaim { reply, previous } = match Revised::of(reply, self.claim.revision)?.own() {
                 Ok(own) => own,
                 Err(other) => return Ok(other),
@@ -263,8 +272,13 @@ impl Execute {
             self.claim.wait = whole_wait.saturating_duration_since(env.now());
             match reply {
                 ClaimReply::Granted(granted) => {
-                    let holding =
-                        Holding::begin(&self.client, &self.claim, &granted, (sent, suspended), witness);
+                    let holding = Holding::begin(
+                        &self.client,
+                        &self.claim,
+                        (&granted, is_marked),
+                        (sent, suspended),
+                        witness,
+                    );
                     let running = Running::new(holding, Arc::clone(&slot));
                     match running.holding().freshen().await {
                         Ok(()) => {
@@ -291,6 +305,24 @@ impl Execute {
             }
         }
         Err(Error::definite(ErrorCode::Unavailable, "each claim's lease lapsed before its grant arrived"))
+    }
+
+    /// Claims with a nonce of this attempt's own: after a claim whose reply was permanently lost, a new claim takes a new one.
+    async fn claim_once(
+        &self,
+        claimant: &Client,
+        slot: &Arc<Slot>,
+    ) -> Result<Replied<hapax_core::Reply>, Error> {
+        if self.marks_first
+            && let Some(replied) = marking::claim(claimant, &self.claim, slot).await?
+        {
+            return Ok(replied);
+        }
+        let claim = self.claim.clone().nonce(claimant.env().nonce()?);
+        let claiming = Claiming::new(claimant, &claim, slot);
+        let replied = claimant.claim_reply(claim).await;
+        claiming.ended(&replied);
+        replied
     }
 
     /// Sends the work's result.
@@ -417,9 +449,16 @@ impl OwnClaim {
         W: FnOnce(Execution) -> F,
         F: Future<Output = Result<Ending<T>, E>> + Send + 'static,
     {
-        let Self { execute, granted, previous, running } = self;
-        let work = work(Execution::new(granted, previous, Arc::clone(running.holding())));
-        apart::run(execute, running, work, payload).await
+        let (execute, running, execution) = self.begin();
+        apart::run(execute, running, work(execution), payload).await
+    }
+
+    /// Hands the claim to the work.
+    fn begin(self) -> (Execute, Running, Execution) {
+        let Self { execute, granted, previous, mut running } = self;
+        running.work_begins();
+        let execution = Execution::new(granted, previous, Arc::clone(running.holding()));
+        (execute, running, execution)
     }
 }
 

@@ -55,6 +55,9 @@ impl Claim {
     ) -> Result<Decision<Box<OwnClaim>>, Error> {
         let Self { address, redirect, .. } = self;
         let mut execute = client.execute(address.clone(), self.print.clone()).lease(LEASE_TIMEOUT);
+        if !settings.route.retries_failures() {
+            execute = execute.mark_with_claim();
+        }
         // As text too: a node that takes no traces with calls still keeps this one in the record.
         if let Some(trace) = self.trace.and_then(|parent| Trace::new(parent.to_string()).ok()) {
             execute = execute.trace(trace);

@@ -25,7 +25,9 @@ pub(crate) enum Purpose {
 impl Purpose {
     pub(crate) fn of(ask: &Ask) -> Self {
         match ask {
-            Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_) => Self::Holder,
+            Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_) | Ask::GiveUp(_) => {
+                Self::Holder
+            }
             Ask::Claim(_)
             | Ask::Resolve(_)
             | Ask::Correct(_)

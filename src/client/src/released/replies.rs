@@ -197,6 +197,7 @@ impl From<Granted> for core::Granted {
             recovered,
             shadow_of,
             previous,
+            marked: false,
         }
     }
 }

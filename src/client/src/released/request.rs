@@ -139,4 +139,4 @@ pub struct ClaimAsk {
 }
 converts!(ClaimAsk <=> hapax_core::request::ClaimAsk {
     address, fingerprint, fields, nonce, lease_ms, wait_ms, first_sent, label, trace, value
-} added { revision });
+} added { revision, mark });

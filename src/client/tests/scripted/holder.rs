@@ -23,6 +23,7 @@ pub(crate) fn grant() -> Granted {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     }
 }
 

@@ -65,6 +65,7 @@ impl Shop {
         F: Future<Output = Response> + Send + 'static,
     {
         let world = World::new(1, 1, script);
+        *world.keeps_time.lock() = true;
         let layer = IdempotencyLayer::new(world.default_client().await, "orders.place")
             .caller(|request| caller::header(request, "shop", "x-merchant"));
         let runs = Arc::<AtomicU32>::default();

@@ -108,12 +108,12 @@ async fn the_service_is_not_called_before_its_mark_is_confirmed() {
         let reply = model.apply(&seen.request);
         // The mark is kept, and nobody hears of it until the claim was released.
         is_lost &= seen.request.ask.name() != "release";
-        if is_lost && seen.request.ask.name() == "renew" { Act::Silence } else { Act::Reply(reply) }
+        if is_lost { Act::Silence } else { Act::Reply(reply) }
     };
     let shop = Shop::over(script, |layer| layer, receipts()).await;
     let answer = shop.send(&KEYED, "order").await;
     assert_eq!((answer.status, shop.runs()), (503, 0), "{answer:?}");
-    assert_eq!((shop.send(&KEYED, "order").await.status, shop.runs()), (201, 1));
+    assert_eq!((insist(&shop, "k").await.status, shop.runs()), (201, 1));
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,6 +12,7 @@ mod layer_losses;
 mod layer_requests;
 mod leaving;
 mod losing;
+mod marking;
 mod model;
 mod once;
 #[cfg(all(feature = "testing", feature = "tower"))]

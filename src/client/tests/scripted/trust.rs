@@ -180,6 +180,7 @@ pub(crate) fn granted(token: u64, lease_ms: u64) -> Reply {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     })
 }
 

@@ -92,6 +92,8 @@ pub(crate) struct World {
     pub(crate) mute: Mutex<bool>,
     /// How long a connection takes to be made.
     pub(crate) slow_connect: Mutex<Duration>,
+    /// Whether the client's wall clock and the witnesses follow the log time of a [`crate::model::Model`]; else they stand still.
+    pub(crate) keeps_time: Mutex<bool>,
     /// The protocol version of new connections.
     pub(crate) version: Mutex<u16>,
     /// Sent to every connection of a node.
@@ -119,6 +121,7 @@ impl World {
             suspended: Mutex::default(),
             deaf: watch::Sender::new(false),
             mute: Mutex::default(),
+            keeps_time: Mutex::default(),
             slow_connect: Mutex::default(),
             version: Mutex::new(hapax_wire::version::VERSION),
             push: tokio::sync::broadcast::channel(16).0,
@@ -148,6 +151,11 @@ impl World {
         *world.table.lock() = table(&addrs, shards);
         *world.addrs.lock() = addrs;
         world
+    }
+
+    fn time(&self) -> LogTime {
+        let elapsed_ms = u64::try_from(self.begun.elapsed().as_millis()).expect("a short test");
+        LogTime(if *self.keeps_time.lock() { 1_700_000_000_000 + elapsed_ms } else { 1_000_000 })
     }
 
     pub(crate) fn addr(&self, node: usize) -> String {
@@ -346,7 +354,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
                 let wire::Call { id, deadline_ms, request, trace } = call;
                 let seen = Seen { node, conn, id, deadline_ms, at: Instant::now(), request, trace };
                 world.note(Event::Call(Box::new(seen.clone())));
-                if !perform(world.act(&seen), id, say) {
+                if !perform(world.act(&seen), (id, world.time()), say) {
                     return false;
                 }
             }
@@ -355,8 +363,8 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
     true
 }
 
-fn perform(act: Act, id: u64, say: &mpsc::UnboundedSender<Out>) -> bool {
-    let answer = move |reply| ToClient::Answer(wire::Answer { id, answer: answer(reply) });
+fn perform(act: Act, (id, time): (u64, LogTime), say: &mpsc::UnboundedSender<Out>) -> bool {
+    let answer = move |reply| ToClient::Answer(wire::Answer { id, answer: answer(reply, time) });
     let out = match act {
         Act::Silence => return true,
         Act::HangUp => return false,
@@ -414,14 +422,8 @@ fn welcome(node: usize, version: u16) -> wire::Welcome {
 }
 
 /// Every reply of a scripted node is said to come from here.
-pub(crate) fn answer(reply: Reply) -> Answer {
-    let witness = Witness {
-        shard: 0,
-        index: 42,
-        position: 0,
-        time: LogTime(1_000_000),
-        basis: hapax_core::Basis::Applied,
-    };
+fn answer(reply: Reply, time: LogTime) -> Answer {
+    let witness = Witness { shard: 0, index: 42, position: 0, time, basis: hapax_core::Basis::Applied };
     Answer { reply, witness: Some(witness) }
 }
 
@@ -471,7 +473,7 @@ struct Clocks(Arc<World>);
 
 impl Clock for Clocks {
     fn wall_ms(&self) -> u64 {
-        1_000_000
+        self.0.time().0
     }
 
     fn boot_ms(&self) -> u64 {
