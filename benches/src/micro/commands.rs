@@ -83,6 +83,7 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         name_fields: true,
         terms,
         revision: None,
+        mark: false,
     }
 }
 

@@ -49,6 +49,7 @@ fn claim(n: u64) -> Request {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     };
     Request { not_after: None, ask: Ask::Claim(ask) }
 }

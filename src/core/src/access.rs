@@ -357,6 +357,7 @@ impl Grants<'_> {
             Ask::Renew(ask) => needs(Role::Caller, &ask.address),
             Ask::Complete(ask) => needs(Role::Caller, &ask.address),
             Ask::Release(ask) | Ask::ReleaseUnknown(ask) => needs(Role::Caller, &ask.address),
+            Ask::GiveUp(ask) => needs(Role::Caller, &ask.address),
             Ask::Resolve(ask) => client.any_of(&AccessTarget::of(&ask.address), RESOLVERS),
             Ask::Correct(ask) => needs(Role::Operator, &ask.address),
             Ask::Forget(ask) if ask.mode == ForgetMode::Erase && !ask.force => {

@@ -95,10 +95,12 @@ impl<'de, C> BorrowDecode<'de, C> for Blob {
 /// A released structure gains a field through a second tag, after `extended`: `3 => Name(Type).field`. While the field has
 /// its default, the value keeps its first tag and its bytes. Otherwise the second tag is followed by the field, and then by
 /// those bytes. [`fields_except!`](crate::fields_except) leaves the field out of them.
+///
+/// A further field takes a third tag, which carries the earlier one too and is listed first: `4 => Name(Type).newer + field`.
 #[macro_export]
 macro_rules! tagged {
     ($enum:ident { $($tag:literal => $variant:ident $(($inner:ty))?),+ $(,)? }
-     $(extended { $($second:literal => $extended:ident($holder:ty).$field:ident),+ $(,)? })?) => {
+     $(extended { $($second:literal => $extended:ident($holder:ty).$field:ident $(+ $earlier:ident)*),+ $(,)? })?) => {
         impl ::bincode::enc::Encode for $enum {
             fn encode<E: ::bincode::enc::Encoder>(
                 &self,
@@ -107,7 +109,7 @@ macro_rules! tagged {
                 match self {
                     $($(Self::$extended(inner) if !$crate::bytes::is_default(&inner.$field) => {
                         let tag: u8 = $second;
-                        ::bincode::enc::Encode::encode(&(tag, &inner.$field, inner), encoder)?;
+                        ::bincode::enc::Encode::encode(&(tag, &inner.$field, $(&inner.$earlier,)* inner), encoder)?;
                     })+)?
                     $($crate::tagged!(@pattern $variant inner $(($inner))?) => {
                         let tag: u8 = $tag;
@@ -131,8 +133,10 @@ macro_rules! tagged {
                         if $crate::bytes::is_default(&$field) {
                             return Err(::bincode::error::DecodeError::Other(stringify!($field)));
                         }
+                        $(let $earlier = ::bincode::de::Decode::decode(decoder)?;)*
                         let mut inner = <$holder as ::bincode::de::Decode<Context>>::decode(decoder)?;
                         inner.$field = $field;
+                        $(inner.$earlier = $earlier;)*
                         Ok(Self::$extended(inner))
                     })+)?
                     _ => Err(::bincode::error::DecodeError::Other(concat!("unknown tag of ", stringify!($enum)))),
@@ -163,16 +167,16 @@ pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// Implements the byte format of a structure without the field that its [second tag](crate::tagged) carries.
+/// Implements the byte format of a structure without the fields that its [further tags](crate::tagged) carry.
 #[macro_export]
 macro_rules! fields_except {
-    ($type:ident { $($field:ident $(by $decode:path)?),+ $(,)? } $except:ident) => {
+    ($type:ident { $($field:ident $(by $decode:path)?),+ $(,)? } $($except:ident),+) => {
         impl ::bincode::enc::Encode for $type {
             fn encode<E: ::bincode::enc::Encoder>(
                 &self,
                 encoder: &mut E,
             ) -> ::core::result::Result<(), ::bincode::error::EncodeError> {
-                let Self { $($field,)+ $except: _ } = self;
+                let Self { $($field,)+ $($except: _),+ } = self;
                 $(::bincode::enc::Encode::encode($field, encoder)?;)+
                 Ok(())
             }
@@ -184,7 +188,7 @@ macro_rules! fields_except {
             ) -> ::core::result::Result<Self, ::bincode::error::DecodeError> {
                 Ok(Self {
                     $($field: $crate::fields_except!(@decode decoder $($decode)?),)+
-                    $except: ::core::default::Default::default(),
+                    $($except: ::core::default::Default::default(),)+
                 })
             }
         }

@@ -24,7 +24,7 @@ use bincode::{Decode, Encode};
 /// |---|---|
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
-/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports |
+/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -77,11 +77,14 @@ pub enum Verb {
     ReleaseUnknown(Release),
     /// Make a record for what ran elsewhere.
     Import(Box<Import>),
+    /// Release what the marking claim with this nonce was granted: its caller never saw the grant.
+    GiveUp(Nonce),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
-} extended { 8 => Claim(Claim).revision });
+    11 => GiveUp(Nonce),
+} extended { 10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision });
 
 impl Verb {
     /// The stable name.
@@ -91,7 +94,7 @@ impl Verb {
             Self::Claim(_) => "claim",
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
-            Self::Release(_) | Self::ReleaseUnknown(_) => "release",
+            Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
             Self::Resolve(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Import(_) => "import",
@@ -102,7 +105,8 @@ impl Verb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
-            Self::Claim(Claim { revision: Some(_), .. }) | Self::Import(_) => 3,
+            Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
+            Self::Import(_) | Self::GiveUp(_) => 3,
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
             Self::Complete(complete) => complete.outcome.format(),
             Self::Resolve(resolve) => match &resolve.verdict {
@@ -140,10 +144,12 @@ pub struct Claim {
     pub terms: Terms,
     /// The revision to apply, if the address names an entity.
     pub revision: Option<Revision>,
+    /// Whether the grant of a first attempt sets the no-return mark.
+    pub mark: bool,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision);
+} revision, mark);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -108,7 +108,9 @@ fn how(record: Option<&Record>, command: &Command, reply: &Reply) -> Option<How>
         }),
         (Verb::Complete(_), Reply::Fenced) => Some(How::Fenced),
         (Verb::Complete(_), Reply::Conflict) => Some(How::Conflict),
-        (Verb::Release(_), Reply::Released) if is_unended || matches!(state, Some(State::InDoubt(_))) => {
+        (Verb::Release(_) | Verb::GiveUp(_), Reply::Released)
+            if is_unended || matches!(state, Some(State::InDoubt(_))) =>
+        {
             Some(How::Released)
         }
         (Verb::ReleaseUnknown(_), Reply::Released) if is_unended => Some(How::Unknown),

@@ -266,6 +266,7 @@ impl Portable {
             is_protected: false,
             history: None,
             imported: Some(matching),
+            may_give_up: false,
             state,
         };
         record.history = self.revisions.map(|revisions| Box::new(self.history(revisions, &record)));

@@ -68,6 +68,9 @@ pub fn prepare_request(
     request.ask.check_format(format)?;
     let policy = |address: &Address| policies.find(address.tenant(), address.operation());
     let verb = match &request.ask {
+        Ask::Claim(ask) if ask.mark && request.not_after.is_none() => {
+            return Err(Invalid::new("not_after", "missing: a claim with the mark needs it").into());
+        }
         Ask::Claim(ask) => {
             let policy = policy(&ask.address);
             match fingerprint_of(ask, policy) {
@@ -85,6 +88,7 @@ pub fn prepare_request(
         Ask::ReleaseUnknown(ask) => {
             Verb::ReleaseUnknown(Release { token: ask.token, reason: ask.reason.clone() })
         }
+        Ask::GiveUp(ask) => Verb::GiveUp(ask.nonce),
         Ask::Resolve(ask) => Verb::Resolve(resolve(ask, policy(&ask.address))?),
         Ask::Correct(ask) => Verb::Resolve(correct(ask, policy(&ask.address))?),
         Ask::Forget(ask) => {
@@ -142,6 +146,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
         name_fields: policy.name_fields,
         terms: policy.terms(),
         revision: ask.revision,
+        mark: ask.mark,
     }
 }
 

@@ -38,6 +38,10 @@ impl ReadAt {
 #[must_use]
 pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Option<Reply> {
     known_format(command).ok()?;
+    // Its caller needs a log time after which no copy of its claim can be granted, and only an entry fixes one.
+    if matches!(command.verb, Verb::GiveUp(_)) {
+        return None;
+    }
     let stamp = at.latest();
     let first = answer_at(found, command, at.applied, stamp)?;
     let second = answer_at(found, command, stamp, stamp)?;

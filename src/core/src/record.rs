@@ -63,6 +63,9 @@ pub struct Record {
     pub history: Option<Box<History>>,
     /// Which claims are retries of its request, if it was imported and nothing has been granted since.
     pub imported: Option<Matching>,
+    /// Whether its claim may be given up: from a grant that set the mark, until it is renewed or changes its state. A lapse
+    /// into doubt does not end this.
+    pub may_give_up: bool,
     /// The state.
     pub state: State,
 }

@@ -138,12 +138,13 @@ tagged!(Reply {
     27 => Superseded(Superseded), 28 => RevisionConflict(RevisionConflict), 29 => Imported(StateKind),
     30 => Exists(Exists), 31 => Exported(ExportPage),
 } extended {
+    32 => Granted(Granted).marked + previous,
     23 => Granted(Granted).previous, 24 => InFlight(InFlight).revision, 25 => Mismatch(Mismatch).revision,
     26 => InDoubt(InDoubtReply).revision,
 });
 
 /// The tags of [`Reply::Granted`] above.
-const GRANTED_TAGS: [u8; 2] = [1, 23];
+const GRANTED_TAGS: [u8; 3] = [1, 23, 32];
 
 impl Reply {
     /// The stable name in snake_case, as used in JSON, metrics and the command line.
@@ -180,12 +181,13 @@ impl Reply {
         }
     }
 
-    /// Removes what a client without revisions and imports cannot read. Its claims have no revision, so a record with
-    /// revisions gives it a mismatch.
-    pub fn hide_revisions(&mut self) {
+    /// Removes what a client of command format 2 cannot read. Its claims have no revision, so a record with revisions gives
+    /// it a mismatch.
+    pub fn hide_format_3(&mut self) {
         let hide = |view: &mut View| (view.revisions, view.imported) = (None, false);
         match self {
-            Self::Granted(Granted { shadow_of: Some(reply), .. }) => reply.hide_revisions(),
+            Self::Granted(Granted { shadow_of: Some(reply), .. }) => reply.hide_format_3(),
+            Self::Granted(granted) => granted.marked = false,
             Self::Mismatch(mismatch) => mismatch.revision = false,
             Self::State(view) => hide(view),
             Self::Page(page) => page.rows.iter_mut().for_each(|row| hide(&mut row.view)),
@@ -217,10 +219,12 @@ pub struct Granted {
     pub shadow_of: Option<Box<Reply>>,
     /// For a claim with a revision: the highest one that succeeded before, if the record has one.
     pub previous: Option<u64>,
+    /// Whether the no-return mark of this attempt is stored.
+    pub marked: bool,
 }
 fields_except!(Granted {
     token, attempt, lease_ms, lease_left_ms, checkpoint, takeover, prior_mark, recovered, shadow_of by decode_shadow_of,
-} previous);
+} previous, marked);
 
 /// Decodes the reply of a shadow. A grant is rejected by its tag before it is decoded: otherwise, endlessly nested
 /// replies could exhaust the decoder's stack.

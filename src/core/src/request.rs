@@ -54,12 +54,15 @@ pub enum Ask {
     Import(ImportAsk),
     /// Read a range of one shard, with all that an import needs.
     Export(ExportAsk),
+    /// Release what a marking claim was granted, for a caller that never saw the grant.
+    GiveUp(GiveUpAsk),
 }
 tagged!(Ask {
     1 => Claim(ClaimAsk), 2 => Renew(RenewAsk), 3 => Complete(CompleteAsk), 4 => Release(ReleaseAsk),
     5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
     9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk), 12 => Import(ImportAsk), 13 => Export(ExportAsk),
-} extended { 11 => Claim(ClaimAsk).revision });
+    15 => GiveUp(GiveUpAsk),
+} extended { 14 => Claim(ClaimAsk).mark + revision, 11 => Claim(ClaimAsk).revision });
 
 impl Ask {
     /// The stable name of the verb.
@@ -69,7 +72,7 @@ impl Ask {
             Self::Claim(_) => "claim",
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
-            Self::Release(_) | Self::ReleaseUnknown(_) => "release",
+            Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
             Self::Resolve(_) | Self::Correct(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
@@ -92,6 +95,7 @@ impl Ask {
             Self::Get(ask) => Some(&ask.address),
             Self::Correct(ask) => Some(&ask.address),
             Self::Import(ask) => Some(&ask.address),
+            Self::GiveUp(ask) => Some(&ask.address),
             Self::List(_) | Self::Export(_) => None,
         }
     }
@@ -113,7 +117,8 @@ impl Ask {
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
             Self::List(ask) if ask.is_of_all_tenants() => 3,
-            Self::Claim(ClaimAsk { revision: Some(_), .. }) | Self::Import(_) | Self::Export(_) => 3,
+            Self::Claim(ClaimAsk { revision: Some(_), .. } | ClaimAsk { mark: true, .. }) => 3,
+            Self::Import(_) | Self::Export(_) | Self::GiveUp(_) => 3,
             Self::Claim(_)
             | Self::Renew(_)
             | Self::Release(_)
@@ -170,10 +175,13 @@ pub struct ClaimAsk {
     pub value: Option<Money>,
     /// The revision to apply, if the address names an entity.
     pub revision: Option<Revision>,
+    /// Whether the grant of a first attempt sets the no-return mark, unless the call has waited. Needs `not_after`, and a
+    /// caller that [gives up](GiveUpAsk).
+    pub mark: bool,
 }
 fields_except!(ClaimAsk {
     address, fingerprint, fields, nonce, lease_ms, wait_ms, first_sent, label, trace, value,
-} revision);
+} revision, mark);
 
 /// Extend a claim, move its recovery point, set its mark.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -214,6 +222,17 @@ pub struct ReleaseAsk {
     pub token: Token,
     /// The reason.
     pub reason: Option<Reason>,
+}
+
+/// Release what a marking claim was granted, for a caller that never saw the grant and never acts on its nonce again.
+///
+/// A copy of the claim may be granted until its `not_after`. So the caller repeats this until the witness of an answer is later.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct GiveUpAsk {
+    /// The record.
+    pub address: Address,
+    /// The nonce of the claim.
+    pub nonce: Nonce,
 }
 
 /// Decide the outcome of a claim in doubt.

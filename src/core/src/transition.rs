@@ -116,6 +116,7 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
         Verb::Forget(forget) => verbs::forget::apply(forget, &scene),
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
         Verb::Import(import) => verbs::import::apply(import, &scene),
+        Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &scene),
     }
 }
 

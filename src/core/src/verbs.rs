@@ -4,6 +4,7 @@ pub(crate) mod claim;
 pub(crate) mod complete;
 pub(crate) mod forget;
 pub(crate) mod get;
+pub(crate) mod give_up;
 pub(crate) mod import;
 pub(crate) mod release;
 pub(crate) mod renew;

@@ -117,6 +117,7 @@ fn claim(random: u64) -> Result<Claim> {
             memory_ms: 86_400_000,
         },
         revision: None,
+        mark: false,
     })
 }
 
@@ -132,6 +133,7 @@ fn reply(kind: Kind, claim: &Claim) -> (Reply, Facts) {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     };
     let replayed = Reply::Replayed(Replayed {
         class: OutcomeClass::Success,

@@ -157,6 +157,7 @@ fn claim(key: u64) -> Command {
         name_fields: true,
         terms,
         revision: None,
+        mark: false,
     };
     command(key, Verb::Claim(claim))
 }

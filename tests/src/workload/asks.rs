@@ -46,6 +46,7 @@ pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> Claim
         // The first duplicate of a key with a value makes its leader write a note, which must change no answer.
         value: Money::new(1234, *b"EUR").ok().filter(|_| rng.chance(500)),
         revision,
+        mark: false,
     }
 }
 

@@ -131,6 +131,7 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     });
     let (mut raw, _) = Raw::greeted(addr).await?;
     let answer = raw.ask_all(&[ask], 3000).await?.remove(0);

@@ -75,6 +75,7 @@ async fn any_language_claims_once_over_http() -> Result<()> {
     listing(&api).await?;
     exact_amounts(&api).await?;
     release_reasons(&api).await?;
+    marking_claims(&api).await?;
     hostile_input(&api).await?;
     the_page_runs(&api).await?;
     note!("the HTTP API of three nodes: {:.1} s", begun.elapsed().as_secs_f64());
@@ -324,4 +325,46 @@ async fn the_page_runs(api: &Api) -> Result<()> {
         ensure!(ran.status.success() && said == "{'receipt': 7}\n", "{ran:?}");
     }
     Ok(())
+}
+
+/// A claim with the mark, given up through another node.
+async fn marking_claims(api: &Api) -> Result<()> {
+    let nonce = "3f2b8c1e-5d4a-4b6f-9c7d-0a1b2c3d4e5f";
+    let claim = json!({"request": 1, "mark": true, "nonce": nonce, "not_after_ms": 1u64 << 52});
+    for member in ["nonce", "not_after_ms"] {
+        let mut lacking = claim.clone();
+        lacking[member] = Value::Null;
+        let refused = api.call(0, "claim", "marking", lacking).await?;
+        ensure!(refused.status == 400 && refused.body["field"] == member, "{refused:?}");
+    }
+    let granted = api.said(0, "claim", "marking", claim.clone(), (201, "granted")).await?;
+    ensure!(granted["marked"] == true, "{granted}");
+    let both = api.call(1, "release", "marking", json!({"nonce": nonce, "token": granted["token"]})).await?;
+    ensure!(both.status == 400 && both.body["field"] == "token", "{both:?}");
+    api.said(1, "release", "marking", json!({"nonce": nonce}), (200, "released")).await?;
+    let again = api.said(2, "release", "marking", json!({"nonce": nonce}), (409, "fenced")).await?;
+    ensure!(again["witness"]["basis"] == "applied", "{again}");
+    api.said(2, "claim", "marking", claim, (409, "ended")).await?;
+    let next = api.said(2, "claim", "marking", json!({"request": 2}), (201, "granted")).await?;
+    ensure!(next["attempt"] == 1 && next.get("marked").is_none(), "{next}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_that_do_not_lead_name_the_http_address_of_the_one_that_does() -> Result<()> {
+    let api = Api(TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?);
+    until("two nodes name the third", WITHIN, async || {
+        let mut named = Vec::new();
+        for i in 0..3 {
+            let answer = api.call(i, "get", "k", json!({})).await.map_err(|error| error.to_string())?;
+            named.push(
+                answer.head.lines().find_map(|line| line.strip_prefix("hapax-leader: ")).map(str::to_owned),
+            );
+        }
+        let is_leader =
+            |leader: usize| (0..3).all(|i| named[i] == (i != leader).then(|| api.0.api_addr(leader)));
+        if (0..3).any(is_leader) { Ok(()) } else { Err(format!("{named:?}")) }
+    })
+    .await?;
+    api.0.finish()
 }

@@ -130,6 +130,7 @@ fn granted(token: u64) -> Reply {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     })
 }
 

@@ -152,6 +152,7 @@ fn claim(client: &Client) -> Result<Ask> {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     };
     Ok(Ask::Claim(claim))
 }

@@ -77,6 +77,7 @@ impl ClaimArgs {
             trace: self.trace.clone(),
             value: self.value,
             revision: self.revision.checked()?,
+            mark: false,
         }))
     }
 

@@ -16,7 +16,10 @@ const HAS_RELEASE_REASON: u8 = 4;
 const IS_PROTECTED: u8 = 8;
 const HAS_HISTORY: u8 = 16;
 const HAS_IMPORTED: u8 = 32;
-const KNOWN: u8 = HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED | HAS_HISTORY | HAS_IMPORTED;
+/// This field is the bit alone.
+const MAY_GIVE_UP: u8 = 64;
+const KNOWN: u8 =
+    HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED | HAS_HISTORY | HAS_IMPORTED | MAY_GIVE_UP;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -38,6 +41,7 @@ impl Encode for Record {
             is_protected,
             history,
             imported,
+            may_give_up,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
@@ -47,7 +51,8 @@ impl Encode for Record {
             | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON)
             | (u8::from(*is_protected) * IS_PROTECTED)
             | (u8::from(history.is_some()) * HAS_HISTORY)
-            | (u8::from(imported.is_some()) * HAS_IMPORTED);
+            | (u8::from(imported.is_some()) * HAS_IMPORTED)
+            | (u8::from(*may_give_up) * MAY_GIVE_UP);
         present.encode(encoder)?;
         encode_present(resolution.as_ref(), encoder)?;
         encode_present(exact.as_ref(), encoder)?;
@@ -84,6 +89,7 @@ impl<C> Decode<C> for Record {
             is_protected: present & IS_PROTECTED != 0,
             history: decode_present(present & HAS_HISTORY, decoder)?,
             imported: decode_present(present & HAS_IMPORTED, decoder)?,
+            may_give_up: present & MAY_GIVE_UP != 0,
             state: Decode::decode(decoder)?,
         })
     }

@@ -21,7 +21,8 @@ impl Record {
     pub fn settle(&self, now: LogTime) -> Settled<'_> {
         match &self.state {
             State::Claimed(claimed) if claimed.deadline.has_passed_at(now) => {
-                let lapsed = self.with_state(self.lapse(claimed));
+                let mut lapsed = self.with_state(self.lapse(claimed));
+                lapsed.may_give_up = self.may_give_up && matches!(lapsed.state, State::InDoubt(_));
                 let later = match lapsed.settle(now)? {
                     Cow::Borrowed(_) => None,
                     Cow::Owned(later) => Some(later),
@@ -80,8 +81,8 @@ impl Record {
         }
     }
 
-    /// This record in another state, to which the reason of a release does not apply. Built field by field: a clone
-    /// would copy the old state too.
+    /// This record in another state, to which the reason of a release does not apply, and which cannot be given up. Built
+    /// field by field: a clone would copy the old state too.
     pub(crate) fn with_state(&self, state: State) -> Self {
         Self {
             fingerprint: self.fingerprint,
@@ -101,6 +102,7 @@ impl Record {
             is_protected: self.is_protected,
             history: self.history.clone(),
             imported: self.imported,
+            may_give_up: false,
             state,
         }
     }

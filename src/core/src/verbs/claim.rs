@@ -102,6 +102,7 @@ pub(crate) fn shadow(claim: &Claim, shadow_of: Option<Reply>) -> Reply {
         recovered: false,
         shadow_of: shadow_of.map(Box::new),
         previous: None,
+        marked: false,
     })
 }
 
@@ -202,10 +203,12 @@ fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         lease_left_ms: claimed.deadline.left_at(scene.stamp),
         checkpoint: some_checkpoint(&claimed.checkpoint),
         takeover: record.attempt > 1,
-        prior_mark: claimed.prior.is_marked() || claimed.marked,
+        // A mark that came with the grant says nothing about an effect: the caller has not seen the grant yet.
+        prior_mark: claimed.prior.is_marked() || (claimed.marked && !record.may_give_up),
         recovered: true,
         shadow_of: None,
         previous: current_revision(record),
+        marked: claimed.marked && scene.format >= 3,
     })
 }
 
@@ -260,6 +263,8 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         Some(State::Open(open)) => (open.checkpoint.clone(), prior(open, scene)),
         _ => (Blob::default(), Prior::Unmarked),
     };
+    // The holder of a takeover first looks at what earlier attempts left, and must be free to go without a trace.
+    let marked = claim.mark && last.is_none();
     let granted = Granted {
         token,
         attempt: last.map_or(1, |record| record.attempt.saturating_add(1)),
@@ -271,6 +276,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         recovered: false,
         shadow_of: None,
         previous: scene.found.and_then(current_revision),
+        marked,
     };
     let claimed = Claimed {
         claimed_at: now,
@@ -278,7 +284,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         lease_ms,
         checkpoint,
         renewal_seq: 0,
-        marked: false,
+        marked,
         prior,
         trace: claim.trace.clone(),
     };
@@ -304,6 +310,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         is_protected: last.is_some_and(|record| record.is_protected),
         history: claim.revision.map(|revision| history(revision.number(), last, scene)),
         imported: None,
+        may_give_up: marked,
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)

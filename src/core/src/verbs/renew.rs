@@ -42,7 +42,7 @@ fn extend(renew: &Renew, record: &Record, claimed: &Claimed, scene: &Scene<'_>) 
         lease_left_ms: next.deadline.left_at(scene.stamp),
         marked: next.marked,
     });
-    if next == *claimed {
+    if next == *claimed && !record.may_give_up {
         return Transition::keep(reply);
     }
     Transition::put(reply, record.with_state(State::Claimed(next)))

@@ -59,6 +59,7 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     }
 }
 

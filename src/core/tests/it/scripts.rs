@@ -79,6 +79,7 @@ impl Script {
         Ok(match name {
             "claim" => Verb::Claim(self.claim(args)?),
             "import" => self.import(args)?,
+            "give_up" => Verb::GiveUp(nonce(letter(args.take_key("call").ok_or("call?")?))),
             "renew" => {
                 let token = self.token(args.next_pos().ok_or("whose?")?)?;
                 Verb::Renew(Renew {
@@ -162,6 +163,7 @@ impl Script {
             name_fields: self.policy.name_fields,
             terms: self.policy.terms(),
             revision: Revision::optional(number(args, "revision")?, number(args, "expect")?)?,
+            mark: args.next_pos() == Some("mark"),
         })
     }
 

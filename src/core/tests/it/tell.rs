@@ -88,9 +88,12 @@ fn grant(granted: &Granted, tokens: &[Token]) -> String {
     if let Some(kept) = &granted.checkpoint {
         line.push_str(&checkpoint(kept));
     }
-    for (holds, word) in
-        [(granted.takeover, "takeover"), (granted.prior_mark, "prior_mark"), (granted.recovered, "recovered")]
-    {
+    for (holds, word) in [
+        (granted.takeover, "takeover"),
+        (granted.prior_mark, "prior_mark"),
+        (granted.recovered, "recovered"),
+        (granted.marked, "marked"),
+    ] {
         if holds {
             let _ = write!(line, " {word}");
         }

@@ -174,6 +174,7 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         name_fields: true,
         terms: terms(),
         revision: None,
+        mark: false,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

@@ -179,6 +179,7 @@ async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     };
     match ask(router, Ask::Claim(claim)).await.reply {
         Reply::Granted(grant) => {

@@ -133,6 +133,7 @@ pub(crate) fn claim_for(key: &str, n: u64, wait_ms: u64, lease_ms: Option<u64>) 
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     })
 }
 

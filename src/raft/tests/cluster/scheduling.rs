@@ -136,7 +136,13 @@ struct Story {
 impl Story {
     fn new() -> Self {
         let group_commit = Arc::new(Mutex::new(GroupCommit::new(2)));
-        let limits = Limits { queued: 100, entries: 2, waiters_per_address: 3, waiters_per_node: 100 };
+        let limits = Limits {
+            queued: 100,
+            entries: 2,
+            entry_commands: 24,
+            waiters_per_address: 3,
+            waiters_per_node: 100,
+        };
         Self {
             scheduler: Scheduler::new(0, limits, Arc::default(), Arc::clone(&group_commit)),
             group_commit,
@@ -175,6 +181,11 @@ impl Story {
                 ask.value = Some(hapax_core::Money::new(1234, *b"EUR")?);
                 Ask::Claim(ask)
             }
+            _ if let Some(number) = verb.strip_prefix("marking-revision-") => {
+                let Ask::Claim(ask) = claim_for(key, id, wait_ms, Some(5_000)) else { unreachable!() };
+                let revision = Some(hapax_core::Revision::new(number.parse()?, None)?);
+                Ask::Claim(hapax_core::request::ClaimAsk { mark: true, revision, ..ask })
+            }
             _ if let Some(number) = verb.strip_prefix("revision-") => {
                 let Ask::Claim(mut ask) = claim_for(key, id, wait_ms, Some(5_000)) else { unreachable!() };
                 ask.revision = Some(hapax_core::Revision::new(number.parse()?, None)?);
@@ -195,7 +206,7 @@ impl Story {
             "list" => list(),
             _ => return Err(format!("{verb}: no such verb").into()),
         };
-        let request = Request { not_after: None, ask };
+        let request = Request { not_after: verb.starts_with("marking").then_some(LogTime(u64::MAX)), ask };
         let principal = Principal::default();
         let prepared = prepare_request(&request, &principal, ReadRights::READER, &self.policies, FORMAT);
         let work = match prepared.map_err(|refusal| refusal.to_string())? {
@@ -277,6 +288,7 @@ impl Story {
                             let kind = if refusal.definite { "definite" } else { "outcome unknown" };
                             format!("refused, {kind}: {}", refusal.text)
                         }
+                        Reply::Granted(granted) if granted.marked => "granted, marked".to_owned(),
                         reply => reply.name().to_owned(),
                     };
                     let times = if self.is_timed { times(&call.stopwatch.timing()) } else { String::new() };

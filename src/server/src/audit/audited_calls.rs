@@ -20,7 +20,12 @@ impl Audit {
         // The most common calls need no check of roles.
         let is_everyday = matches!(
             ask,
-            Ask::Claim(_) | Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_)
+            Ask::Claim(_)
+                | Ask::Renew(_)
+                | Ask::Complete(_)
+                | Ask::Release(_)
+                | Ask::ReleaseUnknown(_)
+                | Ask::GiveUp(_)
         );
         // Without security there are no roles, and only a `get` is a verb that a caller would have.
         let needs_role =

@@ -242,7 +242,7 @@ impl Entry {
         let number = |token: &Token| Some(token.to_string());
         match ask {
             Ask::Claim(ask) => self.revision = ask.revision.map(|revision| revision.number().to_string()),
-            Ask::Get(_) | Ask::Import(_) => {}
+            Ask::Get(_) | Ask::Import(_) | Ask::GiveUp(_) => {}
             Ask::Renew(ask) => self.token = number(&ask.token),
             Ask::Complete(ask) => {
                 (self.token, self.result_sha256) = (number(&ask.token), Some(result(&ask.outcome)));

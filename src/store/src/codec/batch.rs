@@ -70,6 +70,7 @@ fn variable_bytes(command: &Command) -> usize {
         }
         Verb::Forget(forget) => forget.reason.as_str().len(),
         Verb::Import(import) => import_bytes(import),
+        Verb::GiveUp(_) => 0,
     };
     command.principal.as_str().len() + command.address.canonical().len() + of_verb
 }

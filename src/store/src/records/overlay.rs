@@ -306,6 +306,7 @@ pub(super) mod tests {
             state: State::Open(open),
             history: None,
             imported: None,
+            may_give_up: false,
         })
     }
 

@@ -229,6 +229,7 @@ mod tests {
             state,
             history: None,
             imported: None,
+            may_give_up: false,
         }
     }
 

@@ -61,6 +61,7 @@ fn record(state: State) -> Record {
         state,
         history: None,
         imported: None,
+        may_give_up: false,
     }
 }
 
@@ -309,6 +310,7 @@ fn imported(claim: &hapax_core::command::Claim, outcome: &Outcome, principal: &s
         history: Some(Box::new(History { kept_until: end, ..History::new(revisions) })),
         imported: Some(Matching::Fingerprint),
         state: State::Completed(completed),
+        may_give_up: false,
     }
 }
 
@@ -342,6 +344,7 @@ fn filled(length: usize) -> Vec<Command> {
             ..terms()
         },
         revision: None,
+        mark: false,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });
@@ -352,7 +355,8 @@ fn filled(length: usize) -> Vec<Command> {
     let revision = Revision::new(Revision::MAX, Some(Revision::MAX - 1)).ok();
     let verbs = vec![
         Verb::Import(Box::new(Import { record: imported(&claim, &outcome, &text(128)), dry_run: true })),
-        Verb::Claim(hapax_core::command::Claim { revision, ..claim.clone() }),
+        Verb::Claim(hapax_core::command::Claim { revision, mark: true, ..claim.clone() }),
+        Verb::GiveUp(claim.nonce),
         Verb::Claim(claim),
         Verb::Renew(hapax_core::command::Renew {
             token,

@@ -1,11 +1,11 @@
-//! The samples of revisions, imports and exports, and what a client without them gets.
+//! The samples of revisions, imports, exports and marking claims, and what a client without them gets.
 
 use crate::samples::{self, address, claim_ask, granted, outcome, view};
 use hapax_core::portable::{
     ExportPage, PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
 };
 use hapax_core::reply::{Exists, Granted, InDoubtReply, InFlight, Mismatch, RevisionConflict, Superseded};
-use hapax_core::request::{ClaimAsk, ExportAsk, ImportAsk, ListAsk};
+use hapax_core::request::{ClaimAsk, ExportAsk, GiveUpAsk, ImportAsk, ListAsk};
 use hapax_core::view::{Page, Row};
 use hapax_core::{
     Ask, Fingerprint, Forms, Label, LogTime, Money, OutcomeClass, Portable, Reply, Revision, Revisions,
@@ -21,6 +21,12 @@ pub(crate) fn asks() -> Vec<(&'static str, Ask)> {
         ImportAsk { address: address(), record: records().remove(0), remember_ms: Some(9), dry_run: true };
     vec![
         ("claim_revision", Ask::Claim(ClaimAsk { revision: Revision::new(8, Some(0)).ok(), ..claim_ask() })),
+        ("claim_mark", Ask::Claim(ClaimAsk { mark: true, ..claim_ask() })),
+        (
+            "claim_mark_revision",
+            Ask::Claim(ClaimAsk { mark: true, revision: Revision::new(8, None).ok(), ..claim_ask() }),
+        ),
+        ("give_up", Ask::GiveUp(GiveUpAsk { address: address(), nonce: claim_ask().nonce })),
         ("import", Ask::Import(import)),
         ("export", Ask::Export(ExportAsk { list: ListAsk::of_all_tenants(3), since: Some(AT) })),
     ]
@@ -38,6 +44,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
     let rows = records().into_iter().map(|record| (address(), record)).collect();
     vec![
         ("granted_previous", Reply::Granted(Granted { previous: Some(0), ..granted() })),
+        ("granted_marked", Reply::Granted(Granted { marked: true, previous: Some(3), ..granted() })),
         ("in_flight_revision", Reply::InFlight(in_flight)),
         ("in_doubt_revision", Reply::InDoubt(doubt)),
         ("mismatch_revision", mismatch(true)),
@@ -100,11 +107,13 @@ fn revised() -> View {
 }
 
 #[test]
-fn a_client_of_version_3_gets_a_plain_mismatch_and_plain_views() {
+fn a_client_of_version_3_gets_a_plain_mismatch_and_plain_grants_and_views() {
     let shadow = |reply| Reply::Granted(Granted { shadow_of: Some(Box::new(reply)), ..granted() });
+    let grant = |marked| Reply::Granted(Granted { marked, shadow_of: None, ..granted() });
     let page = |view| Reply::Page(Page { rows: vec![Row { address: address(), view }], next: None });
     for (new, old) in [
         (mismatch(true), mismatch(false)),
+        (grant(true), grant(false)),
         (shadow(mismatch(true)), shadow(mismatch(false))),
         (Reply::State(Box::new(revised())), Reply::State(Box::new(view()))),
         (page(revised()), page(view())),

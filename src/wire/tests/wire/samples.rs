@@ -36,7 +36,8 @@ use hapax_wire::peer::{
     Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::peer::{
-    ContentAsk, ContentReply, NodeSite, SitesAsk, SitesReply, TelemetryAsk, TelemetryReply,
+    ContentAsk, ContentReply, HttpAsk, HttpReply, NodeSite, SitesAsk, SitesReply, TelemetryAsk,
+    TelemetryReply,
 };
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Message, Versions};
@@ -214,6 +215,8 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("telemetry_reply", TelemetryReply { report: "{}".into() }.into()),
         ("sites_ask", SitesAsk { own: node_site() }.into()),
         ("sites_reply", SitesReply { sites: vec![node_site()] }.into()),
+        ("http_ask", HttpAsk.into()),
+        ("http_reply", HttpReply { addr: "node-1:7303".into() }.into()),
     ]
 }
 
@@ -542,6 +545,7 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         trace: Some(Trace::new("00-4bf9-00f0-01").unwrap()),
         value: Some(Money::new(1_234, *b"EUR").unwrap()),
         revision: None,
+        mark: false,
     }
 }
 
@@ -668,6 +672,7 @@ pub(crate) fn granted() -> Granted {
         recovered: false,
         shadow_of: Some(Box::new(Reply::TooOld)),
         previous: None,
+        marked: false,
     }
 }
 

@@ -115,6 +115,7 @@ fn claim() -> impl Strategy<Value = Ask> {
             trace,
             value,
             revision: None,
+            mark: false,
         })
     })
 }
@@ -309,6 +310,7 @@ fn granted() -> impl Strategy<Value = Reply> {
             recovered,
             shadow_of,
             previous: None,
+            marked: false,
         })
     })
 }

@@ -105,6 +105,7 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             name_fields: true,
             terms: terms(),
             revision: None,
+            mark: false,
         }),
     )
 }

@@ -193,6 +193,7 @@ impl Field {
                 trace: None,
                 value: None,
                 revision: None,
+                mark: false,
             });
             sent += u64::from(raw.send(&call(1, 5000, ask)?).await.is_ok());
         }

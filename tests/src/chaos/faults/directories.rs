@@ -243,6 +243,7 @@ async fn grants_nothing(twin: &Twin) -> Result<()> {
         trace: None,
         value: None,
         revision: None,
+        mark: false,
     });
     let answers = raw.ask_all(&[ask], ANSWERED_WITHIN_MS).await?;
     ensure!(matches!(answers[0].reply, Reply::Error(_)), "the copy has answered a claim: {answers:?}");

@@ -53,6 +53,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             let unknown = matches!(asked, Ask::ReleaseUnknown(_));
             to::Call::Release(to::Release { address, token: ask.token.as_u64(), unknown })
         }
+        Ask::GiveUp(_) => unreachable!("no workload gives up a claim"),
         Ask::Resolve(ask) => to::Call::Resolve(to::Resolve {
             address,
             token: ask.token.as_u64(),

@@ -211,6 +211,7 @@ impl RunArgs {
                 trace: None,
                 value: self.value,
                 revision,
+                mark: false,
             };
             let answer = tokio::select! {
                 answer = run.session.call(Ask::Claim(claim)) => answer?,

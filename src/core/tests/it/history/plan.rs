@@ -379,5 +379,6 @@ fn claim(
             memory_ms: rules.memory_ms,
         },
         revision: None,
+        mark: false,
     }
 }

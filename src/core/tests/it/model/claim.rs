@@ -20,6 +20,7 @@ pub(super) fn claim(claim: &Claim, q: &Question<'_>) -> Answered {
             recovered: false,
             shadow_of: of.map(Box::new),
             previous: None,
+            marked: false,
         })
     };
     if claim.terms.mode == Mode::Off {
@@ -130,6 +131,7 @@ fn running(
             recovered: true,
             shadow_of: None,
             previous: None,
+            marked: false,
         });
     }
     let retry_after_ms = if left < 1000 { left } else { 1000 };
@@ -158,6 +160,7 @@ fn grant(claim: &Claim, q: &Question<'_>, attempt: u32, inherited: Blob, prior_m
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     });
     let grant = Grant {
         format: q.command.format,

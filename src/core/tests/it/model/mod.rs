@@ -132,7 +132,7 @@ impl Model {
             Verb::ReleaseUnknown(release) => own::release_unknown(release, &question),
             Verb::Resolve(resolve) => own::resolve(resolve, &question),
             Verb::Forget(forget) => own::forget(forget, &question),
-            Verb::Import(_) => panic!("the histories of this model have no imports"),
+            Verb::Import(_) | Verb::GiveUp(_) => panic!("the histories of this model have no such verb"),
         };
         if let Some(what) = happened {
             history.push(Fact { at: now, what });

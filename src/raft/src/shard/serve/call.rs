@@ -109,6 +109,15 @@ impl QueuedCall {
         claim.revision.map(Revision::number)
     }
 
+    /// Makes a claim ask for no mark.
+    pub fn drop_mark(&mut self) {
+        if let Work::Command { command, .. } = &mut self.work
+            && let Verb::Claim(claim) = &mut command.verb
+        {
+            claim.mark = false;
+        }
+    }
+
     /// Whether it is the leader's own note that a value was protected, and not a client's call.
     #[must_use]
     pub fn is_note(&self) -> bool {
@@ -129,6 +138,7 @@ impl QueuedCall {
             | Verb::Complete(_)
             | Verb::Release(_)
             | Verb::ReleaseUnknown(_)
+            | Verb::GiveUp(_)
             | Verb::Resolve(_) => Purpose::End,
             Verb::Forget(_) => Purpose::Free,
         }

@@ -73,6 +73,7 @@ pub fn size_bytes(ask: &Ask) -> usize {
         Ask::Claim(_)
         | Ask::Release(_)
         | Ask::ReleaseUnknown(_)
+        | Ask::GiveUp(_)
         | Ask::Forget(_)
         | Ask::Get(_)
         | Ask::List(_)

@@ -7,11 +7,13 @@ use super::encoding::Encoding;
 use super::revision_number::RevisionNumber;
 use super::shared_fields::{
     ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint,
-    outcome, token,
+    nonce, outcome, token,
 };
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
-use hapax_core::request::{CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
+use hapax_core::request::{
+    CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
+};
 use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, Revision, limits};
 use serde_json::value::RawValue;
 #[cfg(test)]
@@ -100,6 +102,9 @@ bodies! {
         /// Needs `revision`, and is below it: runs only if this is the current revision, or none is known.
         #[cfg_attr(test, schema(inline))]
         expect: Option<RevisionNumber>,
+        /// Sets the mark with the grant of a first attempt that needs no wait. Needs `nonce` and `not_after_ms`. A caller that may
+        /// have lost the grant must release by `nonce`, or the key ends in doubt.
+        mark: Option<bool>,
         /// The call has no effect after this log time, ms since 1970.
         not_after_ms: Option<u64>,
     }
@@ -146,9 +151,16 @@ bodies! {
     }
     /// Ends a claim without an outcome.
     Release {
-        /// The token of the grant.
+        /// The token of the grant; required without `nonce`.
         #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
-        token: String,
+        token: Option<String>,
+        /// Instead of `token`, `reason` and `unknown`: gives up the claim with `mark` and this nonce, whose grant was never
+        /// seen. Repeat it until the witness's time is after the claim's `not_after_ms`.
+        #[cfg_attr(test, schema(
+            format = "uuid",
+            pattern = "^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[47][0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12}$"
+        ))]
+        nonce: Option<String>,
         /// The reason, at most 512 bytes.
         #[cfg_attr(test, schema(max_length = 512))]
         reason: Option<String>,
@@ -294,11 +306,19 @@ impl Claim {
     fn ask(self, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
         let address = self.address()?;
         let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
+        let mark = self.mark.unwrap_or_default();
+        for (name, is_given) in
+            [("nonce", self.nonce.is_some()), ("not_after_ms", self.not_after_ms.is_some())]
+        {
+            if mark && !is_given {
+                return Err(invalid(name, "is missing: a claim with mark needs it"));
+            }
+        }
         let Self { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value, .. } = self;
         let revision = Revision::optional(self.revision.map(|it| it.0), self.expect.map(|it| it.0))?;
         let mut ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
             .ask(address, print, draw)?;
-        ask.revision = revision;
+        (ask.revision, ask.mark) = (revision, mark);
         Ok(Asked { wait_ms: ask.wait_ms, ..at_once(Ask::Claim(ask), self.not_after_ms) })
     }
 }
@@ -338,7 +358,19 @@ impl Complete {
 
 impl Release {
     fn ask(self) -> Result<Asked, Refusal> {
-        let (address, token) = (self.address()?, token(&self.token)?);
+        let address = self.address()?;
+        if let Some(text) = &self.nonce {
+            let with_token = [
+                ("token", self.token.is_some()),
+                ("reason", self.reason.is_some()),
+                ("unknown", self.unknown.is_some()),
+            ];
+            if let Some((name, _)) = with_token.into_iter().find(|(_, is_given)| *is_given) {
+                return Err(invalid(name, "cannot be given with nonce"));
+            }
+            return Ok(at_once(Ask::GiveUp(GiveUpAsk { address, nonce: nonce(text)? }), self.not_after_ms));
+        }
+        let token = token(self.token.as_deref().ok_or_else(|| invalid("token", "is missing"))?)?;
         let ask = ReleaseAsk { address, token, reason: self.reason.map(Reason::new).transpose()? };
         let ask = if self.unknown == Some(true) { Ask::ReleaseUnknown(ask) } else { Ask::Release(ask) };
         Ok(at_once(ask, self.not_after_ms))

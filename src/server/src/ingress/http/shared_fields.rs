@@ -210,6 +210,7 @@ impl ClaimTerms {
                 .transpose()
                 .map_err(|_| invalid("value", no_money))?,
             revision: None,
+            mark: false,
         })
     }
 }

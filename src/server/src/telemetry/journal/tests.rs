@@ -92,6 +92,7 @@ fn granted() -> Granted {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     }
 }
 

@@ -237,6 +237,7 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             name_fields: true,
             terms: terms(),
             revision: None,
+            mark: false,
         }),
     )
 }

@@ -213,6 +213,10 @@ impl Calls {
             return None;
         };
         self.now.into_iter().for_each(|now| waiting.lap(now));
+        if matches!(stage, Stage::Holder) {
+            // After a wait, the caller may be about to give up.
+            waiting.call.drop_mark();
+        }
         let left = std::mem::replace(&mut waiting.stage, stage);
         match (left.is_queued(), waiting.stage.is_queued()) {
             (true, false) => self.tenants.subtract(waiting.call.tenant()),

@@ -119,6 +119,7 @@ impl From<&reply::Granted> for Granted {
             checkpoint,
             checkpoint_encoding,
             shadow_of: it.shadow_of.as_ref().map(|reply| Box::new(Body::from(reply.as_ref()))),
+            marked: it.marked,
             previous: digits(it.previous),
         }
     }

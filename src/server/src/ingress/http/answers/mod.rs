@@ -85,6 +85,10 @@ pub struct Granted {
     prior_mark: bool,
     /// The same grant again, because its answer was lost.
     recovered: bool,
+    /// The mark of this attempt is stored; absent if not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, schema(required = false))]
+    marked: bool,
     /// The checkpoint of the last attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<String>))]

@@ -22,6 +22,7 @@ fn granted() -> Reply {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     })
 }
 

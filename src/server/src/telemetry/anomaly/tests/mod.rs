@@ -236,6 +236,7 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         name_fields: false,
         terms,
         revision: None,
+        mark: false,
     }
 }
 
@@ -251,6 +252,7 @@ fn granted(token: Token) -> Granted {
         recovered: false,
         shadow_of: None,
         previous: None,
+        marked: false,
     }
 }
 

@@ -20,6 +20,7 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         name_fields: false,
         terms: Policy::default().terms(),
         revision: Some(Revision::new(number, expect).unwrap()),
+        mark: false,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }

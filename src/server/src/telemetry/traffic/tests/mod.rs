@@ -52,6 +52,7 @@ fn grant(shadow_of: Option<Reply>) -> Reply {
         recovered: false,
         shadow_of: shadow_of.map(Box::new),
         previous: None,
+        marked: false,
     })
 }
 
@@ -134,6 +135,7 @@ impl Answered {
             name_fields: false,
             terms,
             revision: None,
+            mark: false,
         };
         Self { claim: Some(claim), ..self }
     }
