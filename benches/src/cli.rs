@@ -2,23 +2,18 @@
 
 mod curves;
 mod gateway;
+mod load;
 mod peers;
+mod size;
 
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, Parser};
 use hapax_bench::curves::report::Measured;
-use hapax_bench::load::draw::Mix;
-use hapax_bench::load::hapax::{Hapax, TENANT};
-use hapax_bench::load::{self, Options};
-use hapax_bench::servers;
-use hapax_bench::servers::usage::Servers;
-use hapax_client::ClientConfig;
-use hapax_nodes::{Spec, TestCluster};
+use hapax_bench::load::Marking;
 use std::io::Write as _;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// Measure how fast Hapax is
 ///
@@ -40,9 +35,13 @@ Examples:
       an open loop: 5000 calls a second, timed from when each was to begin
   hapax-bench load --workers 512 --secure
       the same with TLS, certificates and an audit log
+  hapax-bench load --execute --tenants 300 --via http
+      claim, mark and complete for 300 tenants, over HTTP
+  hapax-bench load --workers 512 --quiet-tenant 20
+      what a second tenant with 20 calls a second costs the first, and how long its own calls take
   hapax-bench load --cluster 10.0.0.1:7401,10.0.0.2:7401 --security-dir payments
       on a cluster that runs, as one of its clients")]
-    Load(LoadArgs),
+    Load(Box<load::LoadArgs>),
     /// Compare with the stores that people use for this today, side by side
     ///
     /// Starts Redis, PostgreSQL, etcd, NATS JetStream and Hapax in turn, each afresh and at the durability that people
@@ -56,7 +55,8 @@ The drivers of the others are built with a feature that is off by default:
 
 Examples:
   hapax-bench peers --json peers.json
-  hapax-bench peers --only hapax,redis --workers 64 --rounds 1")]
+  hapax-bench peers --only hapax,redis --workers 64 --rounds 1
+  hapax-bench peers --only hapax,redis,postgres --execute --replays 0")]
     Peers(peers::PeersArgs),
     /// Measure how it scales: over callers, shards, sizes, replays, nodes, live records; restarts and failover
     ///
@@ -82,6 +82,16 @@ Examples:
   hapax-bench gateway
   hapax-bench gateway --nodes 3 --workers 8")]
     Gateway(gateway::GatewayArgs),
+    /// Fill a cluster, and measure what its size costs
+    ///
+    /// Compares rate, p99, disk and memory of the empty cluster with those at a tenth of the records and at all of them.
+    /// Then times a restart, the replacement of a node, a backup and a restore. Each figure is printed as soon as it is
+    /// known. Exit status 1 when an answer was wrong, 2 when a step could not be run.
+    #[command(after_help = "\
+Examples:
+  hapax-bench size --records 1000000
+  hapax-bench size --records 20000000 --only rate,space --json size.json")]
+    Size(size::SizeArgs),
 }
 
 /// The program of this name that was built with this one.
@@ -89,81 +99,26 @@ fn beside(name: &str) -> PathBuf {
     std::env::current_exe().unwrap_or_default().with_file_name(name)
 }
 
+/// The options that turn new keys into executions.
 #[derive(Args, Debug)]
-pub(crate) struct LoadArgs {
-    /// Nodes of a cluster that runs, host:port; one of its own is started where absent
-    #[arg(long, value_name = "NODES", conflicts_with_all = ["program", "nodes", "shards", "dir", "secure"])]
-    cluster: Option<String>,
-    /// The certificate to connect to it with
-    #[arg(long, value_name = "DIR", requires = "cluster")]
-    security_dir: Option<PathBuf>,
-    /// Connect to it without certificates, even over a network
-    #[arg(long, requires = "cluster", conflicts_with = "security_dir")]
-    open: bool,
-    /// Processes of that cluster, to measure what they use
-    #[arg(long, value_name = "PID", value_delimiter = ',', requires = "cluster")]
-    pids: Vec<u32>,
-    /// The server to start
-    #[arg(long, value_name = "FILE", default_value_os_t = beside("hapax"))]
-    program: PathBuf,
-    /// How many nodes to start: 1, 3, 5 or 7
-    #[arg(long, value_name = "NUMBER", default_value_t = 3)]
-    nodes: u16,
-    /// Shards of the cluster to start; the server's default where absent
-    #[arg(long, value_name = "NUMBER")]
-    shards: Option<u32>,
-    /// Where the started cluster's data goes, and is removed from at the end; the system's temporary directory where
-    /// absent
-    #[arg(long, value_name = "DIR")]
-    dir: Option<PathBuf>,
-    /// Start it with certificates and TLS
+struct ExecuteArgs {
+    /// Claim, mark and complete each new key, and count that as one execution. The claim carries the mark where the store
+    /// can do that
     #[arg(long)]
-    secure: bool,
-    /// Whose keys are used
-    #[arg(long, value_name = "PATH", default_value = TENANT)]
-    tenant: String,
-    /// Callers at once
-    #[arg(long, value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=65_535))]
-    workers: u32,
-    /// Client handles that the callers share, each with connections of its own
-    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1024))]
-    clients: u32,
-    /// Begin so many calls a second, whatever the answers; as many as the callers can where absent
-    #[arg(long, value_name = "CALLS", value_parser = positive)]
-    rate: Option<f64>,
-    /// Seconds that are measured
-    #[arg(long, value_name = "SECONDS", default_value_t = 10.0, value_parser = positive)]
-    seconds: f64,
-    /// Seconds before that
-    #[arg(long, value_name = "SECONDS", default_value_t = 2.0, value_parser = not_negative)]
-    warm_up: f64,
-    /// Percent of calls that ask for a completed key
-    #[arg(long, value_name = "PERCENT", default_value_t = 20.0, value_parser = not_negative)]
-    replays: f64,
-    /// Percent of calls that claim a new key twice at once
-    #[arg(long, value_name = "PERCENT", default_value_t = 0.0, value_parser = not_negative)]
-    duplicates: f64,
-    /// How uneven replays are: 0 takes all keys alike, 1 the nth 1/n as often as the first
-    #[arg(long, value_name = "EXPONENT", default_value_t = 0.0, value_parser = not_negative)]
-    skew: f64,
-    /// Size of each result, or FROM-TO
-    #[arg(long, value_name = "BYTES", default_value = "256", value_parser = sizes)]
-    value_bytes: RangeInclusive<usize>,
-    /// Completed keys that are read back at the end
-    #[arg(long, value_name = "NUMBER", default_value_t = 1000)]
-    read_back: usize,
-    /// Draws the calls
-    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
-    seed: u64,
-    /// How long a caller tries
-    #[arg(long, value_name = "SECONDS", default_value_t = 10.0, value_parser = positive)]
-    timeout: f64,
-    /// Also write the figures here
-    #[arg(long, value_name = "FILE")]
-    json: Option<PathBuf>,
-    /// Say nothing while it runs
-    #[arg(long)]
-    quiet: bool,
+    execute: bool,
+    /// Always set the mark with a request of its own
+    #[arg(long, requires = "execute")]
+    mark_apart: bool,
+}
+
+impl ExecuteArgs {
+    fn marking(&self) -> Marking {
+        match (self.execute, self.mark_apart) {
+            (false, _) => Marking::Never,
+            (true, false) => Marking::WithinClaim,
+            (true, true) => Marking::Apart,
+        }
+    }
 }
 
 impl Command {
@@ -174,54 +129,7 @@ impl Command {
             Self::Peers(args) => args.run().await,
             Self::Curves(args) => args.run().await,
             Self::Gateway(args) => args.run().await,
-        }
-    }
-}
-
-impl LoadArgs {
-    async fn run(&self) -> Result<bool> {
-        if self.replays + self.duplicates > 100.0 {
-            bail!("--replays and --duplicates are more than 100 % together");
-        }
-        // Found out before the run, not after it.
-        write(self.json.as_deref(), "")?;
-        let (cluster, config, servers) = match &self.cluster {
-            Some(nodes) => {
-                let (security, open) = (self.security_dir.clone(), self.open);
-                let config = ClientConfig { security, open, ..ClientConfig::from_list(nodes) };
-                (None, config, Servers::new(self.pids.clone()))
-            }
-            None => {
-                let spec = servers::hapax(self.nodes, self.shards, self.dir.clone());
-                let spec = Spec { secure: self.secure, ..spec };
-                let cluster = TestCluster::start(&self.program, spec).await?;
-                let (config, servers) = (cluster.client_config(), servers::of(&cluster));
-                (Some(cluster), config, servers)
-            }
-        };
-        let config = ClientConfig { timeout: Duration::from_secs_f64(self.timeout), ..config };
-        let mut stores = Vec::new();
-        for _ in 0..self.clients {
-            stores.push(Hapax::with(config.clone(), &self.tenant).await.context("cannot connect")?);
-        }
-        let report = load::run(&stores, &servers, &self.options()).await?;
-        drop((stores, cluster));
-        write(self.json.as_deref(), &(serde_json::to_string_pretty(&report)? + "\n"))?;
-        std::io::stdout().write_all(report.table().as_bytes())?;
-        Ok(report.is_right())
-    }
-
-    fn options(&self) -> Options {
-        Options {
-            workers: usize::try_from(self.workers).unwrap_or(usize::MAX),
-            rate: self.rate,
-            warm_up: Duration::from_secs_f64(self.warm_up),
-            measured: Duration::from_secs_f64(self.seconds),
-            mix: Mix { replays: self.replays, duplicates: self.duplicates, skew: self.skew },
-            value_bytes: self.value_bytes.clone(),
-            seed: self.seed,
-            read_back: self.read_back,
-            tell: !self.quiet,
+            Self::Size(args) => args.run().await,
         }
     }
 }

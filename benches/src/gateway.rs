@@ -4,8 +4,8 @@
 //! gateway, in turn and again and again, so that all three meet the same machine. What the gateway adds is the median of its
 //! requests without those of the other two. Every answer is checked.
 
+use crate::load::connection::Connection;
 use crate::load::hapax::Hapax;
-use crate::load::http::Connection;
 use crate::load::store::{Claimed, Store as _};
 use crate::peers::TIMEOUT;
 use crate::servers::free_ports;

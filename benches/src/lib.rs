@@ -3,9 +3,11 @@
 //! - [`micro`]: the work of the micro benchmarks (`cargo bench -p hapax-bench`).
 //! - [`counts`]: how many instructions the work of `micro` takes, against a table.
 //! - [`load`]: callers against a running store, which check what they are answered.
+//! - [`scenario`]: such a load on Hapax, by one of the ways that users take.
 //! - [`peers`]: the same load on the stores that people use for this today, side by side.
 //! - [`gateway`]: what the gateway adds to a request.
 //! - [`curves`]: how it scales, in tables and drawings.
+//! - [`size`]: what many records cost.
 //! - [`servers`]: the processes under load, and what they use of the machine.
 //!
 //! Times are noisy on shared machines: compare within one run, and prefer ratios.
@@ -16,4 +18,6 @@ pub mod gateway;
 pub mod load;
 pub mod micro;
 pub mod peers;
+pub mod scenario;
 pub mod servers;
+pub mod size;

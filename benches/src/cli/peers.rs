@@ -1,6 +1,6 @@
 //! `hapax-bench peers`.
 
-use super::{beside, not_negative, positive, show, sizes, tell, write};
+use super::{ExecuteArgs, beside, not_negative, positive, show, sizes, tell, write};
 use anyhow::{Result, bail};
 use clap::Args;
 use hapax_bench::load::Options;
@@ -34,6 +34,8 @@ pub(crate) struct PeersArgs {
     /// Percent of calls that claim a new key twice at once
     #[arg(long, value_name = "PERCENT", default_value_t = 0.0, value_parser = not_negative)]
     duplicates: f64,
+    #[command(flatten)]
+    execute: ExecuteArgs,
     /// Size of each result, or FROM-TO
     #[arg(long, value_name = "BYTES", default_value = "256", value_parser = sizes)]
     value_bytes: RangeInclusive<usize>,
@@ -68,6 +70,7 @@ impl PeersArgs {
             warm_up: Duration::from_secs_f64(self.warm_up),
             measured: Duration::from_secs_f64(self.seconds),
             mix: Mix { replays: self.replays, duplicates: self.duplicates, skew: 0.0 },
+            marking: self.execute.marking(),
             value_bytes: self.value_bytes.clone(),
             seed: 1,
             read_back: 1000,

@@ -5,8 +5,9 @@ use crate::load::draw::Mix;
 use crate::load::fill::{Filled, fill};
 use crate::load::hapax::Hapax;
 use crate::load::run::{keys, read_back, run_on};
+use crate::load::store::Store;
 use crate::load::work::Work;
-use crate::load::{Options, Report};
+use crate::load::{Marking, Options, Report};
 use crate::servers;
 use crate::servers::usage::Servers;
 use anyhow::{Context as _, Result, bail};
@@ -87,11 +88,24 @@ impl Bench {
     /// # Errors
     /// When that does not go on.
     pub async fn fill(&mut self, records: u64, tell: impl FnMut(u64)) -> Result<Filled> {
+        self.fill_through(self.store()?.clone(), records, tell).await
+    }
+
+    /// The same through another handle on the cluster.
+    ///
+    /// # Errors
+    /// When that does not go on.
+    pub async fn fill_through(
+        &mut self,
+        store: impl Store,
+        records: u64,
+        tell: impl FnMut(u64),
+    ) -> Result<Filled> {
         let load = Load { workers: self.work.workers(), replays: 0.0, rate: None, lasts: Duration::ZERO };
         let options = self.options(load);
         // Further rounds of a fill count their seeds on from here.
         self.seed += 1 << 32;
-        fill(&self.stores, &options, &self.work, records, tell).await
+        fill(&[store], &options, &self.work, records, tell).await
     }
 
     /// Loads it, without a warm-up and without reading back.
@@ -170,6 +184,7 @@ fn options(load: Load, value_bytes: usize, seed: u64) -> Options {
         warm_up: Duration::ZERO,
         measured: load.lasts,
         mix: Mix { replays: load.replays, duplicates: 0.0, skew: 0.0 },
+        marking: Marking::Never,
         value_bytes: value_bytes..=value_bytes,
         seed,
         read_back: 0,
@@ -180,8 +195,9 @@ fn options(load: Load, value_bytes: usize, seed: u64) -> Options {
 /// What a report tells, by name.
 #[must_use]
 pub fn figures(report: &Report) -> Figures {
-    // A call is one claim, of whichever kind, with the complete that follows from it.
-    let calls = report.kinds.iter().filter(|row| row.kind != "complete").map(|row| row.ops_per_s).sum();
+    // A call is one claim, of whichever kind, with the mark and the complete that follow from it.
+    let claims = report.kinds.iter().filter(|row| !matches!(row.kind, "mark" | "complete"));
+    let calls = claims.map(|row| row.ops_per_s).sum();
     let failed = report.errors.values().map(|errors| errors.count).sum();
     let mut figures = Figures::from([
         ("ops", as_f64(report.all.ops)),
@@ -196,6 +212,14 @@ pub fn figures(report: &Report) -> Figures {
         ("server_cores", report.server_cores.iter().sum()),
         ("load_cores", report.load_cores),
     ]);
+    if let Some(executions) = &report.executions {
+        figures.extend([
+            ("executions", as_f64(executions.ops)),
+            ("executions_per_s", executions.ops_per_s),
+            ("execution_p50_us", as_f64(executions.p50_us)),
+            ("execution_p99_us", as_f64(executions.p99_us)),
+        ]);
+    }
     figures.extend(report.server_cpu_us_per_op.map(|cpu| ("cpu_us_per_op", cpu)));
     figures.extend(report.bytes_written_per_op.map(|bytes| ("bytes_written_per_op", bytes)));
     figures

@@ -10,8 +10,8 @@ use super::report::{Figures, number};
 use super::restart;
 use super::shape::{Axis, Column, Line, MIB, MS, Of, P99, Panel, Shape, column, line};
 use crate::servers;
+use crate::servers::usage::disk_bytes;
 use anyhow::{Context as _, Result};
-use std::path::Path;
 
 /// The size of results.
 const VALUE_BYTES: usize = 64;
@@ -121,21 +121,4 @@ fn space(bench: &Bench, empty: u64) -> Result<Figures> {
         ("records_disk_bytes_per_record", as_f64(in_records) / held),
         ("log_disk_bytes", as_f64(in_log)),
     ]))
-}
-
-/// Bytes that a directory takes on its file system, holes left out.
-fn disk_bytes(dir: &Path) -> Result<u64> {
-    use std::os::unix::fs::MetadataExt as _;
-    let mut bytes = 0;
-    for entry in std::fs::read_dir(dir).with_context(|| format!("cannot read {}", dir.display()))? {
-        let entry = entry?;
-        bytes += match entry.metadata() {
-            Ok(found) if found.is_dir() => disk_bytes(&entry.path())?,
-            Ok(found) => found.blocks() * 512,
-            // An engine removes files of its own while it is looked at.
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
-            Err(error) => return Err(error.into()),
-        };
-    }
-    Ok(bytes)
 }

@@ -9,7 +9,7 @@ mod failover;
 mod grow;
 pub mod plot;
 pub mod report;
-mod restart;
+pub(crate) mod restart;
 pub mod shape;
 mod steady;
 

@@ -107,7 +107,7 @@ async fn start(session: &mut Session<'_>, bench: &mut Bench) -> Result<Figures> 
 }
 
 /// A claim of a new key on each shard, all at once.
-async fn write_everywhere(store: &Hapax) -> Result<()> {
+pub(crate) async fn write_everywhere(store: &Hapax) -> Result<()> {
     let mut left: BTreeSet<usize> = (0..store.shards()).collect();
     let (run, mut claims) = (rand::random::<u64>(), JoinSet::new());
     for n in 0_u64.. {
@@ -132,7 +132,7 @@ fn kill_all(bench: &Bench) -> Result<()> {
     (0..bench.nodes.len()).try_for_each(|i| bench.nodes.kill(i).map(drop))
 }
 
-async fn stop_all(bench: &Bench) -> Result<()> {
+pub(crate) async fn stop_all(bench: &Bench) -> Result<()> {
     for i in 0..bench.nodes.len() {
         bench.nodes.signal(i, Signal::TERM)?;
     }

@@ -1,9 +1,12 @@
 //! Hapax as a store under load, through its own client.
 
 use super::store::{Claimed, Failure, Store};
+use super::tenants::Tenants;
 use bytes::Bytes;
-use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, Error, fingerprint};
-use hapax_core::request::CompleteAsk;
+use hapax_client::{
+    ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, Error, RenewReply, fingerprint,
+};
+use hapax_core::request::{CompleteAsk, RenewAsk};
 use hapax_core::{Address, Blob, Metadata, Nonce, Outcome, OutcomeClass, Token};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +14,13 @@ use std::time::Duration;
 /// The default tenant of all keys.
 pub const TENANT: &str = "bench/load";
 /// Under which operation all keys are.
-const OPERATION: &str = "payments.charge";
+pub(super) const OPERATION: &str = "payments.charge";
 
 /// A cluster.
 #[derive(Clone)]
 pub struct Hapax {
-    client: Client,
-    tenant: Arc<str>,
+    pub(super) client: Client,
+    tenants: Arc<Tenants>,
 }
 
 impl Hapax {
@@ -26,16 +29,16 @@ impl Hapax {
     /// # Errors
     /// When none answers.
     pub async fn connect(nodes: &str, timeout: Duration) -> Result<Self, Error> {
-        Self::with(ClientConfig { timeout, ..ClientConfig::from_list(nodes) }, TENANT).await
+        Self::with(ClientConfig { timeout, ..ClientConfig::from_list(nodes) }, Arc::default()).await
     }
 
-    /// Connects as a configuration says, for another tenant.
+    /// Connects as a configuration says, for other tenants.
     ///
     /// # Errors
     /// When no node answers.
-    pub async fn with(config: ClientConfig, tenant: &str) -> Result<Self, Error> {
+    pub async fn with(config: ClientConfig, tenants: Arc<Tenants>) -> Result<Self, Error> {
         let config = ClientConfig { name: "hapax-bench".to_owned(), ..config };
-        Ok(Self { client: Client::connect(config).await?, tenant: tenant.into() })
+        Ok(Self { client: Client::connect(config).await?, tenants })
     }
 
     /// How many shards it has.
@@ -53,15 +56,19 @@ impl Hapax {
         Ok(self.address(key)?.shard(shards) as usize)
     }
 
-    fn address(&self, key: &str) -> Result<Address, Failure> {
-        hapax_client::address(&self.tenant, OPERATION, key)
+    pub(super) fn address(&self, key: &str) -> Result<Address, Failure> {
+        hapax_client::address(self.tenants.of(key), OPERATION, key)
             .map_err(|invalid| Failure { code: "invalid".to_owned(), text: invalid.to_string() })
     }
 }
 
-fn failure(error: &Error) -> Failure {
+pub(super) fn failure(error: &Error) -> Failure {
     let doubt = if error.is_definite() { "" } else { " (indefinite)" };
     Failure { code: format!("{}{doubt}", error.code().name()), text: error.to_string() }
+}
+
+pub(super) fn success(result: Bytes) -> Outcome {
+    Outcome { class: OutcomeClass::Success, result: result.into(), metadata: Metadata::default() }
 }
 
 impl Store for Hapax {
@@ -85,9 +92,15 @@ impl Store for Hapax {
         })
     }
 
+    async fn mark(&self, key: &str, token: &Token) -> Result<bool, Failure> {
+        let address = self.address(key)?;
+        let ask = RenewAsk { address, token: *token, seq: 1, lease_ms: None, checkpoint: None, mark: true };
+        let reply = self.client.renew(ask).await.map_err(|error| failure(&error))?.reply;
+        Ok(matches!(reply, RenewReply::Renewed(renewed) if renewed.marked))
+    }
+
     async fn complete(&self, key: &str, token: Token, result: Bytes) -> Result<bool, Failure> {
-        let outcome =
-            Outcome { class: OutcomeClass::Success, result: result.into(), metadata: Metadata::default() };
+        let outcome = success(result);
         let ask = CompleteAsk { address: self.address(key)?, token, outcome, retention_ms: None };
         let reply = self.client.complete(ask).await.map_err(|error| failure(&error))?.reply;
         // A copy of a lost reply's request finds what the first one kept.

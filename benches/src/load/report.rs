@@ -1,6 +1,6 @@
 //! What a run has shown, as JSON and as a table.
 
-use super::run::Options;
+use super::run::{Marking, Options};
 use super::tally::{Kind, Tally};
 use crate::servers::usage::Usage;
 use comfy_table::{CellAlignment, Table, presets};
@@ -18,6 +18,9 @@ pub struct Report {
     pub all: Row,
     /// Each kind.
     pub kinds: Vec<Row>,
+    /// Claim, mark and complete of a new key as one; absent in a load without marks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub executions: Option<Row>,
     /// Processor time of all servers for an operation, µs; absent where they are not known.
     pub server_cpu_us_per_op: Option<f64>,
     /// Of each server, processors in use: 1 is one whole core.
@@ -49,6 +52,7 @@ pub struct Asked {
     replays_percent: f64,
     duplicates_percent: f64,
     skew: f64,
+    marking: Marking,
     value_bytes: [usize; 2],
     seed: u64,
 }
@@ -127,11 +131,16 @@ impl Report {
                 replays_percent: options.mix.replays,
                 duplicates_percent: options.mix.duplicates,
                 skew: options.mix.skew,
+                marking: options.marking,
                 value_bytes: [*options.value_bytes.start(), *options.value_bytes.end()],
                 seed: options.seed,
             },
             all: tally.all_times().map_or_else(|| Row::none("all"), |all| Row::new("all", &all, seconds)),
             kinds: kinds.collect(),
+            executions: (options.marking != Marking::Never).then(|| match tally.executions() {
+                Some(times) => Row::new("executions", times, seconds),
+                None => Row::none("executions"),
+            }),
             server_cpu_us_per_op: per_op(servers.cpu.as_secs_f64() * 1e6),
             server_cores: usage.servers.iter().map(|used| used.cpu.as_secs_f64() / seconds).collect(),
             load_cores: usage.own.cpu.as_secs_f64() / seconds,
@@ -166,7 +175,7 @@ impl Report {
         let mut table = Table::new();
         table.load_style(presets::NOTHING);
         table.set_header(["", "ops", "ops/s", "p50 ms", "p90 ms", "p99 ms", "p99.9 ms", "max ms"]);
-        for row in self.kinds.iter().chain([&self.all]) {
+        for row in self.kinds.iter().chain([&self.all]).chain(&self.executions) {
             let times = [row.p50_us, row.p90_us, row.p99_us, row.p999_us, row.max_us];
             let cells = [row.kind.to_owned(), row.ops.to_string(), format!("{:.0}", row.ops_per_s)];
             table.add_row(cells.into_iter().chain(times.map(|us| format!("{}.{:03}", us / 1000, us % 1000))));

@@ -10,6 +10,7 @@ use super::worker::{Schedule, Worker};
 use crate::servers::usage::{Servers, Usage};
 use anyhow::{Context as _, Result};
 use parking_lot::Mutex;
+use serde::Serialize;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -27,6 +28,18 @@ pub(super) struct Workers {
     tallies: Vec<Arc<Mutex<Tally>>>,
 }
 
+/// Whether and how the holder of a new key sets the mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Marking {
+    /// It sets none, and no executions are counted.
+    Never,
+    /// The claim asks for it. A request of its own follows if the grant is not marked.
+    WithinClaim,
+    /// Always with a request of its own.
+    Apart,
+}
+
 /// What to run.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -40,6 +53,8 @@ pub struct Options {
     pub measured: Duration,
     /// What is asked.
     pub mix: Mix,
+    /// How new keys are marked.
+    pub marking: Marking,
     /// The sizes of results.
     pub value_bytes: RangeInclusive<usize>,
     /// Draws the calls.
@@ -117,6 +132,7 @@ pub(super) fn begin_all<S: Store>(
             work: Arc::clone(work),
             schedule: Arc::clone(schedule),
             draw: Draw::new(options.mix, options.seed, number as u64),
+            marking: options.marking,
             progress: Arc::clone(progress),
             tally: Arc::clone(&tallies[number % TALLIES]),
         };

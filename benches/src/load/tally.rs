@@ -14,6 +14,10 @@ const WRONG_KEPT: usize = 10;
 pub enum Kind {
     /// A claim of a new key.
     Claim,
+    /// A mark in a request of its own.
+    Mark,
+    /// A request to the gateway with a new key.
+    Request,
     /// A complete.
     Complete,
     /// A claim of a completed key.
@@ -24,13 +28,16 @@ pub enum Kind {
 
 impl Kind {
     /// All, in their order.
-    pub const ALL: [Self; 4] = [Self::Claim, Self::Complete, Self::Replay, Self::Duplicate];
+    pub const ALL: [Self; 6] =
+        [Self::Claim, Self::Mark, Self::Request, Self::Complete, Self::Replay, Self::Duplicate];
 
     /// Its stable name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Claim => "claim",
+            Self::Mark => "mark",
+            Self::Request => "request",
             Self::Complete => "complete",
             Self::Replay => "replay",
             Self::Duplicate => "duplicate",
@@ -42,6 +49,8 @@ impl Kind {
 #[derive(Debug, Default)]
 pub struct Tally {
     times: BTreeMap<Kind, Histogram<u64>>,
+    /// From the start of a claim to the answer to its complete.
+    executions: Option<Histogram<u64>>,
     errors: BTreeMap<String, u64>,
     /// The first text of each error.
     error_texts: BTreeMap<String, String>,
@@ -51,16 +60,16 @@ pub struct Tally {
 
 impl Tally {
     /// An operation that was answered as it must be.
-    ///
-    /// # Panics
-    /// Never: the bounds of the histogram are valid.
     pub fn answered(&mut self, kind: Kind, took: Duration) {
-        let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX).clamp(1, LONGEST_US);
-        let empty = || Histogram::new_with_bounds(1, LONGEST_US, 3).expect("valid bounds");
-        self.times.entry(kind).or_insert_with(empty).saturating_record(us);
+        self.times.entry(kind).or_insert_with(empty).saturating_record(micros(took));
     }
 
-    /// One that failed.
+    /// An execution whose operations were all answered as they must be.
+    pub fn executed(&mut self, took: Duration) {
+        self.executions.get_or_insert_with(empty).saturating_record(micros(took));
+    }
+
+    /// An operation that failed.
     pub fn failed(&mut self, code: &str, text: &str) {
         *self.errors.entry(code.to_owned()).or_default() += 1;
         self.error_texts.entry(code.to_owned()).or_insert_with(|| text.to_owned());
@@ -85,6 +94,9 @@ impl Tally {
                 std::collections::btree_map::Entry::Vacant(free) => drop(free.insert(times)),
             }
         }
+        if let Some(times) = other.executions {
+            let _always_fits = self.executions.get_or_insert_with(empty).add(&times);
+        }
         for (code, count) in other.errors {
             *self.errors.entry(code).or_default() += count;
         }
@@ -100,6 +112,12 @@ impl Tally {
     #[must_use]
     pub fn times(&self, kind: Kind) -> Option<&Histogram<u64>> {
         self.times.get(&kind)
+    }
+
+    /// The times of executions.
+    #[must_use]
+    pub fn executions(&self) -> Option<&Histogram<u64>> {
+        self.executions.as_ref()
     }
 
     /// The times of all kinds together.
@@ -136,6 +154,14 @@ impl Tally {
     pub fn wrongs(&self) -> (u64, &[String]) {
         (self.wrong, &self.wrong_texts)
     }
+}
+
+fn empty() -> Histogram<u64> {
+    Histogram::new_with_bounds(1, LONGEST_US, 3).expect("valid bounds")
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX).clamp(1, LONGEST_US)
 }
 
 #[cfg(test)]

@@ -49,6 +49,14 @@ impl Work {
         format!("{:016x}-{worker:04x}-{n:012x}", self.run)
     }
 
+    /// The worker and the number of a key; `None` for a key of another run.
+    #[must_use]
+    pub fn parse(&self, key: &str) -> Option<(usize, u64)> {
+        let mut parts = key.split('-').map(|part| u64::from_str_radix(part, 16).ok());
+        let (run, worker, n) = (parts.next()??, parts.next()??, parts.next()??);
+        (run == self.run).then_some((usize::try_from(worker).ok()?, n))
+    }
+
     /// What is kept under it.
     #[must_use]
     pub fn value(&self, worker: usize, n: u64) -> Bytes {
@@ -107,6 +115,8 @@ mod tests {
         assert_eq!(distinct.len(), 150);
         assert!(distinct.iter().all(|value| (10..=20).contains(&value.len())));
         assert_eq!(work.value(1, 2), Work::new(7, 10..=20, 9).value(1, 2));
+        assert_eq!(work.parse(&work.key(2, 300)), Some((2, 300)));
+        assert_eq!(work.parse(&Work::new(8, 10..=20, 3).key(2, 300)), None);
         assert_ne!(work.value(1, 2), Work::new(8, 10..=20, 3).value(1, 2));
     }
 

@@ -2,6 +2,7 @@
 
 use super::draw::{Call, Draw};
 use super::progress::Progress;
+use super::run::Marking;
 use super::store::{Claimed, Failure, Store};
 use super::tally::{Kind, Tally};
 use super::work::Work;
@@ -66,6 +67,8 @@ pub struct Worker<S> {
     pub schedule: Arc<Schedule>,
     /// What it asks.
     pub draw: Draw,
+    /// How it marks new keys.
+    pub marking: Marking,
     /// What everybody has done.
     pub progress: Arc<Progress>,
     /// What it has seen, with some of the others.
@@ -108,6 +111,9 @@ impl<S: Store> Worker<S> {
     async fn new_key(&mut self, due: Instant, twice: bool) -> Result<(), Over> {
         let n = self.work.next(self.number);
         let done = self.claim_and_complete(due, n, twice).await;
+        if done.is_ok() && self.marking != Marking::Never && due >= self.schedule.measured_from {
+            self.tally.lock().executed(due.elapsed());
+        }
         match done {
             Ok(()) => self.work.done(self.number),
             Err(Over) => self.work.failed(self.number),
@@ -120,11 +126,19 @@ impl<S: Store> Worker<S> {
         let claimed = if twice {
             self.claim_twice(due, &key).await?
         } else {
-            let claimed = self.store.claim(&key, self.draw.caller()).await;
-            self.timed(Kind::Claim, due, claimed)?
+            let caller = self.draw.caller();
+            let claimed = self.claim(&key, caller).await;
+            let kind = if matches!(claimed, Ok(Claimed::Ran(_))) { Kind::Request } else { Kind::Claim };
+            self.timed(kind, due, claimed)?
         };
-        let Claimed::Granted(token) = claimed else {
-            return Err(self.wrong(&key, "a new key", &claimed));
+        let token = match claimed {
+            Claimed::Granted(token) => {
+                self.mark(&key, &token).await?;
+                token
+            }
+            Claimed::Marked(token) => token,
+            Claimed::Ran(value) if value == self.work.value(self.number, n) => return Ok(()),
+            other => return Err(self.wrong(&key, "a new key", &other)),
         };
         let began = Instant::now();
         let kept = self.store.complete(&key, token, self.work.value(self.number, n)).await;
@@ -137,20 +151,41 @@ impl<S: Store> Worker<S> {
         }
     }
 
+    async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<S::Token>, Failure> {
+        match self.marking {
+            Marking::WithinClaim => self.store.claim_marking(key, caller).await,
+            Marking::Never | Marking::Apart => self.store.claim(key, caller).await,
+        }
+    }
+
+    /// Marks a grant that came without the mark, if this load marks.
+    async fn mark(&self, key: &str, token: &S::Token) -> Result<(), Over> {
+        if self.marking == Marking::Never {
+            return Ok(());
+        }
+        let began = Instant::now();
+        let marked = self.store.mark(key, token).await;
+        if self.timed(Kind::Mark, began, marked)? {
+            return Ok(());
+        }
+        self.tally.lock().wrong(format!("{key}: the mark of its only holder was not set"));
+        Err(Over)
+    }
+
     /// Of two claims at once one is granted, and the other hears that it runs.
     async fn claim_twice(&mut self, due: Instant, key: &str) -> Result<Claimed<S::Token>, Over> {
         let (one, two) = (self.draw.caller(), self.draw.caller());
-        let (one, two) = tokio::join!(self.store.claim(key, one), self.store.claim(key, two));
+        let (one, two) = tokio::join!(self.claim(key, one), self.claim(key, two));
         let one = self.timed(Kind::Duplicate, due, one);
         let two = self.timed(Kind::Duplicate, due, two);
         match (one?, two?) {
-            (granted @ Claimed::Granted(_), Claimed::Running)
-            | (Claimed::Running, granted @ Claimed::Granted(_)) => Ok(granted),
-            (Claimed::Granted(_), Claimed::Granted(_)) => {
+            (granted @ (Claimed::Granted(_) | Claimed::Marked(_)), Claimed::Running)
+            | (Claimed::Running, granted @ (Claimed::Granted(_) | Claimed::Marked(_))) => Ok(granted),
+            (Claimed::Granted(_) | Claimed::Marked(_), Claimed::Granted(_) | Claimed::Marked(_)) => {
                 self.tally.lock().wrong(format!("{key}: granted to two callers at once"));
                 Err(Over)
             }
-            (Claimed::Granted(_), other) | (other, _) => {
+            (Claimed::Granted(_) | Claimed::Marked(_), other) | (other, _) => {
                 Err(self.wrong(key, "a key that is being claimed", &other))
             }
         }
@@ -180,7 +215,8 @@ impl<S: Store> Worker<S> {
 
     fn wrong(&self, key: &str, what: &str, found: &Claimed<S::Token>) -> Over {
         let found = match found {
-            Claimed::Granted(_) => "was granted",
+            Claimed::Granted(_) | Claimed::Marked(_) => "was granted",
+            Claimed::Ran(_) => "ran again, or gave other bytes than its work",
             Claimed::Running => "was said to run",
             Claimed::Done(_) => "gave other bytes than were kept",
             Claimed::Other(text) => text,

@@ -7,6 +7,7 @@ use crate::servers;
 use crate::servers::usage::Servers;
 use anyhow::Result;
 use hapax_nodes::TestCluster;
+use std::sync::Arc;
 
 impl Target for TestCluster {
     type Store = Hapax;
@@ -32,7 +33,7 @@ impl Target for OverHttp {
 
     async fn connect(&self, workers: usize) -> Result<Vec<Http>> {
         let address = self.0.api_addr(0).parse()?;
-        Ok((0..workers).map(|_| Http::new(address, TIMEOUT)).collect())
+        Ok((0..workers).map(|_| Http::new(address, TIMEOUT, Arc::default())).collect())
     }
 }
 

@@ -23,7 +23,7 @@ use crate::curves::bench::{as_f64, figures};
 use crate::curves::report::{Measured, Notes};
 use crate::curves::shape::{Axis, MS, Shape, column};
 use crate::load::store::{Failure, Store};
-use crate::load::{self, Options, Report};
+use crate::load::{self, Marking, Options, Report};
 use crate::servers::usage::Servers;
 use crate::servers::{
     etcd as etcd_server, find, nats as nats_server, postgres as postgres_server, redis as redis_server,
@@ -53,6 +53,23 @@ static SHAPE: Shape = Shape {
         column("p999_us", "p99.9 ms", MS, 3),
         column("cpu_us_per_op", "CPU µs/op", 1.0, 1),
         column("bytes_written_per_op", "B/op", 1.0, 0),
+        column("errors", "errors", 1.0, 0),
+    ],
+    panels: &[],
+};
+
+static EXECUTIONS: Shape = Shape {
+    name: "peers",
+    title: "Executions on stores under the same load",
+    x: Axis { label: "callers", is_log: true },
+    series: "store",
+    columns: &[
+        column("nodes", "nodes", 1.0, 0),
+        column("executions_per_s", "executions/s", 1.0, 0),
+        column("execution_p50_us", "p50 ms", MS, 3),
+        column("execution_p99_us", "p99 ms", MS, 3),
+        column("ops_per_s", "ops/s", 1.0, 0),
+        column("cpu_us_per_op", "CPU µs/op", 1.0, 1),
         column("errors", "errors", 1.0, 0),
     ],
     panels: &[],
@@ -133,7 +150,16 @@ impl Peer {
         }
     }
 
-    /// Why it cannot take part; nothing when it can.
+    /// Why it cannot take part in a load that marks so; nothing when it can.
+    #[must_use]
+    pub fn left_out(self, marking: Marking) -> Option<String> {
+        if marking != Marking::Never && matches!(self, Self::Etcd | Self::Nats) {
+            return Some(format!("{} takes no part in executions: its driver has no mark", self.name()));
+        }
+        self.missing()
+    }
+
+    /// Why it cannot take part in any load; nothing when it can.
     #[must_use]
     pub fn missing(self) -> Option<String> {
         self.missing_by(|program| find(program).is_some(), cfg!(feature = "peers"))
@@ -185,7 +211,8 @@ trait Target {
 /// Runs all of it, and tells each step, and what is left out. A peer that cannot be run is among what was measured, as a
 /// failure.
 pub async fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Measured {
-    let is_present = |peer: &&Peer| peer.missing().map(|note| tell(&note)).is_none();
+    let shape = if plan.load.marking == Marking::Never { &SHAPE } else { &EXECUTIONS };
+    let is_present = |peer: &&Peer| peer.left_out(plan.load.marking).map(|note| tell(&note)).is_none();
     let present: Vec<Peer> = plan.peers.iter().filter(is_present).copied().collect();
     let mut notes = Notes { measured: Measured::default(), tell: &mut tell };
     for round in 1..=plan.rounds {
@@ -199,7 +226,7 @@ pub async fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Measured {
                 notes.check(peer.name(), &report);
                 let mut figures = figures(&report);
                 figures.insert("nodes", peer.nodes().into());
-                notes.point(&SHAPE, as_f64(workers as u64), &name, round, figures);
+                notes.point(shape, as_f64(workers as u64), &name, round, figures);
             });
             if let Err(error) = done.await {
                 notes.failed(&format!("{}, round {round}", peer.name()), &error);

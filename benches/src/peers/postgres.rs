@@ -1,4 +1,5 @@
 //! PostgreSQL, as it is used for this: `INSERT … ON CONFLICT DO NOTHING`, then an `UPDATE` under the caller's name.
+//! An execution has another `UPDATE` between them, for its mark.
 //!
 //! Statements are prepared, and each is a transaction of its own. One connection works at one statement at a time, so
 //! that many are needed for commits to share a sync: a pool of the size that is usual.
@@ -17,7 +18,8 @@ use tokio_postgres::{Client, NoTls, Statement};
 
 /// The size of the pool.
 const CONNECTIONS: usize = 64;
-const TABLE: &str = "CREATE TABLE calls (key text PRIMARY KEY, caller bytea NOT NULL, result bytea)";
+const TABLE: &str =
+    "CREATE TABLE calls (key text PRIMARY KEY, caller bytea NOT NULL, marked boolean, result bytea)";
 
 /// A running one.
 pub(super) struct Postgres {
@@ -55,11 +57,14 @@ impl Target for Postgres {
             let claim = client
                 .prepare("INSERT INTO calls (key, caller) VALUES ($1, $2) ON CONFLICT DO NOTHING")
                 .await?;
+            let mark = client
+                .prepare("UPDATE calls SET marked = true WHERE key = $1 AND caller = $2 AND result IS NULL")
+                .await?;
             let complete = client
                 .prepare("UPDATE calls SET result = $3 WHERE key = $1 AND caller = $2 AND result IS NULL")
                 .await?;
             let replay = client.prepare("SELECT result FROM calls WHERE key = $1").await?;
-            all.push(Connection(Arc::new(Prepared { client, claim, complete, replay })));
+            all.push(Connection(Arc::new(Prepared { client, claim, mark, complete, replay })));
         }
         Ok(all)
     }
@@ -76,6 +81,7 @@ async fn connect(port: u16) -> Result<Client> {
 struct Prepared {
     client: Client,
     claim: Statement,
+    mark: Statement,
     complete: Statement,
     replay: Statement,
 }
@@ -99,6 +105,10 @@ impl Store for Connection {
             Some(Err(error)) => Claimed::Other(error.to_string()),
             None => Claimed::Other("is not there".to_owned()),
         })
+    }
+
+    async fn mark(&self, key: &str, token: &Self::Token) -> Result<bool, Failure> {
+        Ok(within(self.0.client.execute(&self.0.mark, &[&key, &token.as_slice()])).await? == 1)
     }
 
     async fn complete(&self, key: &str, token: Self::Token, result: Bytes) -> Result<bool, Failure> {

@@ -1,4 +1,5 @@
-//! Redis, as it is used for this: `SET key caller NX GET PX`, then `SET key result XX PX`.
+//! Redis, as it is used for this: `SET key caller NX GET PX`, then `SET key result XX PX`. An execution has a
+//! third `SET … XX PX` between them, for its mark.
 //!
 //! The complete is not fenced: a caller whose claim ran out overwrites what the next one wrote. A script that compares
 //! first would cost more. The claim's own answer (`GET`) tells what was there; a replay is a plain `GET`.
@@ -75,21 +76,29 @@ impl Connection {
 }
 
 impl Store for Connection {
-    type Token = ();
+    type Token = [u8; 16];
 
-    async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<()>, Failure> {
+    async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
         let mut command = redis::cmd("SET");
         command.arg(key).arg(kept::running(&caller).as_ref()).arg("NX").arg("GET").arg("PX").arg(LEASE_MS);
         let before: Option<Vec<u8>> = self.ask(&command).await?;
-        Ok(before.map_or(Claimed::Granted(()), |before| kept::found(Some(before.into()))))
+        Ok(before.map_or(Claimed::Granted(caller), |before| kept::found(Some(before.into()))))
     }
 
-    async fn replay(&self, key: &str, _: [u8; 16]) -> Result<Claimed<()>, Failure> {
+    async fn replay(&self, key: &str, _: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
         let found: Option<Vec<u8>> = self.ask(redis::cmd("GET").arg(key)).await?;
         Ok(kept::found(found.map(Bytes::from)))
     }
 
-    async fn complete(&self, key: &str, (): (), result: Bytes) -> Result<bool, Failure> {
+    async fn mark(&self, key: &str, caller: &Self::Token) -> Result<bool, Failure> {
+        let mut command = redis::cmd("SET");
+        // A marked claim must not vanish with its lease.
+        command.arg(key).arg(kept::marked(caller).as_ref()).arg("XX").arg("PX").arg(RETENTION_MS);
+        let set: Option<String> = self.ask(&command).await?;
+        Ok(set.is_some())
+    }
+
+    async fn complete(&self, key: &str, _: Self::Token, result: Bytes) -> Result<bool, Failure> {
         let mut command = redis::cmd("SET");
         command.arg(key).arg(kept::done(&result).as_ref()).arg("XX").arg("PX").arg(RETENTION_MS);
         let set: Option<String> = self.ask(&command).await?;

@@ -1,9 +1,13 @@
 //! The processes under load: each store started in a directory of its own, and measured.
 
+pub mod delay_proxy;
 pub mod etcd;
+pub mod gateway;
 pub mod nats;
 pub mod postgres;
 pub mod redis;
+pub mod slow;
+pub mod upstream;
 pub mod usage;
 
 use anyhow::{Context as _, Result};
@@ -28,7 +32,13 @@ pub fn hapax(nodes: u16, shards: Option<u32>, dir: Option<PathBuf>) -> Spec {
 /// The processes of the nodes that run.
 #[must_use]
 pub fn of(cluster: &TestCluster) -> Servers {
-    Servers::new((0..cluster.len()).filter_map(|i| cluster.pid(i).ok()).collect())
+    Servers::new(pids(cluster))
+}
+
+/// Their ids.
+#[must_use]
+pub fn pids(cluster: &TestCluster) -> Vec<u32> {
+    (0..cluster.len()).filter_map(|i| cluster.pid(i).ok()).collect()
 }
 
 /// Where a server's program is, if a package of Debian brought it: what was built here by hand is not looked for, so

@@ -1,6 +1,7 @@
 //! What processes use of the machine: processor time and bytes handed to the disk, as Linux counts them.
 
 use anyhow::{Context as _, Result};
+use std::path::Path;
 use std::time::Duration;
 
 /// The processes of a store: each with all that it starts, whether they still run or were waited for.
@@ -83,6 +84,23 @@ impl Used {
             written_bytes: self.written_bytes.saturating_sub(before.written_bytes),
         }
     }
+}
+
+/// Bytes that a directory takes on its file system, holes left out.
+pub(crate) fn disk_bytes(dir: &Path) -> Result<u64> {
+    use std::os::unix::fs::MetadataExt as _;
+    let mut bytes = 0;
+    for entry in std::fs::read_dir(dir).with_context(|| format!("cannot read {}", dir.display()))? {
+        let entry = entry?;
+        bytes += match entry.metadata() {
+            Ok(found) if found.is_dir() => disk_bytes(&entry.path())?,
+            Ok(found) => found.blocks() * 512,
+            // An engine removes files of its own while it is looked at.
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
+            Err(error) => return Err(error.into()),
+        };
+    }
+    Ok(bytes)
 }
 
 /// A process and its descendants, with those that have ended.

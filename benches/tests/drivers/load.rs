@@ -5,7 +5,7 @@ use hapax_bench::load::draw::Mix;
 use hapax_bench::load::fill::fill;
 use hapax_bench::load::run::{keys, run_on};
 use hapax_bench::load::store::{Claimed, Failure, Store};
-use hapax_bench::load::{Options, Report, run};
+use hapax_bench::load::{Marking, Options, Report, run};
 use hapax_bench::servers::usage::Servers;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +21,7 @@ enum Lie {
     ForgetsResults,
     ChangesResults,
     KeepsNothing,
+    MarksNothing,
     SaysThatNewKeysRun,
     Fails,
 }
@@ -35,6 +36,8 @@ struct Memory {
     lie: Lie,
     /// It lies each time where it could.
     always: bool,
+    /// Its claims can carry the mark.
+    marks_claims: bool,
     keys: Arc<Mutex<HashMap<String, Kept>>>,
     asked: Arc<AtomicU64>,
     /// When the store answers nothing, from when to when.
@@ -43,7 +46,14 @@ struct Memory {
 
 impl Memory {
     fn new(lie: Lie) -> Self {
-        Self { lie, always: false, keys: Arc::default(), asked: Arc::default(), stalls: None }
+        Self {
+            lie,
+            always: false,
+            marks_claims: false,
+            keys: Arc::default(),
+            asked: Arc::default(),
+            stalls: None,
+        }
     }
 
     async fn answer(&self) {
@@ -81,6 +91,18 @@ impl Store for Memory {
         })
     }
 
+    async fn claim_marking(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<()>, Failure> {
+        Ok(match self.claim(key, caller).await? {
+            Claimed::Granted(()) if self.marks_claims => Claimed::Marked(()),
+            other => other,
+        })
+    }
+
+    async fn mark(&self, _: &str, (): &()) -> Result<bool, Failure> {
+        self.answer().await;
+        Ok(!self.lies(Lie::MarksNothing))
+    }
+
     async fn complete(&self, key: &str, (): (), result: Bytes) -> Result<bool, Failure> {
         self.answer().await;
         if self.lies(Lie::KeepsNothing) {
@@ -98,6 +120,7 @@ fn options() -> Options {
         warm_up: Duration::ZERO,
         measured: Duration::from_millis(600),
         mix: Mix { replays: 30.0, duplicates: 20.0, skew: 0.5 },
+        marking: Marking::Never,
         value_bytes: 10..=50,
         seed: 3,
         read_back: 200,
@@ -131,6 +154,31 @@ async fn every_lie_is_found() {
         let report = load(Memory::new(lie), &options()).await;
         assert!(report.wrong > 0 && !report.is_right(), "{lie:?}: {}", report.table());
         assert!(report.table().contains("WRONG: "), "{lie:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_execution_marks_apart_unless_its_grant_is_marked() {
+    for (marking, marks_claims, marks_each) in
+        [(Marking::WithinClaim, true, 0), (Marking::WithinClaim, false, 1), (Marking::Apart, true, 1)]
+    {
+        let store = Memory { marks_claims, ..Memory::new(Lie::None) };
+        let report = load(store.clone(), &Options { marking, ..options() }).await;
+        let count = |kind| report.kinds.iter().find(|row| row.kind == kind).map_or(0, |row| row.ops);
+        let keys = store.keys.lock().expect("no holder panics").len() as u64;
+        assert!(report.is_right() && report.table().contains("executions"), "{}", report.table());
+        assert_eq!(report.executions.as_ref().map(|row| row.ops), Some(keys));
+        assert_eq!((count("mark"), count("complete")), (marks_each * keys, keys));
+        assert_eq!(report.all.ops, report.kinds.iter().map(|row| row.ops).sum::<u64>());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lies_are_found_in_executions_too() {
+    for (lie, marks_claims) in [(Lie::MarksNothing, false), (Lie::GrantsTwice, true)] {
+        let store = Memory { marks_claims, ..Memory::new(lie) };
+        let report = load(store, &Options { marking: Marking::WithinClaim, ..options() }).await;
+        assert!(report.wrong > 0, "{lie:?}: {}", report.table());
     }
 }
 

@@ -1,7 +1,7 @@
 //! Real peers under a short load, where they are installed and their drivers built in.
 
-use hapax_bench::load::Options;
 use hapax_bench::load::draw::Mix;
+use hapax_bench::load::{Marking, Options};
 use hapax_bench::peers::{Peer, Plan, run};
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ fn plan(peers: Vec<Peer>) -> Plan {
             warm_up: Duration::from_millis(200),
             measured: Duration::from_millis(700),
             mix: Mix { replays: 30.0, duplicates: 20.0, skew: 0.0 },
+            marking: Marking::Never,
             value_bytes: 0..=3000,
             seed: 5,
             read_back: 50,
@@ -45,6 +46,28 @@ async fn peers_that_are_here_answer_rightly_and_the_others_are_told() {
             figure("cpu_us_per_op") >= Some(0.0) && figure("bytes_written_per_op").is_some(),
             "{point:?}"
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_with_a_mark_execute_and_the_others_take_no_part() {
+    let mut plan =
+        Plan { workers: vec![4], ..plan(vec![Peer::Etcd, Peer::Nats, Peer::Redis, Peer::Postgres]) };
+    plan.load = Options {
+        marking: Marking::WithinClaim,
+        warm_up: Duration::ZERO,
+        mix: Mix { replays: 0.0, duplicates: 0.0, skew: 0.0 },
+        ..plan.load
+    };
+    let mut told = Vec::new();
+    let measured = run(&plan, |line| told.push(line.to_owned())).await;
+    assert!(measured.failures.is_empty() && measured.wrong.is_empty(), "{}", measured.markdown());
+    assert!(told[..2].iter().all(|line| line.contains("takes no part in executions")), "{told:?}");
+    let points: Vec<_> = measured.curves.iter().flat_map(|curve| &curve.points).collect();
+    assert_eq!(points.len(), plan.peers[2..].iter().filter(|peer| peer.missing().is_none()).count());
+    for point in points {
+        let executions = point.figures["executions"];
+        assert!(executions > 0.0 && point.figures["ops"] == 3.0 * executions, "{point:?}");
     }
 }
 
