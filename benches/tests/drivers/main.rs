@@ -1,4 +1,8 @@
-//! The load generator and the drivers of the peers, against stores of the tests.
+//! The load generator and the drivers of the peers, against stores of the tests and real ones.
 
 mod load;
 mod peers;
+mod program;
+mod scenario;
+mod servers;
+mod size;
