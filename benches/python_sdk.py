@@ -30,7 +30,7 @@ class Load:
     """The callers of one client, and what they have seen."""
 
     client: Any
-    unavailable: type[Exception]
+    failures: tuple[type[Exception], ...]
     run: str = field(default_factory=lambda: uuid.uuid4().hex)
     times: list[float] = field(default_factory=list)
     completed: list[str] = field(default_factory=list)
@@ -48,8 +48,8 @@ class Load:
 
         try:
             done = await self.client.execute(OPERATION, key, {"order": key, "amount": 1234, "currency": "EUR"}, work)
-        except self.unavailable as error:
-            self.errors[str(error)] += 1
+        except self.failures as error:
+            self.errors[type(error).__name__] += 1
             return False
         except Exception as error:
             self.wrong.append(f"{key}: {error!r}")
@@ -74,7 +74,8 @@ class Load:
 
 
 async def measure(hapax: Any, arguments: argparse.Namespace) -> dict[str, Any]:
-    load = Load(hapax.AsyncClient(arguments.nodes, tenant=TENANT), hapax.Unavailable)
+    failures = (hapax.Unavailable, hapax.Unrecorded, hapax.LostLease)
+    load = Load(hapax.AsyncClient(arguments.nodes, tenant=TENANT), failures)
     measured_from = time.perf_counter() + arguments.warm_up
     cpu_before = time.process_time()
     end = measured_from + arguments.seconds
