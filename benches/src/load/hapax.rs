@@ -1,13 +1,14 @@
 //! Hapax as a store under load, through its own client.
 
+use super::marked_claims::MarkedClaims;
 use super::store::{Claimed, Failure, Store};
 use super::tenants::Tenants;
 use bytes::Bytes;
-use hapax_client::{
-    ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, Error, RenewReply, fingerprint,
+use hapax_client::{Client, ClientConfig, CompleteReply, Error, RenewReply, fingerprint};
+use hapax_core::request::{ClaimAsk, CompleteAsk, RenewAsk};
+use hapax_core::{
+    Address, Ask, Blob, Fields, LogTime, Metadata, Nonce, Outcome, OutcomeClass, Reply, Request, Token,
 };
-use hapax_core::request::{CompleteAsk, RenewAsk};
-use hapax_core::{Address, Blob, Metadata, Nonce, Outcome, OutcomeClass, Token};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ pub(super) const OPERATION: &str = "payments.charge";
 pub struct Hapax {
     pub(super) client: Client,
     tenants: Arc<Tenants>,
+    marked_claims: MarkedClaims,
 }
 
 impl Hapax {
@@ -38,7 +40,7 @@ impl Hapax {
     /// When no node answers.
     pub async fn with(config: ClientConfig, tenants: Arc<Tenants>) -> Result<Self, Error> {
         let config = ClientConfig { name: "hapax-bench".to_owned(), ..config };
-        Ok(Self { client: Client::connect(config).await?, tenants })
+        Ok(Self { client: Client::connect(config).await?, tenants, marked_claims: MarkedClaims::default() })
     }
 
     /// How many shards it has.
@@ -54,6 +56,39 @@ impl Hapax {
     pub fn shard_of(&self, key: &str) -> Result<usize, Failure> {
         let shards = u32::try_from(self.shards()).unwrap_or(u32::MAX);
         Ok(self.address(key)?.shard(shards) as usize)
+    }
+
+    /// A claim, which asks for the mark if it has `not_after`.
+    async fn send_claim(
+        &self,
+        key: &str,
+        caller: [u8; 16],
+        not_after: Option<LogTime>,
+    ) -> Result<Claimed<Token>, Failure> {
+        let ask = ClaimAsk {
+            address: self.address(key)?,
+            fingerprint: Some(fingerprint::bytes(key.as_bytes())),
+            fields: Fields::default(),
+            nonce: Nonce::try_from(caller).map_err(|invalid| Failure::new("invalid", invalid))?,
+            lease_ms: None,
+            wait_ms: 0,
+            first_sent: None,
+            label: None,
+            trace: None,
+            value: None,
+            revision: None,
+            mark: not_after.is_some(),
+        };
+        let answer = self.client.send(Request { not_after, ask: Ask::Claim(ask) }).await;
+        Ok(match answer.map_err(|error| failure(&error))?.reply {
+            Reply::Granted(granted) if granted.marked => Claimed::Marked(granted.token),
+            Reply::Granted(granted) => Claimed::Granted(granted.token),
+            Reply::InFlight(_) => Claimed::Running,
+            Reply::Replayed(replayed) => {
+                Claimed::Done(Bytes::copy_from_slice(replayed.result.kept().map_or(&[][..], Blob::as_slice)))
+            }
+            other => Claimed::Other(format!("{other:?}")),
+        })
     }
 
     pub(super) fn address(&self, key: &str) -> Result<Address, Failure> {
@@ -75,21 +110,17 @@ impl Store for Hapax {
     type Token = Token;
 
     async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Token>, Failure> {
-        let request = ClaimRequest::new(self.address(key)?).fingerprint(fingerprint::bytes(key.as_bytes()));
-        let request = match Nonce::try_from(caller) {
-            Ok(nonce) => request.nonce(nonce),
-            Err(invalid) => {
-                return Err(Failure { code: "invalid".to_owned(), text: invalid.to_string() });
+        self.send_claim(key, caller, None).await
+    }
+
+    async fn claim_marking(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
+        if let Some(not_after) = self.marked_claims.not_after() {
+            let answer = self.send_claim(key, caller, Some(not_after)).await;
+            if !self.marked_claims.refuses(&answer) {
+                return answer;
             }
-        };
-        Ok(match self.client.claim(request).await.map_err(|error| failure(&error))?.reply {
-            ClaimReply::Granted(granted) => Claimed::Granted(granted.token),
-            ClaimReply::InFlight(_) => Claimed::Running,
-            ClaimReply::Replayed(replayed) => {
-                Claimed::Done(Bytes::copy_from_slice(replayed.result.kept().map_or(&[][..], Blob::as_slice)))
-            }
-            other => Claimed::Other(format!("{other:?}")),
-        })
+        }
+        self.claim(key, caller).await
     }
 
     async fn mark(&self, key: &str, token: &Token) -> Result<bool, Failure> {

@@ -5,6 +5,7 @@
 
 use super::connection::Reconnecting;
 use super::hapax::OPERATION;
+use super::marked_claims::MarkedClaims;
 use super::store::{Claimed, Failure, Store};
 use super::tenants::Tenants;
 use base64::Engine as _;
@@ -21,6 +22,7 @@ use std::time::Duration;
 pub struct Http {
     connection: Reconnecting,
     tenants: Arc<Tenants>,
+    marked_claims: MarkedClaims,
 }
 
 /// The members that matter here.
@@ -41,7 +43,11 @@ impl Http {
     /// A handle on the HTTP API at this address; connects when it is first asked.
     #[must_use]
     pub fn new(address: SocketAddr, timeout: Duration, tenants: Arc<Tenants>) -> Self {
-        Self { connection: Reconnecting::new(address, timeout), tenants }
+        Self {
+            connection: Reconnecting::new(address, timeout),
+            tenants,
+            marked_claims: MarkedClaims::default(),
+        }
     }
 
     /// Calls a verb for a key with further members, and reads the answer with `read` unless it is an error.
@@ -100,6 +106,18 @@ impl Store for Http {
 
     async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<String>, Failure> {
         self.ask("claim", key, &claim_members(key, caller), claimed).await
+    }
+
+    async fn claim_marking(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
+        if let Some(not_after) = self.marked_claims.not_after() {
+            let members =
+                format!(r#"{},"mark":true,"not_after_ms":{}"#, claim_members(key, caller), not_after.0);
+            let answer = self.ask("claim", key, &members, claimed).await;
+            if !self.marked_claims.refuses(&answer) {
+                return answer;
+            }
+        }
+        self.claim(key, caller).await
     }
 
     async fn mark(&self, key: &str, token: &String) -> Result<bool, Failure> {

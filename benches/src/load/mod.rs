@@ -22,6 +22,7 @@ pub mod gateway;
 pub mod hapax;
 pub mod http;
 pub mod import;
+mod marked_claims;
 pub mod progress;
 pub mod report;
 pub mod run;

@@ -3,9 +3,10 @@
 use crate::program::{bench, node, report};
 use hapax_bench::servers;
 use hapax_nodes::TestCluster;
-use hapax_nodes::http::get;
+use hapax_nodes::http::{get, post};
 use serde_json::{Value, json};
 use std::path::Path;
+use std::time::Duration;
 
 /// An open loop makes exactly this many calls, however fast the machine is.
 const CALLS: u64 = 100;
@@ -50,6 +51,27 @@ async fn every_way_executes_through_any_one_node_and_for_every_tenant() -> anyho
             let (_, page) = get(&cluster.api_addr(0), &format!("/v1/records?tenant={tenant}")).await?;
             assert!(page.contains(r#""completed""#), "{tenant}: {page}");
         }
+    }
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn claims_carry_the_mark_exactly_if_the_cluster_takes_it() -> anyhow::Result<()> {
+    let Some(program) = node() else { return Ok(()) };
+    let cluster = TestCluster::start(&program, servers::hapax(1, None, None)).await?;
+    let probe = json!({
+        "operation": "probe", "key": "probe", "request": 1, "nonce": "00000000-0000-4000-8000-000000000001",
+        "mark": true, "not_after_ms": 1_u64 << 45,
+    });
+    let answer = post(&cluster.api_addr(0), "/v1/claim", &probe.to_string(), Duration::from_secs(60)).await?;
+    let marks = if answer.body["marked"] == true { 0 } else { CALLS };
+    for (via, address) in [("native", cluster.client_addr(0)), ("http", cluster.api_addr(0))] {
+        let report = load(&program, &format!("--via {via} --cluster {address} --execute --replays 0"));
+        assert_eq!(
+            ["claim", "mark", "complete"].map(|kind| count(&report, kind)),
+            [CALLS, marks, CALLS],
+            "{via}"
+        );
     }
     cluster.finish()
 }
