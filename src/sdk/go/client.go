@@ -58,7 +58,8 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	return c.wire().Shutdown(ctx)
 }
 
-// Close closes the client at once. Marked keys whose outcome is not yet recorded will be in doubt.
+// Close closes the client. Marked keys whose outcome is not yet recorded will be in doubt.
+// It waits only to release claims that got no answer, for at most [Config.Timeout].
 func (c *Client) Close() {
 	c.wire().Close()
 }

@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	maxWaitPerCall = 5 * time.Second // so that a node that has died is noticed
-	maxRefusalText = 32 << 10        // fits into a result even if every byte is escaped
-	maxLapses      = 2               // grants that may end before the work begins, once the wait is over
+	maxRefusalText = 32 << 10 // fits into a result even if every byte is escaped
+	maxLapses      = 2        // grants that may end before the work begins, once the wait is over
 )
 
 // Executed is the result of [Execute].
@@ -31,7 +30,7 @@ type Executed[T any] struct {
 //
 // Request and result are a []byte, or values that encoding/json writes without loss. The key may hold any bytes.
 //
-// Execute claims the key, sets the mark, calls work on the calling goroutine, and records how it ended:
+// Execute claims and marks the key, calls work on the calling goroutine, and records how it ended:
 //   - With a result or [Reject], the key is completed.
 //   - With [NothingHappened], the key is released.
 //   - With any other error, a panic or runtime.Goexit, the key is in doubt. The error or panic reaches the caller.
@@ -115,11 +114,10 @@ type execution struct {
 
 // acquire returns the lease under which to run the work, or else the reply with the stored outcome.
 func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, error) {
-	claim, err := e.claim.body()
+	body, err := e.claim.body()
 	if err != nil {
 		return nil, nil, err
 	}
-	client := e.client.wire()
 	deadline := time.Now()
 	nested := lease.IsHeld(ctx, e.address)
 	if !nested {
@@ -127,30 +125,19 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 	}
 	mayRecover, lapses := e.lookup != nil, 0
 	for {
-		sent, wait := time.Now(), max(time.Until(deadline), 0)
-		claim["nonce"], claim["wait_ms"] = wire.Nonce(), min(wait, maxWaitPerCall).Milliseconds()
-		reply, err := client.Call(ctx, "claim", e.address.Body(claim), client.Timeout())
-		if err == nil && reply.Name == "granted" {
-			grant := lease.Grant{
-				Address: e.address, Reply: reply, Sent: sent,
-				Length: e.claim.Lease, Timeout: client.Timeout(), Value: e.claim.Value, Revision: e.claim.Revision,
-			}
-			var held *lease.Lease
-			if held, err = lease.Begin(ctx, client, grant, !e.manualMark); err == nil {
-				return held, nil, nil
-			}
-		}
+		waits := time.Now().Before(deadline)
+		held, reply, err := e.claimOnce(ctx, body, deadline)
 		switch {
+		case held != nil:
+			return held, nil, nil
 		case err == nil && reply.Name != "replayed":
 			return nil, nil, wire.NewError(reply.Name, "this is not a reply to a claim")
 		case wire.Is(err, "in_flight") && nested:
 			refusal := wire.NewError("in_flight", "Execute is nested: the work that holds this key would wait for itself")
 			refusal.Revision = reply.Revision
 			return nil, nil, refusal
-		case wire.Is(err, "in_flight") && wait > maxWaitPerCall:
-			continue
 		case wire.Is(err, "ended", "fenced"):
-			if lapses++; wait == 0 && lapses > maxLapses {
+			if lapses++; !waits && lapses > maxLapses {
 				return nil, nil, wire.NewError("ended", "each lease was over before the work could begin")
 			}
 		case wire.Is(err, "in_doubt") && mayRecover && isSameRevision(reply.Revision, e.claim.Revision):
@@ -163,6 +150,23 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 			return nil, reply, err
 		}
 	}
+}
+
+// claimOnce claims the key with a new nonce, and begins the lease if it is granted.
+func (e execution) claimOnce(ctx context.Context, body wire.Body, waitUntil time.Time) (*lease.Lease, *wire.Reply, error) {
+	client := e.client.wire()
+	claim := client.NewClaim(e.address, body)
+	defer claim.End(ctx)
+	reply, err := claim.Send(ctx, !e.manualMark, waitUntil)
+	if err != nil || reply.Name != "granted" {
+		return nil, reply, err
+	}
+	grant := lease.Grant{
+		Address: e.address, Reply: reply, Sent: claim.Sent,
+		Length: e.claim.Lease, Timeout: client.Timeout(), Value: e.claim.Value, Revision: e.claim.Revision,
+	}
+	held, err := lease.Begin(ctx, client, grant, !e.manualMark)
+	return held, reply, err
 }
 
 // fail ends the claim of work that returned err, and returns the error for the caller.

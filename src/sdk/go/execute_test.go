@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"net/http"
 	"runtime"
 	"strings"
 	"testing"
@@ -146,29 +145,16 @@ func TestPanicAndGoexitLeaveTheKeyInDoubt(t *testing.T) {
 	}
 }
 
-func TestCancellation(t *testing.T) {
-	for at, want := range map[string]hapax.State{
-		"claim": hapax.StateAbsent, "renew": hapax.StateOpen, "work": hapax.StateCompleted,
-	} {
-		t.Run(at, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(bg)
-			defer cancel()
-			proxy := testkit.Proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
-				if r.URL.Path != "/v1/"+at {
-					return false
-				}
-				cancel()
-				return true
-			})
-			c := testkit.Client(t, hapax.Config{Nodes: []string{proxy}})
-			_, err := hapax.Execute(ctx, c, operation, "k", 1, func(ctx context.Context, _ *hapax.Run) (int, error) {
-				cancel()
-				return 7, ctx.Err()
-			})
-			testkit.Equal(t, errors.Is(err, context.Canceled), at != "work")
-			testkit.Equal(t, record(t, c, "k").State, want)
-		})
-	}
+func TestCancellationDoesNotReachWorkThatHasBegun(t *testing.T) {
+	ctx, cancel := context.WithCancel(bg)
+	defer cancel()
+	c := testkit.Client(t, hapax.Config{})
+	_, err := hapax.Execute(ctx, c, operation, "k", 1, func(ctx context.Context, _ *hapax.Run) (int, error) {
+		cancel()
+		return 7, ctx.Err()
+	})
+	testkit.Is(t, err, nil)
+	testkit.Equal(t, record(t, c, "k").State, hapax.StateCompleted)
 }
 
 func TestNestingOnOneKeyFailsAtOnce(t *testing.T) {

@@ -64,7 +64,8 @@ type Lease struct {
 	ended    bool
 }
 
-// Begin takes over a grant, and sets the mark if asked to. If the work must not run, it releases the claim and returns an error.
+// Begin takes over a grant, and sets the mark if asked to and the grant lacks it.
+// If the work must not run, it releases the claim and returns an error.
 func Begin(ctx context.Context, client *wire.Client, grant Grant, mark bool) (*Lease, error) {
 	l := &Lease{client: client, grant: grant, untrack: client.Track()}
 	l.work, l.cancelWork = context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), heldKey(grant.Address), l))
@@ -74,7 +75,7 @@ func Begin(ctx context.Context, client *wire.Client, grant Grant, mark bool) (*L
 		return l, nil
 	}
 	var err error
-	if mark {
+	if mark && !grant.Reply.Marked {
 		err = l.Mark(ctx)
 	} else if until(l.renewAt) <= 0 { // The claim has waited for much of its lease.
 		err = l.renew(ctx, wire.Body{"seq": 0}, grant.Timeout)

@@ -32,9 +32,14 @@ type Client struct {
 	config    Config
 	nodes     []*node
 	preferred atomic.Int32 // the node with which calls begin
+	hints     hints
+	marks     marks
 	pending   pending
-	lifetime  context.Context
-	close     context.CancelFunc
+
+	lifetime     context.Context // of calls
+	close        context.CancelFunc
+	releases     context.Context // the lifetime of the releases of nonces, which go on while the client closes
+	stopReleases context.CancelFunc
 }
 
 // New checks config and returns a client. It makes no connection.
@@ -50,7 +55,9 @@ func New(config Config) (*Client, error) {
 		}
 		c.nodes = append(c.nodes, n)
 	}
+	c.hints.backoffs = make([]hintBackoff, len(c.nodes))
 	c.lifetime, c.close = context.WithCancel(context.Background())
+	c.releases, c.stopReleases = context.WithCancel(context.Background())
 	return c, nil
 }
 
@@ -76,16 +83,24 @@ func (c *Client) Logger() *slog.Logger {
 // Call sends a verb. The nodes have timeout to answer, plus the member wait_ms, an int64.
 // If a node refuses the call, Call returns both its reply and an [Error].
 func (c *Client) Call(ctx context.Context, verb string, body Body, timeout time.Duration) (*Reply, error) {
+	req, err := newRequest(verb, body)
+	if err != nil {
+		return nil, err
+	}
+	return c.send(ctx, c.lifetime, req, timeout)
+}
+
+func newRequest(verb string, body Body) (request, error) {
 	data, err := exact.Compact(body)
 	if err != nil {
-		return nil, NewError("invalid", err.Error())
+		return request{}, NewError("invalid", err.Error())
 	}
 	waitMS, _ := body["wait_ms"].(int64)
 	req := request{path: "/v1/" + verb, body: data, wait: min(Millis(waitMS), time.Minute)}
 	if limit := req.maxBody(); len(data) > limit {
-		return nil, NewError("too_large", fmt.Sprintf("the call exceeds %d MiB", limit>>20))
+		return request{}, NewError("too_large", fmt.Sprintf("the call exceeds %d MiB", limit>>20))
 	}
-	return c.send(ctx, req, timeout)
+	return req, nil
 }
 
 // Store is Call for a verb that stores an outcome. If the result is not accepted, it stores the outcome without it.
@@ -110,7 +125,7 @@ func (c *Client) Records(ctx context.Context, tenant, operation, state string, v
 	}
 	var incomplete error
 	for {
-		page, err := c.send(ctx, request{path: "/v1/records?" + query.Encode()}, c.Timeout())
+		page, err := c.send(ctx, c.lifetime, request{path: "/v1/records?" + query.Encode()}, c.Timeout())
 		if err != nil {
 			return err
 		}

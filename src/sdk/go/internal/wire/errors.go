@@ -18,6 +18,10 @@ func NewError(name, detail string) *Error {
 	return &Error{Reply: &Reply{Name: name, Detail: detail}}
 }
 
+func errClosed() error {
+	return NewError("unavailable", "the client is closed")
+}
+
 func (e *Error) Error() string {
 	if description := e.Description(); description != "" {
 		return e.Name + ": " + description
@@ -35,6 +39,12 @@ func (e *Error) Description() string {
 func Is(err error, names ...string) bool {
 	var refusal *Error
 	return errors.As(err, &refusal) && slices.Contains(names, refusal.Name)
+}
+
+// isDefinite reports whether err is a node's statement that a send had no effect and will have none.
+func isDefinite(err error) bool {
+	var refusal *Error
+	return errors.As(err, &refusal) && refusal.Definite
 }
 
 // IsOutage reports whether err shows that the cluster is down, rather than overloaded or wrongly configured.

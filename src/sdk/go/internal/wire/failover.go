@@ -28,11 +28,11 @@ const (
 	unusable         // the credentials do not work, or the server is not a node
 )
 
-// send tries the nodes until one answers.
-func (c *Client) send(caller context.Context, req request, timeout time.Duration) (*Reply, error) {
+// send tries the nodes until one answers. When lifetime is done, the client counts as closed.
+func (c *Client) send(caller, lifetime context.Context, req request, timeout time.Duration) (*Reply, error) {
 	ctx, cancel := context.WithCancel(caller)
 	defer cancel()
-	defer context.AfterFunc(c.lifetime, cancel)()
+	defer context.AfterFunc(lifetime, cancel)()
 
 	req.traceparent = c.traceparent(ctx)
 	deadline := time.Now().Add(timeout + req.wait)
@@ -40,7 +40,7 @@ func (c *Client) send(caller context.Context, req request, timeout time.Duration
 	outage, allOutdated := true, true
 	var backoff time.Duration
 	var why string
-	for c.lifetime.Err() == nil {
+	for lifetime.Err() == nil {
 		patience := tryTimeout
 		if tries.first { // Each node gets its share, so that a silent one cannot use up all the time.
 			patience = min(patience, timeout/time.Duration(len(c.nodes)))
@@ -49,6 +49,7 @@ func (c *Client) send(caller context.Context, req request, timeout time.Duration
 		reply, failed, err := n.try(ctx, req, min(left, req.wait+patience))
 		if failed == none {
 			tries.answered()
+			c.followHint(tries.node, reply.leader)
 			return reply, err
 		}
 		if caller.Err() != nil {
@@ -59,6 +60,7 @@ func (c *Client) send(caller context.Context, req request, timeout time.Duration
 			outage = outage && (failed == silent || failed == broken || failed == busy)
 			allOutdated = allOutdated && failed == outdated
 		}
+		c.hints.failed(tries.node)
 		tries.failed(failed)
 		if !tries.first {
 			sleep(ctx, min(backoff/2+rand.N(backoff/2+1), time.Until(deadline)))
@@ -76,7 +78,7 @@ func (c *Client) send(caller context.Context, req request, timeout time.Duration
 		unavailable.Outage = outage
 		return nil, unavailable
 	}
-	return nil, NewError("unavailable", "the client is closed")
+	return nil, errClosed()
 }
 
 func sleep(ctx context.Context, d time.Duration) {

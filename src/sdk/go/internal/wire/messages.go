@@ -84,6 +84,7 @@ type Reply struct {
 	Title        string   `json:"title"`
 	Detail       string   `json:"detail"`
 	Advice       string   `json:"advice"`
+	Definite     bool     `json:"definite"`
 	Field        string   `json:"field"`
 	Fields       []string `json:"fields"`
 	RetryAfterMS int64    `json:"retry_after_ms"`
@@ -137,6 +138,8 @@ type Reply struct {
 
 	Context string    `json:"context"`
 	HTTP    *Response `json:"http"`
+
+	leader string // the header Hapax-Leader
 }
 
 // Revisions converts to hapax.Revisions.

@@ -27,6 +27,8 @@ type request struct {
 	body        []byte // nil for a GET
 	wait        time.Duration
 	traceparent string
+	needsMarks  bool  // The error "version" is an answer, since the call has no use for a later upgrade.
+	unanswered  *bool // for a claim: if not nil, it is set when a try has an unknown effect
 }
 
 func (r request) fromMiddleware() bool {
@@ -43,6 +45,7 @@ func (r request) maxBody() int {
 // A node is one address with its connections. It uses no proxy and follows no redirect.
 type node struct {
 	base, host string
+	hostPort   string
 	security   securityDir
 	transport  *http.Transport
 }
@@ -56,7 +59,7 @@ func newNode(address string, security securityDir, open bool) (*node, error) {
 	if err := security.check(u, open); err != nil {
 		return nil, err
 	}
-	return &node{base: base, host: u.Host, security: security, transport: &http.Transport{
+	return &node{base: base, host: u.Host, hostPort: hostPort(u), security: security, transport: &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
 		DialTLSContext:      security.dial,
 		IdleConnTimeout:     idleTimeout,
@@ -66,22 +69,29 @@ func newNode(address string, security securityDir, open bool) (*node, error) {
 }
 
 // try sends req once. With the failure none, reply and error are the node's answer.
-func (n *node) try(ctx context.Context, req request, timeout time.Duration) (*Reply, failure, error) {
+func (n *node) try(ctx context.Context, req request, timeout time.Duration) (reply *Reply, failed failure, err error) {
 	var conn net.Conn
+	defer func() {
+		if req.unanswered != nil && conn != nil && !isClaimAnswered(reply, err) {
+			*req.unanswered = true
+		}
+	}()
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn }}
 	tryCtx, cancel := context.WithTimeout(httptrace.WithClientTrace(ctx, trace), timeout)
 	defer cancel()
 
-	status, data, err := n.exchange(tryCtx, req)
+	response, data, err := n.exchange(tryCtx, req)
 	if err != nil {
 		if ctx.Err() == nil {
 			n.transport.CloseIdleConnections() // They are probably as dead as this one.
 		}
-		failed, err := judgeError(err)
+		failed, err = judgeError(err)
 		return nil, failed, err
 	}
-	reply, failed, err := judgeResponse(req, status, data)
-	if failed != none && failed != shedding {
+	reply, failed, err = judgeResponse(req, response.StatusCode, data)
+	if failed == none {
+		reply.leader = response.Header.Get(leaderHeader)
+	} else if failed != shedding {
 		// Through a load balancer, only a new connection can reach another node.
 		n.transport.CloseIdleConnections()
 		conn.Close()
@@ -89,29 +99,29 @@ func (n *node) try(ctx context.Context, req request, timeout time.Duration) (*Re
 	return reply, failed, err
 }
 
-func (n *node) exchange(ctx context.Context, req request) (status int, data []byte, err error) {
+func (n *node) exchange(ctx context.Context, req request) (*http.Response, []byte, error) {
 	method := http.MethodPost
 	if req.body == nil {
 		method = http.MethodGet
 	}
 	out, err := http.NewRequestWithContext(ctx, method, n.base+req.path, bytes.NewReader(req.body))
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	out.Header.Set("Content-Type", "application/json")
 	if req.traceparent != "" {
 		out.Header.Set("Traceparent", req.traceparent)
 	}
 	if err := n.security.authorize(out.Header); err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	response, err := n.transport.RoundTrip(out)
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	defer response.Body.Close()
-	data, err = io.ReadAll(io.LimitReader(response.Body, maxReply))
-	return response.StatusCode, data, err
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxReply))
+	return response, data, err
 }
 
 func judgeError(err error) (failure, error) {
@@ -142,6 +152,8 @@ func judgeResponse(req request, status int, data []byte) (*Reply, failure, error
 		return reply, none, nil
 	case reply.Name == "unavailable", reply.Name == "deadline":
 		return nil, busy, refusal
+	case reply.Name == "version" && reply.Definite && req.needsMarks:
+		return reply, none, refusal
 	case status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
 		return nil, shedding, refusal
 	case reply.Name == "not_found" && req.fromMiddleware():

@@ -1,0 +1,122 @@
+package wire
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxWaitPerCall = 5 * time.Second // so that a node that has died is noticed
+	markBackoff    = time.Minute     // for how long claims ask for no mark after a cluster has refused one
+)
+
+// A Claim is all the calls with one nonce: one that asks for the mark, then plain ones that wait or stand in for it.
+//
+// A marked grant that nobody sees would end in doubt. So if a send that asked for the mark is unanswered, and the claim ends
+// without a grant, End gives the nonce up.
+type Claim struct {
+	// Sent is when the call that gave the last reply was first sent.
+	Sent time.Time
+
+	client  *Client
+	address Address
+	body    Body
+	nonce   string
+
+	notAfterMS int64
+	unanswered bool // a send that asked for the mark may have had an effect, or may still have one
+	granted    bool
+	untrack    func() // lets Shutdown go on
+	released   func() // lets Close go on
+}
+
+// marks is what the claims of a client share.
+type marks struct {
+	refusedAt  atomic.Pointer[time.Time]
+	givingUp   atomic.Int32 // nonces whose release is not final
+	unreleased pending      // claims that may need a release, until a node has answered one
+}
+
+func (m *marks) mayAsk() bool {
+	refusedAt := m.refusedAt.Load()
+	return (refusedAt == nil || time.Since(*refusedAt) >= markBackoff) && m.givingUp.Load() < maxGivingUp
+}
+
+// NewClaim draws a nonce for a claim with these members. Call Send once, and then End.
+func (c *Client) NewClaim(a Address, body Body) *Claim {
+	nonce := Nonce()
+	return &Claim{
+		client: c, address: a, body: a.Body(body).Add(Body{"nonce": nonce}), nonce: nonce,
+		untrack: func() {}, released: func() {},
+	}
+}
+
+// Send claims the key, and waits for another caller until waitUntil. With mark, a grant may be marked, but need not be.
+func (cl *Claim) Send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
+	reply, err := cl.send(ctx, mark, waitUntil)
+	cl.granted = err == nil && reply.Name == "granted"
+	return reply, err
+}
+
+func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
+	timeout := cl.client.Timeout()
+	if mark && cl.client.marks.mayAsk() {
+		reply, err := cl.sendMarking(ctx)
+		switch {
+		case isMarkRefused(err):
+			now := time.Now()
+			cl.client.marks.refusedAt.Store(&now)
+			timeout -= now.Sub(cl.Sent)
+		case !Is(err, "in_flight") || !waitUntil.After(cl.Sent):
+			return reply, err
+		}
+		cl.untrack() // Shutdown does not wait for a caller that waits.
+	}
+	for ; ; timeout = cl.client.Timeout() {
+		cl.Sent = time.Now()
+		wait := max(waitUntil.Sub(cl.Sent), 0)
+		cl.body["wait_ms"] = min(wait, maxWaitPerCall).Milliseconds()
+		reply, err := cl.client.Call(ctx, "claim", cl.body, timeout)
+		if !Is(err, "in_flight") || wait <= maxWaitPerCall {
+			return reply, err
+		}
+	}
+}
+
+func (cl *Claim) sendMarking(ctx context.Context) (*Reply, error) {
+	c := cl.client
+	cl.Sent = time.Now()
+	cl.notAfterMS = cl.Sent.Add(c.Timeout()).UnixMilli()
+	req, err := newRequest("claim", maps.Clone(cl.body).Add(Body{"mark": true, "not_after_ms": cl.notAfterMS, "wait_ms": int64(0)}))
+	if err != nil {
+		return nil, err
+	}
+	req.needsMarks, req.unanswered = true, &cl.unanswered
+	cl.untrack, cl.released = c.Track(), c.marks.unreleased.add()
+	return c.send(ctx, c.lifetime, req, c.Timeout())
+}
+
+// End must follow once a grant has a holder, or there is none. It does not block.
+func (cl *Claim) End(ctx context.Context) {
+	if cl.unanswered && !cl.granted {
+		cl.giveUp(ctx)
+	} else {
+		cl.released()
+	}
+	cl.untrack()
+}
+
+// isMarkRefused reports whether a plain claim may succeed instead: the cluster is older, or this machine's clock is behind.
+func isMarkRefused(err error) bool {
+	var refusal *Error
+	return errors.As(err, &refusal) && refusal.Definite &&
+		(Is(err, "version", "too_late") || refusal.Name == "invalid" && refusal.Field == "mark")
+}
+
+// isClaimAnswered reports whether the result of one try shows all that this try did and will do.
+func isClaimAnswered(reply *Reply, err error) bool {
+	return isDefinite(err) || err == nil && (reply.Name == "granted" || reply.Name == "replayed")
+}
