@@ -3,8 +3,8 @@ package hapax;
 import static java.util.Objects.requireNonNullElse;
 
 import hapax.internal.Address;
+import hapax.internal.Claim;
 import hapax.internal.Clock;
-import hapax.internal.Cluster;
 import hapax.internal.Core;
 import hapax.internal.Failures;
 import hapax.internal.Lazy;
@@ -17,7 +17,6 @@ import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
-import java.util.UUID;
 import java.util.function.Predicate;
 
 /** One call of {@code execute}: it claims the key, and turns the end of the work into an outcome. */
@@ -49,24 +48,22 @@ final class Attempt<T> {
         boolean mayRecover = options.resolver != null;
         int lapsed = 0;
         while (true) {
-            long sentAt = Clock.now();
-            long left = Math.max(until - sentAt, 0);
-            claim.put("nonce", UUID.randomUUID().toString());
-            claim.put("wait_ms", Math.min(left, Cluster.HOLD_MAX_MS));
-            Reply reply = core.send(address.call("claim", claim));
-            if (reply.is("replayed")) {
+            Reply reply;
+            Lease lease;
+            try (var calls = new Claim(core, address, claim)) {
+                reply = calls.send(options.marks, until);
+                lease = reply.is("granted") ? begin(reply, calls.sentAt()) : null;
+            }
+            if (lease != null) {
+                return run(lease, work);
+            } else if (reply.is("replayed")) {
                 return replay(reply);
             } else if (reply.is("granted")) {
-                var lease = new Lease(core, address, claim, reply, sentAt);
-                if (begin(lease)) {
-                    return run(lease, work);
-                }
                 reply = Replies.local("ended", "the lease ended before the work began");
             } else if (reply.is("in_flight") && isNested) {
                 reply = nested(reply);
             }
             boolean claimsAgain = switch (reply.name()) {
-                case "in_flight" -> left > Cluster.HOLD_MAX_MS;
                 case "ended" -> ++lapsed < LAPSED_GRANTS_MAX;
                 case "in_doubt" -> mayRecover && isOwnRevision(reply) && options.resolver.recover(address, reply);
                 default -> false;
@@ -96,12 +93,14 @@ final class Attempt<T> {
         return isSame || (enclosing != null && enclosing.holds(other));
     }
 
-    private boolean begin(Lease lease) {
+    /** Returns null if the lease is over already. */
+    private Lease begin(Reply grant, long sentAt) {
+        var lease = new Lease(core, address, claim, grant, sentAt);
         try {
             lease.begin(options.marks);
-            return true;
+            return lease;
         } catch (LostLeaseException e) {
-            return false;
+            return null;
         }
     }
 

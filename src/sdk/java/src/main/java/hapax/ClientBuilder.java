@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import hapax.internal.Check;
 import hapax.internal.Cluster;
 import hapax.internal.Core;
+import hapax.internal.Marks;
 import hapax.internal.Obligations;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -70,7 +71,7 @@ public final class ClientBuilder {
     /** Reads the security directory, but connects to no node. */
     public HapaxClient build() {
         var cluster = new Cluster(nodes, security, isOpen);
-        return new HapaxClient(new Core(cluster, new Obligations(), codec, traceparent, timeoutMs), tenant);
+        return new HapaxClient(new Core(cluster, new Obligations(), new Marks(), codec, traceparent, timeoutMs), tenant);
     }
 
     private static Optional<String> environment(String name) {

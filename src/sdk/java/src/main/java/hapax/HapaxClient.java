@@ -6,6 +6,7 @@ import static java.util.Objects.requireNonNull;
 import hapax.internal.Address;
 import hapax.internal.Call;
 import hapax.internal.Check;
+import hapax.internal.Clock;
 import hapax.internal.Core;
 import hapax.internal.Encoder;
 import hapax.internal.Json;
@@ -154,7 +155,7 @@ public final class HapaxClient implements AutoCloseable {
         var counts = new HashMap<Resolver.Verdict, Long>();
         records(Map.of("operation", Check.operation(operation), "state", "in_doubt")).forEach(row -> {
             if (Thread.currentThread().isInterrupted()) {
-                throw new UnavailableException(Replies.local("unavailable", "the thread was interrupted"), false, null);
+                throw Replies.interrupted(null);
             }
             counts.merge(resolver.reconcile(withTenant(row.tenant()).address(operation, row.key()), row.details()), 1L, Long::sum);
         });
@@ -172,12 +173,18 @@ public final class HapaxClient implements AutoCloseable {
 
     /**
      * Refuses new work, and waits for running work and for outcomes that no node has confirmed. Those that remain are logged,
-     * and are still sent while the process lives.
+     * and are still sent while the process lives. Within that time, it waits for the time of one call to release claims that got
+     * no answer.
      *
      * @return whether none remains
      */
     public boolean close(Duration timeout) {
-        return core.obligations().close(Check.millis("timeout", timeout));
+        long timeoutMs = Check.millis("timeout", timeout);
+        long began = Clock.now();
+        boolean areRecorded = core.obligations().close(timeoutMs);
+        long leftMs = timeoutMs - (Clock.now() - began);
+        boolean areReleased = core.marks().unreleased().close(Math.min(leftMs, core.timeoutMs()));
+        return areRecorded && areReleased;
     }
 
     /**

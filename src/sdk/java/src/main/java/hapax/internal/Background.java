@@ -9,13 +9,7 @@ import java.util.concurrent.TimeUnit;
 /** The SDK's threads. They end when idle, and are its own, so that a busy pool of the application cannot delay a renewal. */
 public final class Background {
     private static final ExecutorService WORKERS = Executors.newCachedThreadPool(Background::daemon);
-    private static final ScheduledThreadPoolExecutor TIMER = new ScheduledThreadPoolExecutor(1, Background::daemon);
-
-    static {
-        TIMER.setRemoveOnCancelPolicy(true);
-        TIMER.setKeepAliveTime(1, TimeUnit.MINUTES);
-        TIMER.allowCoreThreadTimeOut(true);
-    }
+    private static final ScheduledThreadPoolExecutor TIMER = pool(1);
 
     private Background() {}
 
@@ -25,6 +19,14 @@ public final class Background {
 
     static Future<?> after(long delayMs, Runnable task) {
         return TIMER.schedule(() -> run(task), delayMs, TimeUnit.MILLISECONDS);
+    }
+
+    static ScheduledThreadPoolExecutor pool(int threadsMax) {
+        var pool = new ScheduledThreadPoolExecutor(threadsMax, Background::daemon);
+        pool.setRemoveOnCancelPolicy(true);
+        pool.setKeepAliveTime(1, TimeUnit.MINUTES);
+        pool.allowCoreThreadTimeOut(true);
+        return pool;
     }
 
     private static Thread daemon(Runnable task) {

@@ -29,10 +29,12 @@ public final class Cluster {
     private final List<URI> nodes;
     private final Transport transport;
     private final AtomicInteger preferred = new AtomicInteger();
+    private final Hints hints;
 
     public Cluster(List<String> addresses, Path security, boolean isOpen) {
         Check.that(!addresses.isEmpty(), "nodes is empty");
         nodes = addresses.stream().map(address -> node(address.strip(), security != null, isOpen)).toList();
+        hints = new Hints(nodes, preferred, Clock::now);
         transport = new Transport(security);
     }
 
@@ -51,11 +53,15 @@ public final class Cluster {
 
     /** Returns the reply, which may be a refusal. Throws {@link UnavailableException} without one, or on an interrupt. */
     public Reply send(Call call, long timeoutMs) {
+        return send(call, timeoutMs, new Sends());
+    }
+
+    Reply send(Call call, long timeoutMs, Sends sends) {
         try {
-            return ask(call, timeoutMs);
+            return ask(call, timeoutMs, sends);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new UnavailableException(Replies.local("unavailable", "the thread was interrupted"), false, e);
+            throw Replies.interrupted(e);
         }
     }
 
@@ -67,7 +73,7 @@ public final class Cluster {
             while (true) {
                 wasInterrupted |= Thread.interrupted();
                 try {
-                    return ask(call, until - Clock.now());
+                    return ask(call, until - Clock.now(), new Sends());
                 } catch (InterruptedException e) {
                     wasInterrupted = true;
                 }
@@ -79,7 +85,7 @@ public final class Cluster {
         }
     }
 
-    private Reply ask(Call call, long timeoutMs) throws InterruptedException {
+    private Reply ask(Call call, long timeoutMs, Sends sends) throws InterruptedException {
         if (call.body() != null && call.body().length > BODY_BYTES_MAX && !call.isOfMiddleware()) {
             return Replies.local("too_large", "the request is over 1 MiB");
         }
@@ -92,34 +98,45 @@ public final class Cluster {
             if (Thread.interrupted()) {
                 throw new InterruptedException();
             }
-            URI node = nodes.get(rounds.node());
+            int index = rounds.node();
+            URI node = nodes.get(index);
             // In the first round each node gets its share of the time, so a silent one cannot use up all of it.
             long patience = Math.min(ANSWER_TIMEOUT_MS, rounds.isFirst() ? timeoutMs / nodes.size() + 1 : timeoutMs);
             try {
+                sends.began();
                 HttpResponse<String> response = transport.send(node, call, Math.min(left, call.holdMs() + patience));
                 Reply reply = parse(response);
+                sends.got(reply);
                 boolean isOutdated = call.isOfMiddleware() && reply.is("not_found");
-                if (isOutdated ? rounds.areOthersOutdated() : response.statusCode() != 503 && response.statusCode() != 504) {
+                if (isOutdated ? rounds.areOthersOutdated() : !isTransient(call, response.statusCode(), reply)) {
                     rounds.answered();
+                    hints.answered(index, response.headers().firstValue(Hints.HEADER).orElse(""));
                     return reply;
                 }
                 isOutage &= reply.is("unavailable") || reply.is("deadline");
                 why = node.getAuthority() + ": " + reply;
                 rounds.failed(isOutdated ? Rounds.Failure.OUTDATED : Rounds.Failure.BUSY);
             } catch (HttpTimeoutException e) {
+                sends.failed(e);
                 why = node.getAuthority() + ": " + e.getMessage();
                 rounds.failed(Rounds.Failure.SILENT);
                 until += rounds.isFirst() ? call.holdMs() : 0; // The next node may hold the call for as long again.
             } catch (IOException e) {
+                sends.failed(e);
                 isOutage &= !(e instanceof SSLException || e.getCause() instanceof SSLException);
                 why = node.getAuthority() + ": " + e;
                 rounds.failed(Rounds.Failure.BROKEN);
             }
+            hints.failed(index);
             long pause = ThreadLocalRandom.current().nextLong(backoff / 2, backoff + 1);
             TimeUnit.MILLISECONDS.sleep(Math.min(pause, until - Clock.now()));
             backoff = Math.min(Math.max(backoff * 2, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
         }
         throw new UnavailableException(Replies.local("unavailable", "no node answered in time: " + why), isOutage, null);
+    }
+
+    private static boolean isTransient(Call call, int status, Reply reply) {
+        return (status == 503 || status == 504) && !(call.needsMarks() && reply.is("version") && reply.flag("definite"));
     }
 
     private static Reply parse(HttpResponse<String> response) throws IOException {

@@ -8,9 +8,10 @@ import java.util.Map;
 import java.util.function.Supplier;
 
 /** What a client shares with its views for other tenants, and with filters. */
-public record Core(Cluster cluster, Obligations obligations, Codec codec, Supplier<String> traceSource, long timeoutMs) {
+public record Core(Cluster cluster, Obligations obligations, Marks marks, Codec codec, Supplier<String> traceSource,
+        long timeoutMs) {
     public Core withTimeout(long otherMs) {
-        return new Core(cluster, obligations, codec, traceSource, otherMs);
+        return new Core(cluster, obligations, marks, codec, traceSource, otherMs);
     }
 
     public Reply send(Call call) {

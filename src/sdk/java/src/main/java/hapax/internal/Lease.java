@@ -59,13 +59,18 @@ public final class Lease implements Execution {
         value = (String) claim.get("value");
         revision = claim.get("revision") instanceof String digits ? OptionalLong.of(Long.parseLong(digits)) : OptionalLong.empty();
         extend(sentAt, grant);
+        if (grant.flag("marked")) {
+            mark.set(Mark.SET);
+        }
     }
 
     /** Makes it safe to start the work. If this throws, the claim is released; otherwise the caller must end it. */
     public void begin(boolean withMark) {
         try {
             core.obligations().admit(this, address);
-            if (withMark) {
+            if (mark.get() == Mark.SET && Thread.currentThread().isInterrupted()) {
+                throw Replies.interrupted(null); // Work that begins interrupted would end in doubt.
+            } else if (withMark && mark.get() != Mark.SET) {
                 mark();
             } else if (Clock.now() >= renewAt) {
                 renew(Map.of("seq", 0), core.timeoutMs());

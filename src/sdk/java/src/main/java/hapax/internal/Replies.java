@@ -29,6 +29,10 @@ public final class Replies {
         return new Reply(Map.of("reply", name, "detail", detail));
     }
 
+    public static UnavailableException interrupted(InterruptedException cause) {
+        return new UnavailableException(local("unavailable", "the thread was interrupted"), false, cause);
+    }
+
     public static boolean isSuccess(Reply reply) {
         return SUCCESSES.contains(reply.name());
     }

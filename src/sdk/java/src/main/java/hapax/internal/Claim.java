@@ -1,0 +1,90 @@
+package hapax.internal;
+
+import hapax.Reply;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.UUID;
+
+/**
+ * All the calls with one nonce: one that asks for the mark, then plain ones that wait or stand in for it.
+ *
+ * <p>A marked grant that nobody sees would end in doubt. So if a send that asked for the mark is unanswered, and the claim ends
+ * without a grant, closing it gives the nonce up. Close it once a grant has a holder, or there is none.
+ */
+public final class Claim implements AutoCloseable {
+    private final Core core;
+    private final Address address;
+    private final Map<String, Object> members;
+    private final String nonce = UUID.randomUUID().toString();
+    private final Sends markingSends = new Sends();
+    private long notAfterMs;
+    private long sentAt;
+    private boolean isGranted;
+
+    public Claim(Core core, Address address, Map<String, Object> members) {
+        this.core = core;
+        this.address = address;
+        this.members = new HashMap<>(members);
+        this.members.put("nonce", nonce);
+    }
+
+    /** Claims the key, and waits for another caller until {@code waitUntil}. With the mark, a grant need not be marked. */
+    public Reply send(boolean withMark, long waitUntil) {
+        Reply reply = withMark && core.marks().mayAsk() ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
+        isGranted = reply.is("granted");
+        return reply;
+    }
+
+    /** When the call that gave the last reply was first sent. */
+    public long sentAt() {
+        return sentAt;
+    }
+
+    private Reply markOrWait(long waitUntil) {
+        sentAt = Clock.now();
+        notAfterMs = System.currentTimeMillis() + core.timeoutMs();
+        var marking = new HashMap<>(members);
+        marking.putAll(Map.of("mark", true, "not_after_ms", notAfterMs, "wait_ms", 0));
+        core.marks().unreleased().add(this, address);
+        Reply reply = core.cluster().send(address.call("claim", marking).needingMarks(), core.timeoutMs(), markingSends);
+
+        long timeoutMs = core.timeoutMs();
+        if (isMarkRefused(reply)) {
+            core.marks().refused();
+            timeoutMs -= Clock.now() - sentAt;
+        } else if (!reply.is("in_flight") || waitUntil <= sentAt) {
+            return reply;
+        }
+        if (!markingSends.isAnyUnanswered()) {
+            core.marks().unreleased().remove(this);
+        }
+        return sendPlain(waitUntil, timeoutMs);
+    }
+
+    /** Whether a plain claim may succeed instead: the cluster is older, or this machine's clock is behind. */
+    private static boolean isMarkRefused(Reply reply) {
+        boolean isUnknown = reply.is("invalid") && reply.text("field").orElse("").equals("mark");
+        return reply.flag("definite") && (isUnknown || reply.is("version") || reply.is("too_late"));
+    }
+
+    private Reply sendPlain(long waitUntil, long firstTimeoutMs) {
+        for (long timeoutMs = firstTimeoutMs; true; timeoutMs = core.timeoutMs()) {
+            sentAt = Clock.now();
+            long left = Math.max(waitUntil - sentAt, 0);
+            members.put("wait_ms", Math.min(left, Cluster.HOLD_MAX_MS));
+            Reply reply = core.cluster().send(address.call("claim", members), timeoutMs);
+            if (!reply.is("in_flight") || left <= Cluster.HOLD_MAX_MS) {
+                return reply;
+            }
+        }
+    }
+
+    /** It does not block. */
+    @Override
+    public void close() {
+        if (markingSends.isAnyUnanswered() && !isGranted) {
+            new GiveUp(core, address, nonce, notAfterMs).start();
+        }
+        core.marks().unreleased().remove(this);
+    }
+}
