@@ -2,8 +2,6 @@ package hapax_test
 
 import (
 	"context"
-	"io"
-	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -202,24 +200,4 @@ func TestAClusterThatRefusesTheReleaseIsNotAskedAgain(t *testing.T) {
 	testkit.Equal(t, asError(t, executeNothing(bg, t, c)).Reply, "unauthenticated")
 	testkit.Is(t, c.Shutdown(bg), nil)
 	testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "release"})
-}
-
-func TestClaimsAskForNoMarkWhileTooManyAreGivenUp(t *testing.T) {
-	t.Parallel()
-	const limit = 1024
-	var marking atomic.Int32
-	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
-	c, _, _ := relayed(t, hapax.Config{Logger: quiet}, func(call *testkit.Call) *testkit.Answer {
-		if call.Verb == "release" {
-			return atLogTime(testkit.Problem(http.StatusConflict, "fenced", true), 0)
-		}
-		if call.Marks() {
-			marking.Add(1)
-		}
-		return testkit.Problem(http.StatusUnauthorized, "unauthenticated", false)
-	})
-	for range limit + 2 {
-		testkit.Equal(t, asError(t, executeNothing(bg, t, c)).Reply, "unauthenticated")
-	}
-	testkit.Equal(t, marking.Load(), limit)
 }

@@ -42,10 +42,10 @@ func (cl *Claim) release(ctx context.Context) error {
 		reply, err := cl.client.send(ctx, cl.client.releases, req, max(cl.client.Timeout(), DefaultTimeout))
 		switch {
 		case err == nil && reply.Name == "released", Is(err, "fenced"):
-			cl.released()
 			if reply.Witness.TimeMS > cl.notAfterMS {
 				return nil
 			}
+			cl.released()
 			sleep(ctx, min(max(Millis(cl.notAfterMS+1-reply.Witness.TimeMS), minReleaseInterval), maxReleaseInterval))
 		case isDefinite(err) && !Is(err, "quota"):
 			return err
