@@ -1,14 +1,15 @@
 """The same for asyncio.
 
 Each call has a thread: the lease is renewed even while work holds up the event loop, no connection is bound to a loop, and
-work whose caller was cancelled, as when a customer hangs up, runs on and is recorded."""
+work whose caller was cancelled, as when a customer hangs up, runs on and is recorded. Calls that become ready in
+the same turn of the loop share a request."""
 
 import asyncio
 import contextvars
 import threading
 import uuid
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import wait
+from concurrent.futures import Future, wait
 from datetime import timedelta
 from functools import partial
 from typing import Any, overload
@@ -20,6 +21,8 @@ from ._lazy import Layer, finish_async, finish_on
 from ._options import check_work
 from ._recover import Reconciled
 from ._run import Executed, Run, T, spawn
+from ._threads import submit
+from ._turn import Turn, reserve_seat, use_seat
 from .errors import Answer, NothingHappened
 
 _STOPPED_S = 5.0  # An event loop that does nothing for so long has stopped for good.
@@ -29,14 +32,37 @@ async def apart(function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
     return await asyncio.wrap_future(spawn(contextvars.copy_context().run, function, *args, **kwargs))
 
 
+def _seated(function: Callable[[], T]) -> Future[T]:
+    """Runs it in another thread, where its first call has a seat in this turn of the loop. It cannot be cancelled."""
+    future: Future[T] = Future()
+    future.set_running_or_notify_cancel()
+    context, seat = contextvars.copy_context(), reserve_seat()
+
+    def run() -> None:
+        use_seat(seat)
+        try:
+            future.set_result(context.run(function))
+        except BaseException as error:
+            future.set_exception(error)
+        finally:
+            use_seat(None)
+
+    submit(run)
+    return future
+
+
+async def _in_turn(function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+    return await asyncio.wrap_future(_seated(partial(function, *args, **kwargs)))
+
+
 class AsyncRun(Run):
     """What a coroutine is given: its hold on the claim."""
 
     async def checkpoint(self, point: Any) -> None:  # type: ignore[override]
-        await apart(super().checkpoint, point)
+        await _in_turn(super().checkpoint, point)
 
     async def mark(self) -> None:  # type: ignore[override]
-        await apart(super().mark)
+        await _in_turn(super().mark)
 
     async def wait_lost(self, timeout: float | None = None) -> bool:  # type: ignore[override]
         return await apart(super().wait_lost, timeout)
@@ -48,8 +74,12 @@ class AsyncClient:
     def __init__(self, nodes: str | list[str] | None = None, **options: Any) -> None:
         self._client = Client(nodes, **options)
 
+    async def close(self) -> None:
+        """`Client.close`, which here also waits for the claims of callers that were cancelled before their work began."""
+        await apart(self._client.close)
+
     async def call(self, verb: str, operation: str, key: str | bytes, **members: Any) -> Answer:
-        return await apart(self._client.call, verb, operation, key, **self._client._traced(members))
+        return await _in_turn(self._client.call, verb, operation, key, **self._client._traced(members))
 
     async def reconcile(self, operation: str, function: Callable[[Doubt], Any], after: timedelta, **options: Any) -> Reconciled:
         finish = partial(finish_on, asyncio.get_running_loop())
@@ -75,13 +105,16 @@ def start(client: Client, kind: type[Run], call: tuple[str, Any, Any], work: Cal
     attempt = Attempt(client._tenant, *call, client._traced(options))
     # A lookup must not go through `drive`, whose own NothingHappened would release the earlier attempt's key.
     finish = partial(finish_on, asyncio.get_running_loop())
-    return on_loop(lambda drive: client._execute(attempt, kind, drive, finish), work)
+    return on_loop(lambda drive: client._execute(attempt, kind, drive, finish), work, on_gone=client._marks.give_ups.include)
 
 
-def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], Any],
-            has_begun: bool = False) -> Coroutine[Any, Any, Executed[Any]]:
-    """Begins `execute` in a thread at once, with the work on the running event loop."""
+def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], Any], has_begun: bool = False,
+            on_gone: Callable[[Future[Any]], None] | None = None) -> Coroutine[Any, Any, Executed[Any]]:
+    """Begins `execute` in a thread at once, with the work on the running event loop.
+
+    `on_gone` gets the thread's future if the caller leaves before the work begins: the thread then releases what it is granted."""
     loop, gone, began = asyncio.get_running_loop(), threading.Event(), threading.Event()
+    seats: list[Turn] = []  # For the call that records the result.
     if has_begun:
         began.set()
 
@@ -95,24 +128,33 @@ def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], An
         value, layers = await finish_async(work(run))
         return value, layers[1:] if layers[:1] == [Layer.AWAITABLE] else layers  # The caller awaits `execute` instead.
 
+    async def begin_and_reserve(run: Run) -> tuple[Any, list[Layer]]:
+        ended = await begin(run)
+        seats.append(reserve_seat())
+        return ended
+
     def work_there(run: Run) -> tuple[Any, list[Layer]]:
+        use_seat(None)
         future, turned = None, threading.Event()
         while not loop.is_closed() and (future is None or turned.is_set() or loop.is_running()):
-            future, turned = future or asyncio.run_coroutine_threadsafe(begin(run), loop), threading.Event()
+            future, turned = future or asyncio.run_coroutine_threadsafe(begin_and_reserve(run), loop), threading.Event()
             loop.call_soon_threadsafe(turned.set)
             if wait([future], _STOPPED_S).done:
+                use_seat(seats.pop() if seats else None)
                 return future.result()
         gone.set()  # Before the look at `began`: if the loop runs again, the work does not begin.
         if future and not loop.is_closed():
             future.cancel()
         raise (RuntimeError if began.is_set() else NothingHappened)("the event loop has stopped")
 
-    executing = spawn(contextvars.copy_context().run, execute, work_there)
+    executing = _seated(partial(execute, work_there))
 
     async def outcome() -> Executed[Any]:
         try:
             return await asyncio.wrap_future(executing)
         finally:
             gone.set()
+            if on_gone and not began.is_set() and not executing.done():
+                on_gone(executing)
 
     return outcome()

@@ -1,13 +1,11 @@
 """Calls of the HTTP API, and work that runs once.
 
-A call is sent with the same body until a node answers it, which does no second harm. A fork opens its own connections."""
+A call is sent with the same body until a node answers it, which does no second harm."""
 
 import base64
-import contextlib
 import functools
 import hashlib
 import http.client
-import json
 import os
 import random
 import time
@@ -16,24 +14,28 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
 from datetime import timedelta
 from typing import Any, overload
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import SplitResult, urlencode, urlsplit
 
 from ._attempt import Attempt, Driver
+from ._batch import Call, Destination, fits
 from ._clock import now
+from ._connections import Connections, NotConnected, Reply
 from ._diagnosis import WRONG_PORT, describe, is_silence
 from ._doubt import Doubt, is_due, of_row
-from ._failover import Failure, Preference, Rounds
+from ._failover import Failure, Preference, Rounds, numbers_by_address
 from ._forms import BYTES, result_json
 from ._http.rules import Rules, check_rules
 from ._lazy import Finish, Layer, finish, needs_loop
+from ._marking import Claimant, Marks, Sends
 from ._options import Exceptions, Hook, check_work, recovery_of, take_options
 from ._recover import Reconciled, Resolver
 from ._request import request_of
 from ._revisions import revision_members
 from ._run import Executed, Run, T
-from ._security import check, context, headers
+from ._security import check
 from ._text import message
 from ._trace import Source, choose, of_opentelemetry
+from ._turn import take_seat
 from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable
 
 _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spent": Spent, "too_old": Spent,
@@ -41,9 +43,7 @@ _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spe
 _BODY_BYTES = 1 << 20
 _MIDDLEWARE_PATHS = "/v1/http/"  # Their bodies may be twice as large.
 _NESTED = "`execute` is nested: the work that holds this key called it again, and would wait for itself"
-_IDLE_S, _IDLE_MAX = 60.0, 32  # Nodes close a connection after 75 s without a request.
-_CONNECT_S, _ANSWER_S = 2.0, 5.0  # After these, another node is asked.
-_HOLD_MS = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
+_ANSWER_S = 5.0  # After this, another node is asked.
 
 
 class Client:
@@ -57,7 +57,7 @@ class Client:
         this client's certificate or token; else that in HAPAX_SECURITY_DIR. `open`: talk to other machines without.
         `traceparent`: gives the W3C `traceparent` of the current span; else that of OpenTelemetry, if it is imported."""
         self._security = security or os.environ.get("HAPAX_SECURITY_DIR")
-        self._idle: dict[Any, list[Any]] = {}
+        self._connections, self._marks = Connections(self._security), Marks()
         nodes = nodes or os.environ.get("HAPAX_NODES") or "http://127.0.0.1:7431"
         self._nodes = [urlsplit(node.rstrip("/")) for node in (nodes.split(",") if isinstance(nodes, str) else nodes)]
         if not all(node.scheme in ("http", "https") and node.hostname for node in self._nodes):
@@ -66,17 +66,15 @@ class Client:
             check(node, self._security, open)
         self._tenant = tenant or os.environ.get("HAPAX_TENANT") or "default"
         self._timeout, self._preference = timeout, Preference(len(self._nodes))
+        self._numbers = numbers_by_address(self._nodes)
         if traceparent is not None and not callable(traceparent):
             raise TypeError(f"traceparent must be a function without arguments, not {traceparent!r}")
         self._trace_source = traceparent or of_opentelemetry
 
     def close(self) -> None:
-        """Closes the connections that are not in use."""
-        while self._idle:
-            for _, connection in self._idle.popitem()[1]:
-                connection.close()
-
-    __del__ = close
+        """Waits at most `timeout` for the first release of each claim that was given up, and closes the idle connections."""
+        self._marks.give_ups.drain(self._timeout)
+        self._connections.close()
 
     @overload
     def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Run], Coroutine[Any, Any, T]],
@@ -158,8 +156,10 @@ class Client:
         `request`, `result` and `checkpoint` may be bytes. Raises HapaxError for every answer that means: stop."""
         body = {"tenant": self._tenant, "operation": operation, "key": key, **self._traced(members)}
         traceparent = body.pop("traceparent")
+        sends = body.pop("_sends", None)
         if verb == "claim":
-            body.setdefault("nonce", str(uuid.uuid4()))
+            if "nonce" not in body:
+                body["nonce"] = str(uuid.uuid4())
             body.update(revision_members(body))
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
@@ -171,7 +171,7 @@ class Client:
             if isinstance(value := body.get(name), BYTES):
                 body[name], body[name + "_encoding"] = base64.b64encode(bytes(value)).decode(), "base64"
         hold = min(body.get("wait_ms") or 0, 60_000) / 1000
-        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, hold, traceparent)
+        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, hold, traceparent, sends)
 
     def records(self, **query: Any) -> Iterator[Answer]:
         """All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes."""
@@ -184,51 +184,58 @@ class Client:
 
     def _acquire(self, claim: Answer, until: float, mark: bool, kind: type[Run]) -> Run | Answer:
         while True:
-            left_ms, sent, claim["nonce"] = max(int((until - now()) * 1000), 0), now(), str(uuid.uuid4())
+            claimant, run = Claimant(self.call, self._marks, claim, self._timeout), None
             try:
-                answer = self.call("claim", **claim, wait_ms=min(left_ms, _HOLD_MS))
-            except InFlight:
-                if left_ms > _HOLD_MS:
-                    continue
-                raise
-            if answer["reply"] == "replayed":
-                return answer
-            run = kind(self, claim, answer, sent)
-            try:
+                answer = claimant.claim(until, mark)
+                if answer["reply"] == "replayed":
+                    return answer
+                run = kind(self, claim, answer, claimant.sent)
+                claimant.is_held = True
                 run._begin(mark)
                 return run
             except BaseException as error:
-                run._release("the work did not begin", nothing_happened=True)
-                if not isinstance(error, LostLease) or left_ms == 0:
+                if run is None:
                     raise
+                run._release("the work did not begin", nothing_happened=True)
+                if not isinstance(error, LostLease) or claimant.sent >= until:
+                    raise
+            finally:
+                claimant.close()
 
-    def _ask(self, path: str, body: bytes, timeout: float, hold: float = 0.0, traceparent: str | None = None) -> Answer:
+    def _ask(self, path: str, body: bytes, timeout: float, hold: float = 0.0, traceparent: str | None = None,
+             sends: Sends | None = None) -> Answer:
         is_middleware = path.startswith(_MIDDLEWARE_PATHS)
         if len(body) > (limit := _BODY_BYTES * (2 if is_middleware else 1)):
             raise HapaxError({"reply": "too_large", "definite": True, "detail": f"the request is over {limit >> 20} MiB"})
         is_outage = True  # No try has shown a mistake in the setup.
         until, pause, why = now() + timeout + hold, 0.0, "there was no time"
+        final, sends = ("version",) if sends else (), sends or Sends()
         rounds, count = Rounds(self._preference), len(self._nodes)
         while (left := until - now()) > 0:
             node, failure = self._nodes[rounds.node], Failure.BUSY
             # In the first round each node gets its share of the time, so a silent one cannot use up all of it.
             patience = min(_ANSWER_S, timeout / count) if rounds.is_first_round else _ANSWER_S
             try:
-                status, data = self._exchange(node, path, body, min(left, hold + patience), traceparent)
-                answer = json.loads(data) if data.startswith(b"{") else {}
+                sends.unrefuted += 1
+                status, answer, leader, is_left_out = self._send(node, path, body, left, hold, patience, traceparent)
+                sends.answered(answer)
+                if is_left_out:
+                    continue
                 if "reply" not in answer:
                     raise ValueError(f"status {status}, and not from a node: {WRONG_PORT}")
                 if is_middleware and answer["reply"] == "not_found":
                     raise ValueError("this node is too old for a middleware: upgrade it")
                 if status not in (503, 504):
-                    rounds.answered()
+                    rounds.answered(self._numbers.get(leader.lower()) if leader else None)
                 if status < 400 or answer["reply"] == "replayed":  # A refusal is replayed with a status that says: stop.
                     return answer
-                if status not in (503, 504):
+                if status not in (503, 504) or (answer["reply"] in final and answer.get("definite")):
                     raise _KINDS.get(answer["reply"], HapaxError)(answer)
                 why = f"{node.netloc}: {answer.get('detail')}"
                 is_outage &= answer["reply"] in ("unavailable", "deadline")
-            except (OSError, ValueError, http.client.HTTPException) as error:
+            except (OSError, ValueError, http.client.HTTPException) as raised:
+                error = raised.reason if isinstance(raised, NotConnected) else raised
+                sends.unrefuted -= isinstance(raised, NotConnected)
                 failure = Failure.SILENT if isinstance(error, TimeoutError) else Failure.BROKEN
                 if is_outage or failure is not Failure.SILENT:  # The last try is cut short, and must not hide a mistake.
                     why = f"{node.netloc}: {describe(error)}"
@@ -241,43 +248,17 @@ class Client:
             pause = min(pause * 2 or 0.05, 1.0)
         raise Unavailable({"reply": "unavailable", "detail": f"no node answered in time: {why}", "outage": is_outage})
 
-    def _exchange(self, node: Any, path: str, body: bytes, within: float, traceparent: str | None) -> tuple[int, bytes]:
-        until, idle = now() + within, self._idle.setdefault((os.getpid(), node), [])
-        try:
-            used, connection = idle.pop()
-        except IndexError:
-            used, connection = -_IDLE_S, http.client.HTTPConnection(node.hostname, node.port)
-            if node.scheme == "https":
-                connection = http.client.HTTPSConnection(node.hostname, node.port, context=context(self._security))
-        try:
-            if now() - used >= _IDLE_S:
-                connection.close()
-                connection.timeout = min(within, _CONNECT_S)
-                connection.connect()
-            connection.sock.settimeout(max(until - now(), 0.001))
-            trace = {"traceparent": traceparent} if traceparent else {}
-            connection.request("POST" if body else "GET", node.path + path, body,
-                               {"Content-Type": "application/json", **trace, **headers(self._security)})
-            response = connection.getresponse()
-            answer = response.status, response.read()
-        except BaseException:
-            connection.close()
-            _close_all(idle)  # The node may have closed them all, as when it restarts.
-            raise
-        if response.status in (404, 503, 504):  # Behind a load balancer, only a new connection can reach another node.
-            connection.close()
-            _close_all(idle)
-        elif connection.sock is not None and len(idle) < _IDLE_MAX:
-            idle.append((now(), connection))
-        else:
-            connection.close()
-        return answer
-
-
-def _close_all(idle: list[Any]) -> None:
-    with contextlib.suppress(IndexError):  # Other threads take from the list too.
-        while True:
-            idle.pop()[1].close()
+    def _send(self, node: SplitResult, path: str, body: bytes, left: float, hold: float, patience: float,
+              traceparent: str | None) -> Reply:
+        """One try. Only the first try of a call from an event loop has a seat, and so can go in a batch."""
+        until = now() + min(left, hold + patience)
+        if seat := take_seat():
+            if hold or not fits(path, body):
+                seat.leave()
+            # A batch is as slow as its slowest call: half of the time is kept for a try alone.
+            elif reply := seat.send(Call(Destination(self._connections, node, traceparent), path, body, min(left / 2, patience))):
+                return reply
+        return self._connections.exchange(node, path, body, max(until - now(), 0.001), traceparent)
 
 
 @functools.cache

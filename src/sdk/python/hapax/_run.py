@@ -17,6 +17,7 @@ from typing import Any, Generic, TypeVar
 
 from ._clock import now
 from ._forms import BadValueError, result_json
+from ._renewers import start_renewing
 from ._result import members_of
 from ._revisions import read_revision
 from .errors import Answer, HapaxError, LostLease, Unavailable, Unrecorded
@@ -80,7 +81,8 @@ class Run:
         self.last_checkpoint = unpack(grant, "checkpoint", is_json=True)
         self.revision, self.previous = read_revision(claim, "revision"), read_revision(grant, "previous")
         self._client, self._claim, self._process, self._over = client, claim, os.getpid(), threading.Event()
-        self._marked, self._seq, self._order, self._act_until = "no", count(1), threading.RLock(), 0.0
+        self._marked = "yes" if grant.get("marked") else "no"
+        self._seq, self._order, self._act_until = count(1), threading.RLock(), 0.0
         self._done: Any = None
         self._extend(sent, grant)
 
@@ -137,12 +139,12 @@ class Run:
             raise LostLease({"reply": "fenced", "detail": "the lease is over"})
 
     def _begin(self, mark: bool) -> None:
-        if mark:
+        if mark and self._marked != "yes":
             Run.mark(self)
         elif now() >= self._beat_at:
             self._renew()
         if self.token:
-            spawn(self._beat)
+            start_renewing(self._beat, self._beat_at - now(), self._over)
 
     def _beat(self) -> None:
         while not self._over.wait(min(max(self._beat_at - now(), 0.05), _CLOCK_CHECK_INTERVAL_S)) and not self.is_lost:

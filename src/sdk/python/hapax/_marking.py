@@ -1,0 +1,104 @@
+"""The claims that `execute` makes with one nonce. The first of them carries the mark, which saves a write.
+
+A marked grant that no holder sees would end in doubt. So a nonce that may have such a grant is given up: it is never claimed
+with again, and is released in the background. Claims that wait, and those to a cluster that refuses the mark, are plain."""
+
+import os
+import time
+import uuid
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from ._clock import now
+from ._give_ups import GiveUps
+from .errors import Answer, HapaxError, InFlight
+
+_HOLD_MS: Final = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
+_REFUSED_BACKOFF_S: Final = 60.0
+_RESEND_S_MAX: Final = 600.0  # Well within the time for which a release is repeated.
+_RELEASE_MEMBERS: Final = ("tenant", "operation", "key", "key_encoding", "traceparent")
+
+
+class Sends:
+    """Counts the sends of a call that had an effect, or may have one. Such a call is not repeated after `version`."""
+
+    def __init__(self) -> None:
+        self.unrefuted = 0
+
+    def answered(self, answer: Answer) -> None:
+        """Discounts a send if this answer shows that it has no effect."""
+        if answer.get("definite") is True or answer.get("reply") == "replayed":
+            self.unrefuted -= 1
+
+
+class Marks:
+    """Whether the claims of one client ask for the mark, and those that it has given up."""
+
+    def __init__(self) -> None:
+        self._refused_until = float("-inf")
+        self._give_ups = GiveUps()
+
+    @property
+    def give_ups(self) -> GiveUps:
+        if self._give_ups.process != os.getpid():
+            self._give_ups = GiveUps()
+        return self._give_ups
+
+    @property
+    def are_usable(self) -> bool:
+        return now() >= self._refused_until and not self.give_ups.is_full
+
+    def refused(self) -> None:
+        """The cluster is too old for the mark, or this machine's clock is behind."""
+        self._refused_until = now() + _REFUSED_BACKOFF_S
+
+
+class Claimant:
+    """One nonce. `call` is `Client.call`. The caller must `close` it, and set `is_held` once a holder has the grant."""
+
+    def __init__(self, call: Callable[..., Answer], marks: Marks, claim: Answer, timeout: float) -> None:
+        self._call, self._marks, self._timeout = call, marks, claim.get("timeout") or timeout
+        self._claim = {**claim, "nonce": str(uuid.uuid4()), "timeout": self._timeout}
+        self._sends, self._not_after_ms = Sends(), 0
+        self.is_held = False
+        #: When the last call began, from which its lease counts.
+        self.sent = now()
+
+    def claim(self, until: float, mark: bool) -> Answer:
+        """`granted` or `replayed`. It waits for another holder up to `until`."""
+        claim = self._claim
+        # `too_late` for the application's own `not_after_ms` must reach the application.
+        if mark and claim.get("not_after_ms") is None and self._marks.are_usable:
+            self._not_after_ms = int((time.time() + min(self._timeout, _RESEND_S_MAX)) * 1000)
+            try:
+                return self._call("claim", **{**claim, "not_after_ms": self._not_after_ms}, mark=True, _sends=self._sends)
+            except InFlight:
+                if until <= now():
+                    raise
+            except HapaxError as error:
+                if not _refuses_mark(error.answer):
+                    raise
+                self._marks.refused()
+                claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
+        while True:
+            self.sent = now()
+            left_ms = max(int((until - self.sent) * 1000), 0)
+            try:
+                return self._call("claim", **claim, wait_ms=min(left_ms, _HOLD_MS))
+            except InFlight:
+                if left_ms <= _HOLD_MS:
+                    raise
+            claim = self._claim
+
+    def close(self) -> None:
+        """Gives the nonce up if it may have a marked grant without a holder."""
+        if self._sends.unrefuted and not self.is_held:
+            members = {name: self._claim[name] for name in (*_RELEASE_MEMBERS, "nonce") if name in self._claim}
+            subject = f"{members['operation']} in {members['tenant']}, key {members['key']!r}"
+            self._marks.give_ups.add(subject, partial(self._call, "release", **members, _sends=Sends()), self._not_after_ms)
+
+
+def _refuses_mark(answer: Answer) -> bool:
+    reply = answer.get("reply")
+    return reply in ("version", "too_late") or (reply == "invalid" and answer.get("field") == "mark")
