@@ -6,6 +6,7 @@
  */
 "use strict";
 const { createHash } = require("./builtins.cjs").crypto;
+const { Batches } = require("./batch.cjs");
 const { bodyOf } = require("./bodies.cjs");
 const { Failover } = require("./failover.cjs");
 const { parse } = require("./json.cjs");
@@ -15,12 +16,17 @@ const { chooseTrace } = require("./trace.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable } = require("./errors.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
+/** @import { Reply } from "./failover.cjs" */
+/** @import { Sends } from "./sends.cjs" */
 /** @typedef {string | Uint8Array} Key */
 /** @typedef {"claim" | "renew" | "complete" | "release" | "resolve" | "forget" | "get"} Verb */
 
 const BODY_BYTES = 1 << 20;
 /** A node holds a claim no longer, so that one which has died is noticed. */
 const HOLD_MS = 5_000;
+const BATCH_TIMEOUT_MS = 5_000;
+/** A status for a refusal after which no other node is asked. */
+const FINAL = 409;
 
 /** Milliseconds on a clock that never jumps. */
 const now = () => performance.now();
@@ -46,7 +52,10 @@ const KINDS = {
 
 /** The verbs of the protocol. */
 class Calls {
+  #batches = new Batches((node, body, signal, traceparent) => this.#request(node, "/v1/batch", body, signal, traceparent));
   #failover;
+  /** Of each node, `host:port` as a hint names it. */
+  #addresses;
   #send;
   #traceSource;
 
@@ -74,6 +83,7 @@ class Calls {
     demand(traceparent === undefined || typeof traceparent === "function", "traceparent", "a function");
     this.#traceSource = traceparent;
     this.#failover = new Failover(this._nodes.length);
+    this.#addresses = this._nodes.map(addressOf);
     /** @internal */
     this._tenant = tenant;
     /** @internal */
@@ -85,11 +95,12 @@ class Calls {
    * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
    * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
    */
-  async call(verb, operation, key, { timeout_ms = this._timeout, tenant = this._tenant, traceparent, ...members } = {}) {
+  async call(verb, operation, key, { timeout_ms = this._timeout, tenant = this._tenant, traceparent, ...given } = {}) {
+    const { _sends: sends, _alone: isAlone, ...members } = given;
     checkDuration("timeout_ms", timeout_ms);
     const parent = this._traceOf({ traceparent, trace: members.trace });
     const { text, hold } = await bodyOf(verb, { tenant, operation, key, ...members });
-    return this._ask(`/v1/${verb}`, text, timeout_ms, hold, parent);
+    return this._ask(`/v1/${verb}`, text, timeout_ms, hold, parent, { verb: isAlone || hold > 0 ? undefined : verb, sends });
   }
 
   /** The `traceparent` of a call that begins now. @internal @param {Answer} members */
@@ -112,17 +123,31 @@ class Calls {
   }
 
   /**
+   * With `verb`, the first try may go in a batch. A call with `sends` is counted there, and is not repeated after `version`.
    * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
    * @param {number} timeout @param {number} [hold] @param {string | null} [traceparent]
+   * @param {{ verb?: string, sends?: Sends }} [options]
    */
-  async _ask(path, body, timeout, hold = 0, traceparent = null) {
+  async _ask(path, body, timeout, hold = 0, traceparent = null, { verb, sends } = {}) {
     const text = typeof body === "function" ? body : () => body;
-    if (Buffer.byteLength(text(hold) ?? "") > BODY_BYTES) {
+    const first = text(hold);
+    if (Buffer.byteLength(first ?? "") > BODY_BYTES) {
       throw new HapaxError({ reply: "too_large", definite: true, detail: "the request is over 1 MiB" });
     }
-    const headers = headersOf(traceparent);
+    /** @type {Sends["count"]} */
+    const counted = (send) => (sends ? sends.count(send) : send());
+    // A batch is as slow as its slowest call: half of the time is kept for a try alone.
+    let forBatch = verb && first ? { verb, body: first, traceparent, timeout: Math.min(timeout / 2, BATCH_TIMEOUT_MS) } : undefined;
     /** @type {import("./failover.cjs").Exchange} */
-    const send = (node, holdLeft, signal) => exchange(this.#send, this._nodes[node] + path, text(holdLeft), signal, headers);
+    const send = async (node, holdLeft, signal) => {
+      const call = forBatch;
+      forBatch = undefined;
+      const part = call && (await counted(() => this.#batches.send({ ...call, node, signal })));
+      signal.throwIfAborted();
+      const alone = () => this.#request(node, path, holdLeft < hold ? text(holdLeft) : first, signal, traceparent);
+      const reply = fromNode(part && !part.isLeftOut ? part : await counted(alone));
+      return sends && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
+    };
     const { status, answer } = await this.#failover.ask(send, timeout, hold);
     if (status < 400 || answer.reply === "replayed") return answer; // A refusal is replayed with a status that says: stop.
     throw new (KINDS[answer.reply] ?? HapaxError)(answer);
@@ -133,13 +158,13 @@ class Calls {
    * if no node takes the call; its `answer.obstacle` is then the last reply that was more than an outage, if there was one.
    * @internal @param {"claim" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
    */
-  async _callHttp(verb, { timeout_ms = this._timeout, traceparent = null, wait_ms = 0, ...members }) {
+  async _callHttp(verb, { timeout_ms = this._timeout, traceparent = null, wait_ms = 0, _alone, ...members }) {
     /** @type {Answer | undefined} */
     let obstacle;
     /** @type {import("./failover.cjs").Exchange} */
     const send = async (node, holdLeft, signal) => {
       const body = JSON.stringify({ ...members, wait_ms: holdLeft || undefined });
-      const reply = await exchange(this.#send, `${this._nodes[node]}/v1/http/${verb}`, body, signal, headersOf(traceparent));
+      const reply = fromNode(await this.#request(node, `/v1/http/${verb}`, body, signal, traceparent));
       if (!["unavailable", "deadline"].includes(reply.answer.reply)) obstacle = reply.answer;
       if (reply.answer.reply === "not_found") throw new Error(`${this._nodes[node]} is too old for middleware: upgrade it`);
       return reply;
@@ -150,6 +175,17 @@ class Calls {
     if (status < 400 || (verb !== "resolve" && answer.http)) return answer;
     throw new HapaxError(answer);
   }
+
+  /**
+   * One request. The answer is empty unless the body is a JSON object.
+   * @param {number} node @param {string} path @param {string | undefined} body @param {AbortSignal} signal
+   * @param {string | null} traceparent @returns {Promise<Reply>}
+   */
+  async #request(node, path, body, signal, traceparent) {
+    const { status, text, leader } = await this.#send(this._nodes[node] + path, body, signal, headersOf(traceparent));
+    const named = leader ? this.#addresses.indexOf(leader.toLowerCase()) : -1;
+    return { status, answer: text.startsWith("{") ? parse(text) : {}, leader: named < 0 ? undefined : named };
+  }
 }
 
 /** @param {string | null} traceparent */
@@ -158,20 +194,19 @@ const headersOf = (traceparent) => ({ "Content-Type": "application/json", ...(tr
 /** @type {ReturnType<typeof secure>} */
 async function plain(url, body, signal, headers) {
   const response = await fetch(url, { method: body === undefined ? "GET" : "POST", headers, body, redirect: "error", signal });
-  return { status: response.status, text: await response.text() };
+  return { status: response.status, text: await response.text(), leader: response.headers.get("hapax-leader") ?? undefined };
 }
 
-/**
- * @param {typeof plain} send @param {string} url @param {string | undefined} body @param {AbortSignal} signal
- * @param {Record<string, string>} headers
- */
-async function exchange(send, url, body, signal, headers) {
-  const response = await send(url, body, signal, headers);
-  const text = response.text;
-  /** @type {Answer} */
-  const answer = text.startsWith("{") ? parse(text) : {};
-  if (!answer.reply) throw new Error(`status ${response.status}, and not from a node`);
-  return { status: response.status, answer };
+/** @param {Reply} reply @returns {Reply} */
+function fromNode(reply) {
+  if (!reply.answer.reply) throw new Error(`status ${reply.status}, and not from a node`);
+  return reply;
+}
+
+/** @param {string} node @returns {string} */
+function addressOf(node) {
+  const { protocol, hostname, port } = new URL(node);
+  return `${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
 }
 
 module.exports = { HOLD_MS, now, sha256, keyOf, Calls };

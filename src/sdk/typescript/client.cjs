@@ -1,11 +1,10 @@
 /** `execute` and `idempotent`: run an operation once per key, and give every retry the first result. */
 "use strict";
-const { randomUUID } = require("./builtins.cjs").crypto;
-const { Calls, HOLD_MS, now } = require("./calls.cjs");
+const { Calls, now } = require("./calls.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Spent, TryAgain, Unrecorded } = require("./errors.cjs");
 const { NothingHappened, Reject } = require("./errors.cjs");
 const { Unfinished, finish } = require("./lazy.cjs");
-const { Moment } = require("./moment.cjs");
+const { Claimant, Marks } = require("./marking.cjs");
 const { addressOf, asHolder, isHeldByCaller } = require("./nesting.cjs");
 const { checkOptions, demand, textOf } = require("./options.cjs");
 const { reconcile } = require("./reconcile.cjs");
@@ -51,6 +50,8 @@ const PER_CALL = ["tenant", "value", "trace", "label", "first_sent_ms"];
 
 /** Runs work once per key. */
 class Client extends Calls {
+  #marks = new Marks();
+
   /**
    * Runs `work`, or returns what it returned before. `request` counts by its content: another one with the same key is a
    * Mismatch. A request without a faithful form, or a wrong option, throws a TypeError before the claim.
@@ -93,6 +94,14 @@ class Client extends Calls {
     return reconcile(this, operation, lookUp, options);
   }
 
+  /**
+   * Waits at most `timeout_ms` for the first release of each claim that was given up. Call it before `process.exit`.
+   * @returns {Promise<void>}
+   */
+  close() {
+    return this.#marks.giveUps.drain(this._timeout);
+  }
+
   /** @param {Answer} claim @param {Checked} options @returns {Promise<any>} */
   async #acquireOrRecover(claim, { wait_ms, mark, recovery, retention_ms, hooks }) {
     try {
@@ -121,23 +130,21 @@ class Client extends Calls {
   /** @param {Answer} claim @param {number} until @param {boolean} mark @returns {Promise<any>} */
   async #acquire(claim, until, mark) {
     for (;;) {
-      const [sent, leftMs] = [new Moment(), Math.max(Math.floor(until - now()), 0)];
-      const members = { ...claim, nonce: randomUUID(), wait_ms: Math.min(leftMs, HOLD_MS) };
-      let answer;
+      const [claimant, mayWait] = [new Claimant(this, this.#marks, claim), now() < until];
+      let run;
       try {
-        answer = await this.call("claim", claim.operation, claim.key, members);
-      } catch (/** @type {any} */ error) {
-        if (error instanceof InFlight && leftMs > HOLD_MS) continue;
-        throw error;
+        const answer = await claimant.claim(until, mark);
+        if (answer.reply === "replayed") return replayed(answer);
+        run = new Run(this, claim, answer, claimant.sent);
+      } finally {
+        claimant.close(run !== undefined);
       }
-      if (answer.reply === "replayed") return replayed(answer);
-      const run = new Run(this, claim, answer, sent);
       try {
         await run._begin(mark);
         return run;
       } catch (error) {
         await run._release("the work did not begin", true);
-        if (!(error instanceof LostLease) || leftMs === 0) throw error;
+        if (!(error instanceof LostLease) || !mayWait) throw error;
       }
     }
   }

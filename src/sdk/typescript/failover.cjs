@@ -4,13 +4,14 @@
  * Contract: a call tries every other node before it returns to one. Calls share only the node to begin with, and that moves
  * only if it still names the node that failed. A silent node gets its share of the call's time; then the next one is asked as
  * well, and the first answer counts. Silence is a failure only once another node has answered, since all may be slow. So one
- * frozen node fails no call, and a slow answer is not thrown away.
+ * frozen node fails no call, and a slow answer is not thrown away. A node's hint at the leader moves the node to begin with too:
+ * only to one that has not just failed, and only now and then.
  */
 "use strict";
 const { Unavailable } = require("./errors.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
-/** @typedef {{ status: number, answer: Answer }} Reply */
+/** @typedef {{ status: number, answer: Answer, leader?: number }} Reply */
 /** @typedef {(node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>} Exchange */
 /** @typedef {{ node: number, reply?: Reply, failure?: string }} Outcome */
 
@@ -20,6 +21,8 @@ const { Unavailable } = require("./errors.cjs");
  */
 const ANSWER_TIMEOUT_MS = 5_000;
 const BACKOFF_MAX_MS = 1_000;
+const FAILED_BACKOFF_MS = 10_000;
+const HINT_INTERVAL_MS = 10_000;
 /** Requests to one node that may be held, and as many others: a node takes 1024 connections. */
 const REQUESTS_MAX = 200;
 
@@ -47,10 +50,14 @@ class Failover {
   #first = 0;
   /** For each node, so that requests stuck at one do not delay those to the others. */
   #turns;
+  #hintsFrom = -Infinity;
+  /** For each node, until when hints at it are ignored. @type {number[]} */
+  #avoidedUntil;
 
   /** @param {number} count */
   constructor(count) {
     this.#turns = Array.from({ length: count }, () => ({ held: new Turns(), others: new Turns() }));
+    this.#avoidedUntil = Array(count).fill(-Infinity);
   }
 
   /**
@@ -80,8 +87,11 @@ class Failover {
         open.delete(ended.node);
         if (ended.reply) {
           if (open.has(this.#first)) this.#first = ended.node;
+          for (const silent of open.keys()) this.#avoid(silent);
+          this.#follow(ended.reply.leader);
           return ended.reply;
         }
+        this.#avoid(ended.node);
         this.#leave(ended.node, open);
         failure = ended.failure ?? failure;
         if (ended.node !== latest) continue;
@@ -93,6 +103,18 @@ class Failover {
       for (const { stop } of open.values()) stop.abort();
     }
     throw new Unavailable({ reply: "unavailable", detail: `no node answered in time: ${failure}` });
+  }
+
+  /** @param {number} node @returns {void} */
+  #avoid(node) {
+    this.#avoidedUntil[node] = performance.now() + FAILED_BACKOFF_MS;
+  }
+
+  /** @param {number | undefined} leader @returns {void} */
+  #follow(leader) {
+    if (leader === undefined || leader === this.#first) return;
+    if (performance.now() < Math.max(this.#hintsFrom, this.#avoidedUntil[leader])) return;
+    [this.#first, this.#hintsFrom] = [leader, performance.now() + HINT_INTERVAL_MS];
   }
 
   /** @param {Set<number>} tried @param {Map<number, unknown>} open @returns {number} */

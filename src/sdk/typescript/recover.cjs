@@ -117,9 +117,9 @@ function resultStore(calls, retention_ms, { encode }) {
  * @returns {Promise<boolean>}
  */
 async function recover(calls, claim, answer, lookUp, store) {
-  const { tenant = calls._tenant, operation, key, key_encoding, traceparent, timeout_ms } = claim;
+  const { tenant = calls._tenant, operation, key, key_encoding, traceparent, timeout_ms, _alone } = claim;
   const address = { tenant: tenant ?? "default", operation, key, key_encoding };
-  const members = { ...address, traceparent, timeout_ms, token: answer.token, reason: "recover" };
+  const members = { ...address, traceparent, timeout_ms, _alone, token: answer.token, reason: "recover" };
   let finding;
   try {
     const checkpoint = answer.checkpoint ? checkpointOf(answer) : undefined;

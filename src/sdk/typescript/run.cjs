@@ -44,6 +44,7 @@ class Run {
     this.#timeout = timeout;
     this.#calls = calls;
     this.#claim = claim;
+    if (grant.marked) this.#marked = "yes";
     /** The idempotency key. @type {Key} */
     this.key = keyOf(claim);
     /** What is at stake, such as `12.34EUR`, if the claim says so. @type {string | undefined} */
@@ -117,13 +118,13 @@ class Run {
 
   /** @param {Verb} verb @param {Answer} members @param {number} [timeout_ms] */
   #call(verb, members, timeout_ms = this.#timeout) {
-    const { tenant, operation, key, key_encoding, traceparent } = this.#claim;
-    return this.#calls.call(verb, operation, key, { tenant, key_encoding, traceparent, token: this.token, timeout_ms, ...members });
+    const { tenant, operation, key, key_encoding, traceparent, _alone } = this.#claim;
+    return this.#calls.call(verb, operation, key, { tenant, key_encoding, traceparent, _alone, token: this.token, timeout_ms, ...members });
   }
 
   /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
   async _begin(mark) {
-    if (mark) await this.mark();
+    if (mark && this.#marked !== "yes") await this.mark();
     else if (this.#beatAt.left <= 0) await this.#renew(this.#timeout, { seq: 0 });
     if (this.token !== "0") {
       this.#watch();

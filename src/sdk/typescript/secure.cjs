@@ -34,7 +34,7 @@ function secure(directory) {
   Object.assign(agent, { createConnection: connection });
   /**
    * @param {string} url @param {string | undefined} body @param {AbortSignal} signal @param {Record<string, string>} given
-   * @returns {Promise<{ status: number, text: string }>}
+   * @returns {Promise<{ status: number, text: string, leader?: string }>}
    */
   return (url, body, signal, given) =>
     new Promise((resolve, reject) => {
@@ -45,7 +45,7 @@ function secure(directory) {
         let text = "";
         response.setEncoding("utf8");
         response.on("data", (part) => (text += part));
-        response.on("end", () => resolve({ status: response.statusCode ?? 0, text }));
+        response.on("end", () => resolve({ status: response.statusCode ?? 0, text, leader: response.headersDistinct["hapax-leader"]?.[0] }));
         response.on("error", reject);
       });
       asked.on("error", reject);

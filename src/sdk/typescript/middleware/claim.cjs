@@ -48,7 +48,7 @@ async function claim(calls, settings, members, http, lookUp) {
       if (error.reply !== "ended") return waiting ? { answer: fromWire(waiting.refusal) } : withoutClaim(members, error, mayPass);
       answer = error.answer;
     }
-    const named = { ...common, key: answer.key, key_encoding: answer.key_encoding };
+    const named = { ...common, key: answer.key, key_encoding: answer.key_encoding, _alone: true };
     if (answer.reply === "granted") return begin(calls, settings, named, answer, sent);
     if (answer.reply === "without_key") return {};
     if (answer.reply === "ended") {

@@ -68,3 +68,18 @@ test("without an answer the call ends, and says why", async () => {
   await assert.rejects(route(new Failover(1), [refuses], 200), (error) => error instanceof Unavailable && /no leader/.test(error.message));
   await assert.rejects(route(new Failover(2), [isFrozen, isFrozen], 200), Unavailable);
 });
+
+const names = (leader) => async () => ({ ...ANSWERED, leader });
+
+test("later calls follow a hint, but not back and forth", async () => {
+  const [failover, nodes, routes] = [new Failover(3), [names(2), answers, names(0)], []];
+  for (let call = 0; call < 3; call += 1) routes.push(await route(failover, nodes));
+  assert.deepEqual(routes, [[0], [2], [2]]);
+});
+
+test("a hint leads back to a node that failed only after a while", async (context) => {
+  const [failover, nodes, clock] = [new Failover(2), [isGone, names(0)], performance.now.bind(performance)];
+  assert.deepEqual([await route(failover, nodes), await route(failover, nodes)], [[0, 1], [1]]);
+  context.mock.method(performance, "now", () => clock() + 11_000);
+  assert.deepEqual([await route(failover, nodes), await route(failover, [answers])], [[1], [0]]);
+});

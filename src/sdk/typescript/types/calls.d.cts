@@ -42,7 +42,7 @@ export class Calls {
      * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
      * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
      */
-    call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, traceparent, ...members }?: Answer): Promise<Answer>;
+    call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, traceparent, ...given }?: Answer): Promise<Answer>;
     /** The `traceparent` of a call that begins now. @internal @param {Answer} members */
     _traceOf(members: Answer): string | null;
     /**
@@ -51,15 +51,21 @@ export class Calls {
      */
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
     /**
+     * With `verb`, the first try may go in a batch. A call with `sends` is counted there, and is not repeated after `version`.
      * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
      * @param {number} timeout @param {number} [hold] @param {string | null} [traceparent]
+     * @param {{ verb?: string, sends?: Sends }} [options]
      */
-    _ask(path: string, body: string | undefined | ((holdLeft: number) => string), timeout: number, hold?: number, traceparent?: string | null): Promise<import("./errors.cjs").Answer>;
+    _ask(path: string, body: string | undefined | ((holdLeft: number) => string), timeout: number, hold?: number, traceparent?: string | null, { verb, sends }?: {
+        verb?: string;
+        sends?: Sends;
+    }): Promise<import("./errors.cjs").Answer>;
     /**
      * A call of the middleware protocol. Returns a success, or any answer with a response for the end client. Throws Unavailable
      * if no node takes the call; its `answer.obstacle` is then the last reply that was more than an outage, if there was one.
      * @internal @param {"claim" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
      */
-    _callHttp(verb: "claim" | "end" | "resolve", { timeout_ms, traceparent, wait_ms, ...members }: Answer): Promise<Answer>;
+    _callHttp(verb: "claim" | "end" | "resolve", { timeout_ms, traceparent, wait_ms, _alone, ...members }: Answer): Promise<Answer>;
     #private;
 }
+import type { Sends } from "./sends.cjs";

@@ -47,6 +47,11 @@ export class Client extends Calls {
      * @returns {Promise<import("./reconcile.cjs").Reconciled>}
      */
     reconcile(operation: string, lookUp: (doubt: Doubt) => unknown, options: import("./reconcile.cjs").Options): Promise<import("./reconcile.cjs").Reconciled>;
+    /**
+     * Waits at most `timeout_ms` for the first release of each claim that was given up. Call it before `process.exit`.
+     * @returns {Promise<void>}
+     */
+    close(): Promise<void>;
     #private;
 }
 /** The client of wrappers and middleware that were given none. It reads the environment at its first use. */

@@ -2,6 +2,7 @@ export type Answer = import("./errors.cjs").Answer;
 export type Reply = {
     status: number;
     answer: Answer;
+    leader?: number;
 };
 export type Exchange = (node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>;
 export type Outcome = {

@@ -7,4 +7,5 @@ export function check(node: string, security: string | undefined, open: boolean)
 export function secure(directory: string): (url: string, body: string | undefined, signal: AbortSignal, given: Record<string, string>) => Promise<{
     status: number;
     text: string;
+    leader?: string;
 }>;

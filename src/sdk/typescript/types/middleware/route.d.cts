@@ -34,7 +34,7 @@ export type Route = {
     /**
      * What a status means.
      */
-    outcomes?: Record<number, "rejected" | "release" | "error" | "in_doubt" | "success"> | undefined;
+    outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
     /**
      * A 408 or 503 within this time releases the key; 500.
      */

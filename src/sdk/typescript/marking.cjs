@@ -1,0 +1,102 @@
+/**
+ * The claims that `execute` makes with one nonce. The first of them carries the mark, which saves a write.
+ *
+ * Contract: a marked grant that no holder sees would end in doubt. So a nonce that may have such a grant is given up: it is never
+ * claimed with again, and is released in the background. Claims that wait, and those to a cluster that refuses the mark, are plain.
+ */
+"use strict";
+const { randomUUID } = require("./builtins.cjs").crypto;
+const { HOLD_MS, now } = require("./calls.cjs");
+const { InFlight } = require("./errors.cjs");
+const { GiveUps } = require("./give-ups.cjs");
+const { Moment } = require("./moment.cjs");
+const { Sends } = require("./sends.cjs");
+
+/** @import { Answer, Calls } from "./calls.cjs" */
+
+const REFUSED_BACKOFF_MS = 60_000;
+/** Well within the time for which a release is repeated. */
+const RESEND_MAX_MS = 600_000;
+
+/** Whether the claims of one client ask for the mark, and those that it has given up. */
+class Marks {
+  giveUps = new GiveUps();
+  #refusedUntil = -Infinity;
+
+  get areUsable() {
+    return now() >= this.#refusedUntil && !this.giveUps.isFull;
+  }
+
+  /** The cluster is too old for the mark, or this machine's clock is behind. */
+  refused() {
+    this.#refusedUntil = now() + REFUSED_BACKOFF_MS;
+  }
+}
+
+/** One nonce. The caller must `close` it. */
+class Claimant {
+  #calls;
+  #marks;
+  /** @type {Answer} */ #claim;
+  #sends = new Sends();
+  #notAfterMs = 0;
+  /** When the last call began, from which its lease counts. */
+  sent = new Moment();
+
+  /** @param {Calls} calls @param {Marks} marks @param {Answer} claim */
+  constructor(calls, marks, claim) {
+    this.#calls = calls;
+    this.#marks = marks;
+    this.#claim = { ...claim, nonce: randomUUID() };
+  }
+
+  /**
+   * `granted` or `replayed`. It waits for another holder up to `until`.
+   * @param {number} until @param {boolean} mark @returns {Promise<Answer>}
+   */
+  async claim(until, mark) {
+    let rest = {};
+    // `too_late` for the application's own `not_after_ms` must reach the application.
+    if (mark && (this.#claim.not_after_ms ?? null) === null && this.#marks.areUsable) {
+      const [begun, timeout] = [now(), this.#claim.timeout_ms ?? this.#calls._timeout];
+      this.#notAfterMs = Math.ceil(Date.now() + Math.min(timeout, RESEND_MAX_MS));
+      try {
+        return await this.#send({ mark: true, not_after_ms: this.#notAfterMs, _sends: this.#sends });
+      } catch (/** @type {any} */ error) {
+        if (refusesMark(error)) {
+          this.#marks.refused();
+          rest = { timeout_ms: Math.max(begun + timeout - now(), 0) };
+        } else if (!(error instanceof InFlight) || until <= now()) {
+          throw error;
+        }
+      }
+    }
+    for (; ; rest = {}) {
+      const leftMs = Math.max(Math.floor(until - now()), 0);
+      try {
+        return await this.#send({ ...rest, wait_ms: Math.min(leftMs, HOLD_MS) });
+      } catch (error) {
+        if (!(error instanceof InFlight) || leftMs <= HOLD_MS) throw error;
+      }
+    }
+  }
+
+  /** Gives the nonce up if it may have a marked grant without a holder. @param {boolean} isHeld @returns {void} */
+  close(isHeld) {
+    if (isHeld || !this.#sends.mayHaveEffect) return;
+    const { tenant = this.#calls._tenant, operation, key, key_encoding, traceparent, nonce } = this.#claim;
+    const release = () => this.#calls.call("release", operation, key, { tenant, key_encoding, traceparent, nonce, _sends: new Sends() });
+    this.#marks.giveUps.add({ tenant, operation, key, key_encoding }, release, this.#notAfterMs);
+  }
+
+  /** @param {Answer} members @returns {Promise<Answer>} */
+  #send(members) {
+    this.sent = new Moment();
+    return this.#calls.call("claim", this.#claim.operation, this.#claim.key, { ...this.#claim, ...members });
+  }
+}
+
+/** @param {any} error @returns {boolean} */
+const refusesMark = (error) => ["version", "too_late"].includes(error?.reply) || (error?.reply === "invalid" && error.answer.field === "mark");
+
+module.exports = { Claimant, Marks };

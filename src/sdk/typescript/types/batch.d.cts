@@ -1,0 +1,35 @@
+export type Post = (node: number, body: string, signal: AbortSignal, traceparent: string | null) => Promise<Reply>;
+/**
+ * With `isLeftOut`, the batch did not take the call, which must be sent alone.
+ */
+export type Part = Reply & {
+    isLeftOut: boolean;
+};
+export type Call = {
+    text: string;
+    bytes: number;
+    signal: AbortSignal;
+    timeout: number;
+    resolve: (part: Part | undefined) => void;
+    reject: (error: unknown) => void;
+};
+/** The batches of one client. */
+export class Batches {
+    /** @param {Post} post */
+    constructor(post: Post);
+    /**
+     * The call's part of a batch; undefined if it is large or has no company, and was not sent. Rejects after `timeout`.
+     * @param {{ node: number, traceparent: string | null, verb: string, body: string, signal: AbortSignal, timeout: number }} call
+     * @returns {Promise<Part | undefined>}
+     */
+    send({ node, traceparent, verb, body, signal, timeout }: {
+        node: number;
+        traceparent: string | null;
+        verb: string;
+        body: string;
+        signal: AbortSignal;
+        timeout: number;
+    }): Promise<Part | undefined>;
+    #private;
+}
+import type { Reply } from "./failover.cjs";

@@ -1,0 +1,27 @@
+/** One nonce. The caller must `close` it. */
+export class Claimant {
+    /** @param {Calls} calls @param {Marks} marks @param {Answer} claim */
+    constructor(calls: Calls, marks: Marks, claim: Answer);
+    /** When the last call began, from which its lease counts. */
+    sent: Moment;
+    /**
+     * `granted` or `replayed`. It waits for another holder up to `until`.
+     * @param {number} until @param {boolean} mark @returns {Promise<Answer>}
+     */
+    claim(until: number, mark: boolean): Promise<Answer>;
+    /** Gives the nonce up if it may have a marked grant without a holder. @param {boolean} isHeld @returns {void} */
+    close(isHeld: boolean): void;
+    #private;
+}
+/** Whether the claims of one client ask for the mark, and those that it has given up. */
+export class Marks {
+    giveUps: GiveUps;
+    get areUsable(): boolean;
+    /** The cluster is too old for the mark, or this machine's clock is behind. */
+    refused(): void;
+    #private;
+}
+import { Moment } from "./moment.cjs";
+import type { Answer } from "./calls.cjs";
+import type { Calls } from "./calls.cjs";
+import { GiveUps } from "./give-ups.cjs";
