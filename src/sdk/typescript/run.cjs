@@ -21,6 +21,8 @@ const { readRevision } = require("./revisions.cjs");
 
 /** How long the end of a claim is sent again. */
 const OFFERED_MS = 3_600_000;
+/** Moves the lease, and neither mark nor checkpoint. It is urgent, so it waits neither for the end of the turn nor for other calls. */
+const KEEP_LEASE = { seq: 0, _alone: true };
 
 /** What work is given: its hold on the claim. */
 class Run {
@@ -125,7 +127,7 @@ class Run {
   /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
   async _begin(mark) {
     if (mark && this.#marked !== "yes") await this.mark();
-    else if (this.#beatAt.left <= 0) await this.#renew(this.#timeout, { seq: 0 });
+    else if (this.#beatAt.left <= 0) await this.#renew(this.#timeout, KEEP_LEASE);
     if (this.token !== "0") {
       this.#watch();
       this.#beat();
@@ -152,8 +154,7 @@ class Run {
   #beat() {
     const renew = async () => {
       try {
-        // Moves the lease, and neither mark nor checkpoint.
-        if (this.#beatAt.left <= 0 && !this.signal.aborted) await this.#renew(this.#actUntil.left, { seq: 0 });
+        if (this.#beatAt.left <= 0 && !this.signal.aborted) await this.#renew(this.#actUntil.left, KEEP_LEASE);
       } catch (error) {
         if (!(error instanceof LostLease)) warn(`a lease of ${this.#claim.operation} is not renewed`, error);
       }
