@@ -5,7 +5,7 @@ request of a verb, as in `claim:lose_request,lose_answer;renew:pass,503*`; the l
 with `*`, else they pass. After a fault the same verb must come again with the same body: otherwise the proxy answers 400.
 
 `overtaken` passes a renewal with `seq` 1 on when another one was answered, or after a second without one. `refused` gives
-the node's answer with status 409.
+the node's answer with status 409. `plain` passes a claim on without `mark`, so that the first renewal is the mark.
 """
 
 import http.client
@@ -35,7 +35,7 @@ ANSWERS = {
     "page": (502, b"<html>Bad Gateway</html>", True),
 }
 #: After these, the next request of the verb is another one.
-ANSWERED = ("pass", "stale", "overtaken", "refused", "conflict", "unmarked", "unknown_member", "superseded", "shadow")
+ANSWERED = ("pass", "plain", "stale", "overtaken", "refused", "conflict", "unmarked", "unknown_member", "superseded", "shadow")
 
 
 class Proxy(ThreadingHTTPServer):
@@ -73,6 +73,8 @@ class Handler(BaseHTTPRequestHandler):
         fault, answered = self.server.fault(case, faults, verb, body), self.server.answered[case, verb]
         if fault == "overtaken" and json.loads(body)["seq"] == 1:
             answered.wait(1)
+        if fault == "plain":
+            body = json.dumps({name: value for name, value in json.loads(body).items() if name != "mark"}).encode()
         if fault == "hang":
             self.rfile.read(1)  # Until the client has had enough.
         if fault in ("hang", "lose_request"):
