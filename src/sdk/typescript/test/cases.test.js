@@ -112,7 +112,7 @@ class Case {
       assert.ok(late < 300 && early >= 0, `reported ${late} ms late`);
     }
     for (const step of work.calls ?? []) await this.call(step);
-    if (work.lost_within_ms) await once(run.signal, "abort", { signal: AbortSignal.timeout(work.lost_within_ms) });
+    if (work.lost_within_ms && !run.signal.aborted) await once(run.signal, "abort", { signal: AbortSignal.timeout(work.lost_within_ms) });
     if (work.raise) throw ERRORS[work.raise](work.with);
     if (work.return === "last_checkpoint") return run.lastCheckpoint;
     if (work.return === "revisions") return `${digits(run.revision)} after ${digits(run.previous) ?? "none"}`;
