@@ -89,8 +89,8 @@ def _send(batch: list[Call]) -> None:
         outcomes = [Reply(200, {}, is_left_out=True)] * len(batch)
     except Exception as error:
         outcomes = [error] * len(batch)
-    for call, outcome in zip(batch, outcomes, strict=True):
-        call.outcome = outcome
+    for index, call in enumerate(batch):
+        call.outcome = outcomes[index]
         call.done.release()
 
 
