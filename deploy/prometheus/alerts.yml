@@ -133,6 +133,15 @@ groups:
           action: "Every acknowledged write waits for a sync: look at the disk and at what shares it."
           runbook: docs/runbooks/disk-slow.md
 
+      - alert: HapaxFiltersFull
+        expr: hapax_records_filters_full > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has more records than its Bloom filters have memory for"
+          action: "Claims of new keys read the disk more and more: raise storage.memory_bytes, or add nodes."
+          runbook: docs/runbooks/filters-full.md
+
       - alert: HapaxDiskAlmostFull
         expr: hapax_disk_free_bytes < 4 * hapax_disk_reserve_bytes + hapax_disk_merge_bytes
         for: 1m

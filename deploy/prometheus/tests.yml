@@ -276,6 +276,22 @@ tests:
               action: "See /readyz and the log of the node for the reason of each."
               runbook: docs/runbooks/replica-stopped.md
 
+  - name: filters that stay full alert
+    interval: 1m
+    input_series:
+      - {series: 'hapax_records_filters_full{job="hapax", instance="a"}', values: "2x20"}
+      - {series: 'hapax_records_filters_full{job="hapax", instance="b"}', values: "1x10 0x10"}
+    alert_rule_test:
+      - {alertname: HapaxFiltersFull, eval_time: 10m, exp_alerts: []}
+      - alertname: HapaxFiltersFull
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax, instance: a}
+            exp_annotations:
+              summary: "a has more records than its Bloom filters have memory for"
+              action: "Claims of new keys read the disk more and more: raise storage.memory_bytes, or add nodes."
+              runbook: docs/runbooks/filters-full.md
+
   - name: a disk that fills alerts before writes are refused
     interval: 15s
     input_series:

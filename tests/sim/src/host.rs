@@ -169,6 +169,7 @@ impl Cluster {
                 segment_bytes: self.segment_bytes,
                 reserve_bytes: RESERVE_BYTES,
                 cache_bytes_per_shard: 16 << 10,
+                ..StorageSection::default()
             },
             timing: self.timing.clone(),
             limits: LimitsSection { log_entries_per_shard: self.log_kept, ..LimitsSection::default() },

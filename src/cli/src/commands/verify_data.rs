@@ -105,7 +105,7 @@ impl VerifyDataArgs {
         ensure!(!log.is_new(), "the log is empty");
         let dir = copy.path().join("records");
         let kind = if dir.join("fjall").exists() { EngineKind::Fjall } else { EngineKind::Sled };
-        let config = RecordConfig { kind, ..RecordConfig::default() }.shared_by(map.shards());
+        let config = RecordConfig { kind, ..RecordConfig::default() };
         let open = || RecordStore::open(Arc::clone(&disk), &dir, config.clone());
         let opened = match open() {
             // A crash can tear the end of the engine's journal; the log has those entries.

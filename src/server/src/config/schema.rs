@@ -172,6 +172,9 @@ pub struct StorageSection {
     /// Each shard caches this much of its log in memory for followers that lag slightly, in bytes: 64 KiB to 1 GiB. All
     /// shards together cache at most 256 MiB.
     pub cache_bytes_per_shard: u64,
+    /// The Bloom filters, record caches and memtables of all replicas on this node share this much memory, in bytes: 128 MiB
+    /// to 1024 TiB. They use only what they need: a filter takes up to 4 bytes for each record.
+    pub memory_bytes: u64,
 }
 
 impl Default for StorageSection {
@@ -181,6 +184,7 @@ impl Default for StorageSection {
             segment_bytes: 64 << 20,
             reserve_bytes: 256 << 20,
             cache_bytes_per_shard: 4 << 20,
+            memory_bytes: 1 << 30,
         }
     }
 }

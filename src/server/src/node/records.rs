@@ -129,11 +129,11 @@ impl<'a> StoreLocation<'a> {
             config: RecordConfig {
                 kind,
                 reserve_bytes,
+                memory_bytes: usize::try_from(config.storage.memory_bytes).unwrap_or(usize::MAX),
                 space_needed: log.space_needed(),
                 fatal,
                 ..world.tuning.records.clone()
-            }
-            .shared_by(config.cluster.shards),
+            },
         }
     }
 

@@ -80,6 +80,12 @@ impl Cache {
         self.bytes_max
     }
 
+    /// Changes the size limit.
+    pub(crate) fn limit(&mut self, bytes_max: usize) {
+        self.bytes_max = bytes_max;
+        self.evict();
+    }
+
     fn evict(&mut self) {
         while self.bytes > self.bytes_max {
             let Some((address, id)) = self.queue.pop_front() else { return };

@@ -52,12 +52,11 @@ pub struct RecordConfig {
     pub pending_bytes_max: usize,
     /// The same limit for all shards of the node together.
     pub node_pending_bytes_max: usize,
-    /// The size of one shard's cache, bytes.
+    /// The memory for the Bloom filters, caches and memtables of all shards together, bytes.
+    pub memory_bytes: usize,
+    /// The maximum size of one shard's cache, bytes.
     pub cache_bytes_max: usize,
-    /// The maximum size of one shard's Bloom filter, bytes; it needs about 1.5 bytes for each record. Beyond that, more
-    /// and more look-ups of absent records go to the engine.
-    pub filter_bytes_max: usize,
-    /// The number of records added to the filter in one step after a start.
+    /// The number of records added to the filter in one step of its build.
     pub learn_rows: usize,
     /// A shard's changes are written once they reach this size, bytes: large batches become tables directly…
     pub batch_bytes: usize,
@@ -89,29 +88,12 @@ pub struct RecordConfig {
 const SLED_BATCH_BYTES: usize = 4 << 20;
 const SLED_BATCH_MS: u64 = 500;
 
-/// The total size of the caches, filters and memtables of all shards of a node, bytes each.
-const NODE_CACHE_BYTES: usize = 256 << 20;
-const NODE_FILTER_BYTES: usize = 512 << 20;
-const NODE_MEMTABLE_BYTES: u64 = 512 << 20;
-
 impl RecordConfig {
-    /// Reduces the limits so that this number of replicas can reach them at the same time.
-    #[must_use]
-    pub fn shared_by(mut self, replicas: u32) -> Self {
-        let share = |bytes: usize| bytes / usize::try_from(replicas).unwrap_or(usize::MAX).max(1);
-        self.cache_bytes_max = self.cache_bytes_max.min(share(NODE_CACHE_BYTES));
-        self.filter_bytes_max = self.filter_bytes_max.min(share(NODE_FILTER_BYTES));
-        self.engine.memtable_bytes =
-            self.engine.memtable_bytes.min(NODE_MEMTABLE_BYTES / u64::from(replicas.max(1)));
-        self
-    }
-
     /// The size of the next batch of a snapshot of which `received` bytes have come. With fjall each becomes a table: the rows
     /// are written once, and in syncs so small that the log on the same disk hardly waits. Batches grow, so that a large shard
-    /// does not get too many tables. They take the memory of the memtable that they bypass, and no more.
-    pub(crate) fn snapshot_batch_bytes(&self, received: usize) -> usize {
-        let (min, max) =
-            (self.engine.table_bytes_min, usize::try_from(self.engine.memtable_bytes).unwrap_or(usize::MAX));
+    /// does not get too many tables. They take the memory of the memtable that they bypass, and no more: `memtable_bytes`.
+    pub(crate) fn snapshot_batch_bytes(&self, received: usize, memtable_bytes: usize) -> usize {
+        let (min, max) = (self.engine.table_bytes_min, memtable_bytes);
         match self.kind {
             EngineKind::Fjall if min <= max => (received / 128).clamp(min, max),
             _ => 0,
@@ -135,8 +117,8 @@ impl Default for RecordConfig {
             engine: EngineConfig::default(),
             pending_bytes_max: 96 << 20,
             node_pending_bytes_max: 512 << 20,
+            memory_bytes: 1 << 30,
             cache_bytes_max: 8 << 20,
-            filter_bytes_max: 16 << 20,
             learn_rows: 4_096,
             batch_bytes: 32 << 20,
             batch_ms: 4_000,

@@ -21,7 +21,8 @@
 //! | [`engine`] | the interface to fjall, sled and memory |
 //! | `store`, `shard`, `writer` | the node's store, one of its shards, and the background writer |
 //! | `overlay`, `cache`, `scan` | pending changes, recently used records, and pages that merge both with the engine |
-//! | `bloom` | addresses that the engine certainly does not hold |
+//! | `filter` | addresses that the engine certainly does not hold |
+//! | `budget`, `memory_care` | the node's memory for filters, caches and memtables, and how the writer shares it out |
 //! | `durable_positions`, `ledger`, `doubt` | durable positions, detection of missing batches, records in doubt |
 //! | `tally` | record counts, which decrease as records end |
 //! | `catalog`, `removal` | the active generation of each replica's records, and all removal of data |
@@ -31,7 +32,7 @@
 //! | `room` | writes by the writer and by merges while disk space is low |
 //! | [`snapshot`] | a shard as a stream of verified chunks |
 
-mod bloom;
+mod budget;
 mod cache;
 mod catalog;
 mod compaction;
@@ -41,8 +42,10 @@ mod doubt;
 mod durable_positions;
 pub mod engine;
 mod error;
+mod filter;
 mod keys;
 mod ledger;
+mod memory_care;
 mod overlay;
 mod pace;
 mod removal;

@@ -202,9 +202,15 @@ impl Overlay {
         self.cache.bytes()
     }
 
-    /// The addresses of all changes that the engine may not have yet.
+    /// Changes the size limit of the cache.
+    pub(crate) fn limit_cache(&mut self, bytes_max: usize) {
+        self.cache.limit(bytes_max);
+    }
+
+    /// The addresses of all records that the engine may not have yet.
     pub(crate) fn pending_addresses(&self) -> impl Iterator<Item = &Address> {
-        self.changed.keys().chain(self.writing.iter().flat_map(|job| job.keys()))
+        let changes = self.changed.iter().chain(self.writing.iter().flat_map(|job| job.iter()));
+        changes.filter(|(_, record)| record.is_some()).map(|(address, _)| address)
     }
 
     /// Up to `rows_max` pending rows for whose keys `is_in` holds, in order, the newest for each address, and whether there are more.

@@ -6,6 +6,7 @@
 //! replace a shard, a space of the next generation is filled and synced, and then the catalog row is changed: a crash
 //! leaves either the old or the new shard.
 
+use super::budget::{Budget, Share};
 use super::catalog::{Catalog, space_name};
 use super::config::RecordConfig;
 use super::crash_loop::CrashLoop;
@@ -52,6 +53,7 @@ pub(super) struct Shared {
     pub(super) compacting: Mutex<()>,
     pub(super) catalog: Catalog,
     pub(super) lags: Lags,
+    pub(super) budget: Arc<Budget>,
 }
 
 /// How far the engine lags behind, over all open shards.
@@ -94,6 +96,7 @@ impl RecordStore {
         let shared = Arc::new(Shared {
             disk: Arc::clone(&disk),
             dir: dir.to_owned(),
+            budget: Budget::new(config.memory_bytes),
             config,
             engine,
             merges,
@@ -275,6 +278,17 @@ pub(super) fn engine_dir(dir: &Path, kind: &EngineKind) -> PathBuf {
 }
 
 impl Shared {
+    /// What each open shard may use beside its filter.
+    pub(super) fn share(&self) -> Share {
+        let Share { cache_bytes, memtable_bytes } =
+            self.budget.share(self.lags.shards.load(Ordering::Relaxed));
+        let memtable_bytes_max = usize::try_from(self.config.engine.memtable_bytes).unwrap_or(usize::MAX);
+        Share {
+            cache_bytes: cache_bytes.min(self.config.cache_bytes_max),
+            memtable_bytes: memtable_bytes.min(memtable_bytes_max),
+        }
+    }
+
     /// Whether the disk has this much free space.
     pub(super) fn has_free(&self, bytes: u64) -> bool {
         self.disk.free_bytes(&self.dir).is_ok_and(|free| free >= bytes)

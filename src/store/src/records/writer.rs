@@ -10,6 +10,7 @@
 
 use super::durable_positions::DurablePosition;
 use super::error::StoreError;
+use super::memory_care;
 use super::pace::Pace;
 use super::room::Room;
 use super::shard::{Pending, ShardRecords, Written};
@@ -169,7 +170,7 @@ impl RecordWriter {
         if room.takes(self.shared.config.sweep_rows * SWEPT_ROW_BYTES) {
             self.sweep_if_due(&shards, now_ms)?;
         }
-        if !closing && self.learn(&shards) {
+        if !closing && memory_care::step(&self.shared, &shards)? {
             wait_ms = wait_ms.min(BLOOM_FILL_INTERVAL_MS);
         }
         Ok(Some(Duration::from_millis(wait_ms.max(1))))
@@ -301,13 +302,6 @@ impl RecordWriter {
             shard.set_durable(written);
         }
         Ok(())
-    }
-
-    /// Adds some of the engine's keys to the filter of one shard, and returns whether any filter is still incomplete.
-    fn learn(&self, shards: &[Arc<ShardRecords>]) -> bool {
-        let Some(shard) = shards.iter().find(|shard| shard.is_learning()) else { return false };
-        shard.learn(self.shared.config.learn_rows);
-        true
     }
 
     /// Reclaims a few rows for an engine that does not do so by itself, one shard after another.

@@ -19,6 +19,7 @@ mod records_codec;
 mod records_damage;
 mod records_engines;
 mod records_kill;
+mod records_memory;
 mod records_merges;
 mod records_overlay;
 mod records_reclaim;

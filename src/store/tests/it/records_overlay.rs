@@ -120,14 +120,15 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// A filter of one block, which is soon full and begins again, and that learns two rows at a time, between
+    /// A filter of a few blocks, which is soon full and begins again, and that learns two rows at a time, between
     /// changes: whatever it calls absent is. (In a build with assertions the engine is asked each time, too.)
     #[test]
     fn what_the_filter_calls_absent_is_absent(
-        ops in vec((vec((0u64..150, any::<bool>()), 1..20), 0u64..6, 0u64..9), 1..60)
+        ops in vec((vec((0u64..150, any::<bool>()), 1..20), 0u64..6, 0u64..9), 1..60),
+        memory_bytes in 80usize..400,
     ) {
         let mut home = memory();
-        (home.config.cache_bytes_max, home.config.filter_bytes_max, home.config.learn_rows) = (0, 64, 2);
+        (home.config.cache_bytes_max, home.config.memory_bytes, home.config.learn_rows) = (0, memory_bytes, 2);
         let records: Vec<_> = (0..4).map(record).collect();
         let mut replica = home.replica();
         let mut model = BTreeMap::new();
@@ -470,7 +471,7 @@ fn a_changed_record_is_counted_once_although_the_cache_has_dropped_it() {
 #[test]
 fn a_filter_full_of_what_has_ended_begins_again() {
     let mut home = Home::memory(MemoryEngine::new(), SimDisk::new());
-    home.config.filter_bytes_max = 640;
+    home.config.memory_bytes = 736;
     let mut replica = home.replica();
     let cold = |replica: &Replica| {
         (50_000..50_200).filter(|key| matches!(replica.shard.look(&address(*key)), Look::OnDisk)).count()

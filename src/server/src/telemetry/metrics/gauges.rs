@@ -8,6 +8,7 @@ use hapax_raft::founding_record::keeper::Keeper;
 use hapax_raft::node::{self, Node};
 use hapax_raft::shard::health::Health;
 use hapax_store::log::LogStats;
+use hapax_store::records::ShardStats;
 use hapax_wire::status::ShardRole;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ pub fn of_node(node: &Node) -> Families {
     let stopped: Vec<u32> = node.troubles().into_iter().map(|(placement, _)| placement.shard).collect();
     of_leaders(&mut families, &groups, &stopped);
     of_shards(&mut families, &groups);
+    of_filters(&mut families, &groups);
     of_health(&mut families, &context.health);
     of_map(&mut families, node);
     of_founding(&mut families, &context.founding);
@@ -199,6 +201,22 @@ fn of_shards(families: &mut Families, groups: &[GroupStats]) {
     let batches = groups.iter().map(|group| (shard(group), float(group.records.batches)));
     let help = "Counts the batches that the record store has written for the replica.";
     families.labelled(Kind::Counter, "hapax_records_batches_total", help, batches);
+}
+
+fn of_filters(families: &mut Families, groups: &[GroupStats]) {
+    let count =
+        |is_so: fn(&ShardStats) -> bool| float(groups.iter().filter(|it| is_so(&it.records)).count() as u64);
+    let help = "Shows how many replicas of this node need more memory for their Bloom filter than \
+             storage.memory_bytes leaves them.";
+    families.single(Kind::Gauge, "hapax_records_filters_full", help, count(|it| it.is_filter_full));
+    let help = "Shows how many replicas of this node have not read all their keys into their Bloom filter yet; \
+             they look every new key up on the disk.";
+    families.single(
+        Kind::Gauge,
+        "hapax_records_filters_incomplete",
+        help,
+        count(|it| !it.is_filter_complete),
+    );
 }
 
 /// Metrics known only to the leader of a shard: exported only there, so that a sum over nodes is correct.

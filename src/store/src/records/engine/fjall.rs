@@ -367,6 +367,16 @@ impl EngineSpace for FjallSpace {
         })
     }
 
+    fn limit_memtable(&self, bytes_max: usize) -> Result<(), StoreError> {
+        if self.keyspace.tree.active_memtable().size() <= bytes_max as u64 {
+            return Ok(());
+        }
+        guarded("flush a memtable", || {
+            let _one_at_a_time = self.commit.lock();
+            self.keyspace.rotate_memtable().map(drop).map_err(|error| failed("flush a memtable", error))
+        })
+    }
+
     fn parts(&self, keys_max: usize) -> Vec<Bytes> {
         let version = self.keyspace.tree.current_version();
         let step = version.table_count().div_ceil(keys_max.max(1)).max(1);
@@ -625,6 +635,22 @@ mod tests {
         assert!(space.get(address.canonical()).expect("read").is_some());
         space.compact().expect("merged");
         assert_eq!(space.get(address.canonical()).expect("read"), None);
+    }
+
+    #[test]
+    fn a_memtable_becomes_a_table_once_it_exceeds_its_share() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let engine =
+            FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]).expect("opens");
+        let space = engine.space("records").expect("opens");
+        let keyspace = engine.database.keyspace("records", KeyspaceCreateOptions::default).expect("open");
+        let value = Bytes::from(vec![7; 10_000]);
+        space.write(&[(Bytes::from_static(&[0, 1]), Some(value.clone()))]).expect("written");
+        for (bytes_max, is_empty) in [(20_000, false), (5_000, true)] {
+            space.limit_memtable(bytes_max).expect("limited");
+            assert_eq!(keyspace.tree.active_memtable().size() == 0, is_empty);
+        }
+        assert_eq!(space.get(&[0, 1]).expect("read"), Some(value));
     }
 
     #[test]

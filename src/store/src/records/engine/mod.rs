@@ -164,6 +164,14 @@ pub trait EngineSpace: Send + Sync + Debug {
         Ok(())
     }
 
+    /// For engines with a memtable: turns it into a table if it is larger than `bytes_max`.
+    ///
+    /// # Errors
+    /// As for [`EngineSpace::write_rows`].
+    fn limit_memtable(&self, _bytes_max: usize) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Up to `keys_max` keys that split the space into parts of about the same size; none if they are unknown.
     fn parts(&self, _keys_max: usize) -> Vec<Bytes> {
         Vec::new()
@@ -199,7 +207,7 @@ pub enum EngineKind {
 pub struct EngineConfig {
     /// The cache of blocks read, for all shards together, bytes.
     pub block_cache_bytes: u64,
-    /// The size of one shard's memtable before it is flushed, bytes (fjall).
+    /// The maximum size of one shard's memtable before it is flushed, bytes (fjall).
     pub memtable_bytes: u64,
     /// A batch of at least about this many bytes becomes a table of its own, bypassing journal and memtable (fjall).
     /// Must be larger than a chunk of a snapshot, because many chunks are written one after another.

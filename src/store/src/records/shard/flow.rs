@@ -124,10 +124,6 @@ impl ShardRecords {
             }
             state.batch += 1;
             let counts = state.tally.at(LogTime::ZERO);
-            if state.bloom.is_stale(counts.total()) {
-                let pending = state.overlay.pending_addresses();
-                state.bloom.renew(pending.map(Address::canonical));
-            }
             let meta = state.applied.clone();
             let written = Written {
                 sequence: state.sequence,

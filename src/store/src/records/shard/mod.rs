@@ -12,7 +12,7 @@ mod changes;
 mod content;
 mod expired;
 mod flow;
-mod learn;
+mod memory;
 mod snapshot_sink;
 
 pub use changes::{Change, Changes};
@@ -21,11 +21,10 @@ pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
 pub use snapshot_sink::SnapshotSink;
 
-use super::bloom::BloomFilter;
-use super::config::RecordConfig;
 use super::doubt::{DoubtIndex, doubtful_since};
 use super::engine::EngineSpace;
 use super::error::StoreError;
+use super::filter::{Filter, Wait};
 use super::keys;
 use super::ledger::Ledger;
 use super::overlay::{Found, Overlay};
@@ -71,7 +70,7 @@ struct State {
     space: Arc<dyn EngineSpace>,
     generation: u64,
     overlay: Overlay,
-    bloom: BloomFilter,
+    filter: Filter,
     applied: AppliedMeta,
     /// The number of calls of apply.
     sequence: u64,
@@ -114,6 +113,10 @@ pub struct ShardStats {
     pub cache_bytes: usize,
     /// The size of the Bloom filter, bytes.
     pub filter_bytes: usize,
+    /// Whether the filter has read the engine's keys, and so answers for absent records.
+    pub is_filter_complete: bool,
+    /// Whether the filter needs more memory than the node has for it.
+    pub is_filter_full: bool,
     /// The number of batches written since the shard's space was created.
     pub batches: u64,
 }
@@ -133,7 +136,7 @@ impl ShardRecords {
         generation: u64,
         durable: Option<LogPosition>,
     ) -> Result<Self, StoreError> {
-        let mut state = State::load(&shared.config, space, generation)?;
+        let mut state = State::load(&shared, space, generation)?;
         // The engine's initial contents may only be in the page cache: they count as written, but not as durable.
         if state.applied.position.is_some() {
             (state.sequence, state.written.sequence) = (1, 1);
@@ -253,12 +256,13 @@ impl ShardRecords {
             state.doubt.set(&address, record.as_deref().and_then(doubtful_since));
             if let Some(record) = &record {
                 state.tally.add(record);
-                state.bloom.add(address.canonical());
+                state.filter.add(address.canonical());
             }
             if let Some(before) = state.overlay.put(address, record).unwrap_or(before) {
                 state.tally.remove(&before);
             }
         }
+        state.filter.grow(|| state.tally.at(LogTime::ZERO).total());
         state.applied = meta;
         state.sequence += 1;
         let bytes = state.overlay.pending_bytes();
@@ -452,7 +456,9 @@ impl ShardRecords {
             counts: state.tally.at(now),
             pending_bytes: state.overlay.pending_bytes(),
             cache_bytes: state.overlay.cache_bytes(),
-            filter_bytes: state.bloom.bytes(),
+            filter_bytes: state.filter.bytes(),
+            is_filter_complete: state.filter.is_complete(),
+            is_filter_full: state.filter_wait() == Some(Wait::Memory),
             batches: state.batch,
         }
     }
@@ -482,7 +488,7 @@ impl ShardRecords {
     /// Switches to another space, durably. Its contents must have been synced.
     pub(super) fn replace(&self, fresh: Fresh, by: &Replacement<'_>) -> Result<(), StoreError> {
         let Fresh { space, generation } = fresh;
-        let loaded = State::load(&self.shared.config, space, generation)?;
+        let loaded = State::load(&self.shared, space, generation)?;
         self.replacing.store(true, Ordering::Relaxed);
         let mut side = self.side.lock();
         self.replacing.store(false, Ordering::Relaxed);
@@ -508,6 +514,8 @@ impl ShardRecords {
         };
         self.note_lag(0);
         drop(old);
+        // The new filter waits for the writer.
+        self.shared.signal.ring();
         self.shared.drop_replaced(replaced);
         Ok(())
     }
@@ -524,7 +532,7 @@ impl State {
     /// Looks an address up in memory.
     fn look(&mut self, address: &Address) -> Found {
         let found = self.overlay.get(address);
-        if matches!(found, Found::Unknown(_)) && self.bloom.is_absent(address.canonical()) {
+        if matches!(found, Found::Unknown(_)) && self.filter.is_absent(address.canonical()) {
             self.assert_absent(address);
             return Found::Known(None);
         }
@@ -543,7 +551,7 @@ impl State {
     }
 
     /// Loads a space's metadata.
-    fn load(config: &RecordConfig, space: Arc<dyn EngineSpace>, generation: u64) -> Result<Self, StoreError> {
+    fn load(shared: &Shared, space: Arc<dyn EngineSpace>, generation: u64) -> Result<Self, StoreError> {
         let view = space.view()?;
         let applied = load_meta(view.get(keys::META)?)?;
         let ledger = Ledger::load(view.as_ref())?;
@@ -554,8 +562,8 @@ impl State {
         Ok(Self {
             space,
             generation,
-            overlay: Overlay::new(config.cache_bytes_max),
-            bloom: BloomFilter::new(config.filter_bytes_max),
+            overlay: Overlay::new(shared.share().cache_bytes),
+            filter: Filter::new(Arc::clone(&shared.budget)),
             applied,
             sequence: 0,
             written,
@@ -576,7 +584,7 @@ fn load_meta(value: Option<Bytes>) -> Result<AppliedMeta, StoreError> {
 mod tests {
     use super::*;
     use crate::disk::SimDisk;
-    use crate::records::{EngineKind, MemoryEngine, RecordStore};
+    use crate::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
     use std::path::Path;
 
     /// A batch pauses between its rows only while no caller waits for it to finish.

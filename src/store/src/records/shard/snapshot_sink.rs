@@ -93,7 +93,9 @@ impl SnapshotSink {
                 .push(Bytes::copy_from_slice(address.canonical()), encode_record(address, record).into());
         }
         self.received_bytes = self.received_bytes.saturating_add(chunk.len());
-        self.write_buffers(self.config.snapshot_batch_bytes(self.received_bytes))
+        let memtable_bytes = self.shard.shared.share().memtable_bytes;
+        self.write_buffers(self.config.snapshot_batch_bytes(self.received_bytes, memtable_bytes))?;
+        self.space()?.limit_memtable(memtable_bytes)
     }
 
     fn write_buffers(&mut self, bytes_min: usize) -> Result<(), StoreError> {

@@ -49,10 +49,13 @@ const PROVOKED: [(&str, &[&str]); 11] = [
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.
-const ONLY_UNIT_TESTED: [(&str, &str); 1] = [(
-    "HapaxTwoClustersServe",
-    "of two clusters that meet, one stops at once, unless its nodes are of the release 0.1.0",
-)];
+const ONLY_UNIT_TESTED: [(&str, &str); 2] = [
+    ("HapaxFiltersFull", "the least budget has room for over 50 million records"),
+    (
+        "HapaxTwoClustersServe",
+        "of two clusters that meet, one stops at once, unless its nodes are of the release 0.1.0",
+    ),
+];
 
 /// A path below `deploy`.
 fn deployed(path: &str) -> PathBuf {
