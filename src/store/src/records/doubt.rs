@@ -4,12 +4,15 @@
 //! that is in doubt *or would be* after its lease lapses, with the time from which that applies; the records in doubt
 //! at a log time are all those up to it. Its rows are stored with the records, so that opening a shard need not read
 //! all records.
+//!
+//! Contract: a count costs by the records whose time has come since the last one, and by the size of its answer.
 
 use super::engine::EngineView;
 use super::error::StoreError;
 use super::keys;
 use super::scan::Ranges;
 use hapax_core::{Address, LogTime, Record, State, StateKind};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -17,7 +20,46 @@ use std::ops::Bound;
 #[derive(Debug, Default)]
 pub(crate) struct DoubtIndex {
     since: BTreeMap<Address, LogTime>,
-    by_time: BTreeSet<(LogTime, Address)>,
+    by_time: BTreeMap<LogTime, BTreeSet<Address>>,
+    /// The log time of the last count.
+    counted_at: LogTime,
+    /// The records in doubt at that time.
+    counts: DoubtCounts,
+}
+
+/// Records in doubt, in all and by [pair](Address::pair_bytes) of tenant and operation.
+#[derive(Debug, Default)]
+struct DoubtCounts {
+    all: usize,
+    pairs: BTreeMap<Box<[u8]>, PairCount>,
+}
+
+#[derive(Debug, Default)]
+struct PairCount {
+    all: usize,
+    by_since: BTreeMap<LogTime, usize>,
+}
+
+impl DoubtCounts {
+    fn add(&mut self, address: &Address, since: LogTime) {
+        let pair = self.pairs.entry(address.pair_bytes().into()).or_default();
+        *pair.by_since.entry(since).or_default() += 1;
+        pair.all += 1;
+        self.all += 1;
+    }
+
+    fn remove(&mut self, address: &Address, since: LogTime) {
+        let Some(pair) = self.pairs.get_mut(address.pair_bytes()) else { return };
+        let Some(count) = pair.by_since.get_mut(&since) else { return };
+        *count -= 1;
+        pair.all -= 1;
+        self.all -= 1;
+        if pair.all == 0 {
+            self.pairs.remove(address.pair_bytes());
+        } else if *count == 0 {
+            pair.by_since.remove(&since);
+        }
+    }
 }
 
 /// The time from which the record is in doubt, if it is or will be without further commands.
@@ -53,19 +95,47 @@ impl DoubtIndex {
     /// Sets the time from which an address is in doubt, or removes it.
     pub(crate) fn set(&mut self, address: &Address, since: Option<LogTime>) {
         if let Some(old) = self.since.remove(address) {
-            self.by_time.remove(&(old, address.clone()));
+            if let Entry::Occupied(mut addresses) = self.by_time.entry(old) {
+                addresses.get_mut().remove(address);
+                if addresses.get().is_empty() {
+                    addresses.remove();
+                }
+            }
+            if old.has_passed_at(self.counted_at) {
+                self.counts.remove(address, old);
+            }
         }
         if let Some(since) = since {
             self.since.insert(address.clone(), since);
-            self.by_time.insert((since, address.clone()));
+            self.by_time.entry(since).or_default().insert(address.clone());
+            if since.has_passed_at(self.counted_at) {
+                self.counts.add(address, since);
+            }
         }
     }
 
+    /// Moves the counts to a log time, which may be an earlier one. Returns the number of addresses that it visited.
+    fn count_at(&mut self, now: LogTime) -> usize {
+        let before = std::mem::replace(&mut self.counted_at, now);
+        let between =
+            self.by_time.range((Bound::Excluded(before.min(now)), Bound::Included(before.max(now))));
+        let count = if now > before { DoubtCounts::add } else { DoubtCounts::remove };
+        let addresses =
+            between.flat_map(|(since, addresses)| addresses.iter().map(|address| (address, *since)));
+        addresses.inspect(|(address, since)| count(&mut self.counts, address, *since)).count()
+    }
+
     /// The number of records in doubt at a log time, and since when the oldest has been.
-    pub(crate) fn summary(&self, now: LogTime) -> (usize, Option<LogTime>) {
-        let mut doubtful = self.until(now);
-        let oldest = doubtful.next().map(|(since, _)| *since);
-        (doubtful.count() + usize::from(oldest.is_some()), oldest)
+    pub(crate) fn summary(&mut self, now: LogTime) -> (usize, Option<LogTime>) {
+        self.count_at(now);
+        (self.counts.all, self.by_time.keys().next().copied().filter(|since| since.has_passed_at(now)))
+    }
+
+    /// The same for each pair of tenant and operation that has any.
+    pub(crate) fn pairs(&mut self, now: LogTime) -> impl Iterator<Item = (&[u8], usize, LogTime)> {
+        self.count_at(now);
+        let pairs = self.counts.pairs.iter();
+        pairs.filter_map(|(pair, count)| Some((&**pair, count.all, *count.by_since.keys().next()?)))
     }
 
     /// The addresses in `ranges` that are in doubt at a log time, in canonical order.
@@ -77,11 +147,6 @@ impl DoubtIndex {
         let rows = ranges.bounds().flat_map(|bounds| self.since.range::<[u8], _>(bounds));
         rows.filter(move |(_, since)| since.has_passed_at(now)).map(|(address, _)| address)
     }
-
-    /// The addresses that are in doubt at a log time, each with the time since when; the oldest first.
-    pub(crate) fn until(&self, now: LogTime) -> impl Iterator<Item = &(LogTime, Address)> {
-        self.by_time.iter().take_while(move |(since, _)| since.has_passed_at(now))
-    }
 }
 
 /// The value of a row.
@@ -91,4 +156,48 @@ pub(crate) fn encode(key: &[u8], since: LogTime) -> Vec<u8> {
 
 fn decode(key: &[u8], value: &[u8]) -> Result<LogTime, StoreError> {
     Ok(LogTime(crate::codec::decode_number(value, key, "a row of the in-doubt index")?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use hapax_core::{Key, Operation, Tenant};
+
+    fn address(n: u64) -> Address {
+        let operation = Operation::new(format!("o{}", n % 3)).expect("valid");
+        Address::new(
+            &Tenant::new("t").expect("valid"),
+            &operation,
+            &Key::new(format!("k{n}")).expect("valid"),
+        )
+    }
+
+    #[test]
+    fn a_count_visits_only_what_has_lapsed_since_the_last_one() {
+        let mut index = DoubtIndex::default();
+        (1..=1_000).for_each(|n| index.set(&address(n), Some(LogTime(n))));
+        assert_eq!([900, 900, 905, 903].map(|now| index.count_at(LogTime(now))), [900, 0, 5, 2]);
+    }
+
+    #[test]
+    fn the_counts_are_those_of_the_records_whatever_changes_and_wherever_time_goes() {
+        let (mut index, mut model) = (DoubtIndex::default(), BTreeMap::new());
+        for step in 0..2_000u64 {
+            let (address, now) = (address(step * 7 % 31), LogTime(step * 5 % 13));
+            let since = (step % 4 > 0).then_some(LogTime(step * 3 % 11));
+            index.set(&address, since);
+            model.insert(address, since);
+            let mut pairs = BTreeMap::<&[u8], (usize, LogTime)>::new();
+            for (address, since) in &model {
+                if let Some(since) = since.filter(|since| *since <= now) {
+                    let pair = pairs.entry(address.pair_bytes()).or_insert((0, since));
+                    *pair = (pair.0 + 1, pair.1.min(since));
+                }
+            }
+            let all = (pairs.values().map(|pair| pair.0).sum(), pairs.values().map(|pair| pair.1).min());
+            assert_eq!(index.summary(now), all, "step {step}");
+            let found = index.pairs(now).map(|(pair, count, since)| (pair, (count, since)));
+            assert_eq!(found.collect::<BTreeMap<_, _>>(), pairs, "step {step}");
+        }
+    }
 }

@@ -79,6 +79,11 @@ impl Overlay {
         self.changed.get(address).or_else(|| self.writing.as_ref()?.get(address))
     }
 
+    /// The change of an address that the engine may not have yet, if there is one.
+    pub(crate) fn change(&self, address: &Address) -> Option<Option<Arc<Record>>> {
+        self.pending(address).cloned()
+    }
+
     /// Whether the engine's value, read after the look-up that returned the ticket, is still current.
     pub(crate) fn is_current(&self, address: &Address, ticket: Ticket) -> bool {
         ticket == self.ticket() && self.pending(address).is_none()

@@ -75,12 +75,6 @@ impl Ranges {
         Self([range].into_iter().filter(|(from, to)| from < to).collect())
     }
 
-    /// Exactly these addresses, which ascend.
-    pub(crate) fn of<'a>(addresses: impl Iterator<Item = &'a Address>) -> Self {
-        let range = |key: &[u8]| (key.to_vec(), [key, &[0]].concat());
-        Self(addresses.map(Address::canonical).map(range).collect())
-    }
-
     /// The bounds of each.
     pub(crate) fn bounds(&self) -> impl Iterator<Item = (Bound<&[u8]>, Bound<&[u8]>)> {
         self.0.iter().map(|(from, to)| (Bound::Included(from.as_slice()), Bound::Excluded(to.as_slice())))

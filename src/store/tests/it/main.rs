@@ -17,6 +17,7 @@ mod log_support;
 mod log_unreadable;
 mod records_codec;
 mod records_damage;
+mod records_doubts;
 mod records_engines;
 mod records_kill;
 mod records_memory;

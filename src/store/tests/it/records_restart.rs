@@ -184,15 +184,15 @@ impl World {
         self.check_doubts(expected.iter().filter(|(_, record)| doubtful(record)));
     }
 
-    /// The index names these records, by age and in pages of two.
+    /// The index names these records, by pair and in pages of two.
     fn check_doubts<'a>(&self, expected: impl Iterator<Item = (&'a Address, &'a Record)>) {
         let (shard, now) = (&self.replica.shard, self.state.time);
         let since = |record: &Record| record.view(now, hapax_core::ViewLevel::Outline).since;
-        let mut expected: Vec<_> =
-            expected.map(|(address, record)| (since(record), address.clone())).collect();
+        let expected: Vec<_> = expected.map(|(address, record)| (since(record), address.clone())).collect();
         let (mut paged, mut after) = (Vec::new(), None::<Vec<u8>>);
         loop {
-            let (page, _) = shard.scan_doubts_at(&[Vec::new()], after.as_deref(), 2).expect("a page");
+            let (page, _) =
+                shard.scan_doubts_at(&[Vec::new()], after.as_deref(), 2, |_| true).expect("a page");
             paged.extend(page.rows.into_iter().map(|(address, record)| (since(&record), address)));
             after = page.next;
             if after.is_none() {
@@ -201,9 +201,10 @@ impl World {
         }
         assert_eq!(paged, expected, "the pages of records in doubt");
         let mut visited = Vec::new();
-        shard.doubts(now, |address, since| visited.push((Some(since), address.clone())));
-        expected.sort();
-        assert_eq!(visited, expected, "the records in doubt by age");
+        shard.doubts_by_pair(now, |pair, count, since| visited.push((pair.to_vec(), count, Some(since))));
+        let oldest = expected.iter().min();
+        let of_pair = oldest.map(|(since, address)| (address.pair_bytes().to_vec(), expected.len(), *since));
+        assert_eq!(visited, Vec::from_iter(of_pair), "the records in doubt by pair");
     }
 }
 

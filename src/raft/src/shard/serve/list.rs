@@ -76,10 +76,11 @@ fn rows<T>(
     let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
     // One scan for all of them: the witness also says that the ranges without rows were empty at its position.
     let prefixes = prefixes(ask);
+    let has_operation = |address: &Address| {
+        ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
+    };
     let scanned = if only_doubts {
-        // Only the filter for an operation can reject what the index names.
-        let records = if ask.operation.is_some() { SCANNED_RECORDS_MAX } else { limit };
-        shard.records.scan_doubts_at(&prefixes, after, records)
+        shard.records.scan_doubts_at(&prefixes, after, limit, has_operation)
     } else {
         shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX)
     };
@@ -88,7 +89,7 @@ fn rows<T>(
     let mut rows = Vec::new();
     let mut bytes = 0;
     for (address, record) in scanned.rows {
-        if ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
+        if has_operation(&address)
             && let Some((size, row)) = row(&address, &record, at.time)
         {
             bytes += size;

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A reading is used again for 1 ms for each so many claims in it.
-const CLAIMS_PER_MS: u64 = 100;
+/// A reading is used again for 1 ms for each so many counts in it: there is one for each pair and shard.
+const COUNTS_PER_MS: u64 = 100;
 
 /// The claims in doubt of one pair, by shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -68,8 +68,8 @@ impl Scanner {
         let mut last = self.0.lock();
         if last.shards != shards || context.env.clock.boot_ms() >= last.until_ms {
             let doubts = scan(&led);
-            let claims: u64 = doubts.iter().flat_map(|it| &it.shards).map(|it| it.1).sum();
-            let until_ms = context.env.clock.boot_ms() + claims / CLAIMS_PER_MS;
+            let counts: u64 = doubts.iter().map(|it| it.shards.len() as u64).sum();
+            let until_ms = context.env.clock.boot_ms() + counts / COUNTS_PER_MS;
             *last = Reading { shards, until_ms, doubts: doubts.into() };
         }
         Arc::clone(&last.doubts)
@@ -80,16 +80,9 @@ fn scan(led: &[(Arc<Replica>, LogTime)]) -> Vec<PairDoubts> {
     let mut pairs = BTreeMap::<Vec<u8>, Vec<(u32, u64, u64, u64)>>::new();
     for (replica, now) in led {
         let shard = replica.placement().shard;
-        replica.state().records.doubts(*now, |address, since| {
-            // The oldest comes first.
-            let first = (shard, 1, since.0, now.0.saturating_sub(since.0));
-            match pairs.get_mut(address.pair_bytes()) {
-                Some(shards) => match shards.last_mut() {
-                    Some(last) if last.0 == shard => last.1 += 1,
-                    _ => shards.push(first),
-                },
-                None => drop(pairs.insert(address.pair_bytes().to_vec(), vec![first])),
-            }
+        replica.state().records.doubts_by_pair(*now, |pair, claims, since| {
+            let of_shard = (shard, claims as u64, since.0, now.0.saturating_sub(since.0));
+            pairs.entry(pair.to_vec()).or_default().push(of_shard);
         });
     }
     let named = pairs.into_iter().filter_map(|(bytes, shards)| {

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 type Map = Arc<BTreeMap<Bytes, Bytes>>;
 
@@ -33,6 +34,7 @@ struct State {
     failing: bool,
     on_view: Option<Hook>,
     on_get: Option<Hook>,
+    rows_viewed: Arc<AtomicU64>,
     /// States that were set aside, like a renamed directory.
     aside: Vec<BTreeMap<String, Map>>,
 }
@@ -127,6 +129,12 @@ impl MemoryEngine {
     /// From now on, runs `hook` before each read of a single row.
     pub fn set_on_get(&self, hook: impl Fn() + Send + Sync + 'static) {
         self.state.lock().on_get = Some(Hook(Arc::new(hook)));
+    }
+
+    /// The number of rows that views have returned so far.
+    #[must_use]
+    pub fn rows_viewed(&self) -> u64 {
+        self.state.lock().rows_viewed.load(Ordering::Relaxed)
     }
 
     /// Flips one bit of a stored value, like a faulty disk.
@@ -280,7 +288,8 @@ impl EngineSpace for MemorySpace {
     }
 
     fn view(&self) -> Result<Arc<dyn EngineView>, StoreError> {
-        let view = Arc::new(MemoryView(self.map()));
+        let rows_viewed = Arc::clone(&self.engine.state.lock().rows_viewed);
+        let view = Arc::new(MemoryView { map: self.map(), rows_viewed });
         let hook = self.engine.state.lock().on_view.clone();
         if let Some(Hook(hook)) = hook {
             hook();
@@ -316,22 +325,28 @@ impl EngineSpace for MemorySpace {
 }
 
 /// A view: the map as it was when the view was taken.
-struct MemoryView(Map);
+struct MemoryView {
+    map: Map,
+    rows_viewed: Arc<AtomicU64>,
+}
 
 impl EngineView for MemoryView {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.0.get(key).cloned())
+        self.rows_viewed.fetch_add(1, Ordering::Relaxed);
+        Ok(self.map.get(key).cloned())
     }
 
     fn rows(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Rows {
         let own = |bound: Bound<&[u8]>| bound.map(Bytes::copy_from_slice);
-        let (map, mut from, to) = (Arc::clone(&self.0), own(from), own(to));
+        let (map, mut from, to) = (Arc::clone(&self.map), own(from), own(to));
+        let rows_viewed = Arc::clone(&self.rows_viewed);
         Box::new(std::iter::from_fn(move || {
             if empty_range(&from, &to) {
                 return None;
             }
             let (key, value) = map.range((from.clone(), to.clone())).next()?;
             from = Bound::Excluded(key.clone());
+            rows_viewed.fetch_add(1, Ordering::Relaxed);
             Some(Ok((key.clone(), value.clone())))
         }))
     }

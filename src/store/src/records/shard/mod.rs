@@ -10,6 +10,7 @@
 
 mod changes;
 mod content;
+mod doubts;
 mod expired;
 mod flow;
 mod memory;
@@ -22,7 +23,7 @@ pub(super) use flow::{Pending, Written};
 pub use snapshot_sink::SnapshotSink;
 
 use super::doubt::{DoubtIndex, doubtful_since};
-use super::engine::EngineSpace;
+use super::engine::{EngineSpace, EngineView};
 use super::error::StoreError;
 use super::filter::{Filter, Wait};
 use super::keys;
@@ -365,33 +366,17 @@ impl ShardRecords {
         self.page(Ranges::new(prefixes, after), PageSize { rows: limit, bytes: usize::MAX })
     }
 
-    /// Like [`ShardRecords::scan_at`], but only the records that are in doubt at the log time of that position. The
-    /// index names them, so no other record is read.
-    ///
-    /// # Errors
-    /// As for [`ShardRecords::scan`].
-    pub fn scan_doubts_at(
-        &self,
-        prefixes: &[Vec<u8>],
-        after: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        let (ranges, rows) = (Ranges::new(prefixes, after), limit.max(1));
-        let doubtful = |state: &State| Ranges::of(state.doubt.within(&ranges, state.applied.time).take(rows));
-        self.page_of(doubtful, PageSize { rows, bytes: usize::MAX })
-    }
-
     fn page(&self, ranges: Ranges, size: PageSize) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        self.page_of(|_| ranges, size)
+        let rows_max = size.rows.max(1).saturating_mul(SCAN_PENDING_FACTOR);
+        let (view, (pending, applied)) = self.view_with(|state| {
+            (state.overlay.range(|key| ranges.contains(key), rows_max), state.applied.clone())
+        })?;
+        Ok((scan::page(pending, ranges.rows(view), size)?, applied))
     }
 
-    /// A page of the ranges that `choose` returns for the state at the page's position.
-    fn page_of(
-        &self,
-        choose: impl FnOnce(&State) -> Ranges,
-        size: PageSize,
-    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        let (ranges, pending, view, applied) = loop {
+    /// A view of the engine, and what `read` returns for a state whose pending changes have all that the view lacks.
+    fn view_with<T>(&self, read: impl FnOnce(&State) -> T) -> Result<(Arc<dyn EngineView>, T), StoreError> {
+        loop {
             let (space, ticket) = {
                 let state = self.state.lock();
                 (Arc::clone(&state.space), state.overlay.ticket())
@@ -400,13 +385,9 @@ impl ShardRecords {
             let state = self.state.lock();
             // No job ended meanwhile: whatever the view lacks is still pending.
             if state.overlay.ticket() == ticket {
-                let ranges = choose(&state);
-                let rows_max = size.rows.max(1).saturating_mul(SCAN_PENDING_FACTOR);
-                let pending = state.overlay.range(|key| ranges.contains(key), rows_max);
-                break (ranges, pending, view, state.applied.clone());
+                return Ok((view, read(&state)));
             }
-        };
-        Ok((scan::page(pending, ranges.rows(view), size)?, applied))
+        }
     }
 
     /// A consistent view of the engine's contents, with its position. Returns immediately; the records are read when
@@ -461,18 +442,6 @@ impl ShardRecords {
             is_filter_full: state.filter_wait() == Some(Wait::Memory),
             batches: state.batch,
         }
-    }
-
-    /// The number of addresses in doubt at a log time, and since when the oldest has been.
-    #[must_use]
-    pub fn in_doubt(&self, now: LogTime) -> (usize, Option<LogTime>) {
-        self.state.lock().doubt.summary(now)
-    }
-
-    /// Visits the addresses in doubt at a log time, each with the time since when; the oldest first. Apply waits
-    /// meanwhile, so `visit` must be quick and must not use the shard.
-    pub fn doubts(&self, now: LogTime, mut visit: impl FnMut(&Address, LogTime)) {
-        self.state.lock().doubt.until(now).for_each(|(since, address)| visit(address, *since));
     }
 
     /// Syncs the engine now, independently of the writer's schedule.
