@@ -118,6 +118,7 @@ fn a_snapshot_or_a_restart_in_the_middle_of_a_build_begins_it_again() {
             sink.write(&chunk.expect("a chunk")).expect("written");
         }
         sink.finish().expect("installed");
+        assert!(!replica.shard.is_filter_complete() && !replica.shard.is_warming_up(), "{engine}");
         for step in 0..20 {
             if step == 5 {
                 replica.sync();
@@ -130,6 +131,23 @@ fn a_snapshot_or_a_restart_in_the_middle_of_a_build_begins_it_again() {
             assert_eq!(missed, 0, "{engine}, step {step}");
         }
         assert!(replica.shard.stats().is_filter_complete && helps(&replica.shard), "{engine}");
+    }
+}
+
+#[test]
+fn a_shard_warms_up_from_its_start_until_its_filter_is_complete() {
+    let mut home = home(1 << 30);
+    home.config.learn_rows = 100;
+    let mut replica = home.replica();
+    assert!(!replica.shard.is_warming_up(), "it has no records");
+    put(&replica.shard, 0..250);
+    replica.sync();
+    drop(replica);
+    let mut replica = home.replica();
+    for is_complete in [false, false, false, true] {
+        assert_eq!(replica.shard.stats().is_filter_complete, is_complete);
+        assert_eq!(replica.shard.is_warming_up(), !is_complete);
+        replica.write();
     }
 }
 

@@ -4,7 +4,8 @@
 //! - The leaders of a small cluster **gather** on one node. Their entries then share that node's syncs and frames, which is most
 //!   of what an entry costs. They spread while any node is busy or is configured so. Only the gathering node judges that:
 //!   nodes that see different peers would pass leaderships back and forth.
-//! - A replica on a node with slow syncs does not lead while another one is faster.
+//! - A replica on a node with slow syncs does not lead while another one is faster. A node reports the same after its
+//!   start, until its Bloom filters are complete.
 //!
 //! Contract: pure. Nodes with the same map and the same reports choose the same replica, so leadership comes to rest.
 

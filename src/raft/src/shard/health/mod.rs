@@ -41,6 +41,8 @@ pub struct Health {
     pub(crate) disk: Mutex<DiskWatch>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
     is_stopping: AtomicBool,
+    /// Whether the node has started, and its Bloom filters have not read its records yet.
+    is_warming_up: AtomicBool,
     spread_leaders: bool,
     pub(crate) load: Mutex<LoadWatch>,
     pub(crate) peer_loads: Mutex<BTreeMap<NodeId, Load>>,
@@ -63,6 +65,7 @@ impl Health {
             disk: Mutex::new(DiskWatch::new(Instant::now())),
             peers: Mutex::default(),
             is_stopping: AtomicBool::new(false),
+            is_warming_up: AtomicBool::new(false),
             spread_leaders,
             load: Mutex::default(),
             peer_loads: Mutex::default(),
@@ -110,6 +113,16 @@ impl Health {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 
+    /// While the node warms up, it reports itself as slow: it leads only where no other node is faster.
+    pub(crate) fn set_warming_up(&self, is_warming_up: bool) {
+        self.is_warming_up.store(is_warming_up, Ordering::Relaxed);
+    }
+
+    /// Counts a peer that may be starting as slow, until it reports its load again.
+    pub(crate) fn expect_start(&self, peer: NodeId) {
+        self.peer_loads.lock().entry(peer).and_modify(|load| load.has_slow_syncs = true);
+    }
+
     /// This node's load.
     #[must_use]
     pub fn load(&self) -> Load {
@@ -122,6 +135,7 @@ impl Health {
     #[must_use]
     pub fn reported_load(&self, me: NodeId, gathering: Option<NodeId>) -> Load {
         let mut load = self.load();
+        load.has_slow_syncs |= self.is_warming_up.load(Ordering::Relaxed);
         load.wants_spread |=
             gathering == Some(me) && self.peer_loads.lock().values().any(|it| it.wants_spread);
         load
@@ -225,6 +239,25 @@ mod tests {
         let theirs = [setting("timing", 2), setting("policies", 4), setting("new there", 5)];
         assert_eq!(differing(&own, &theirs), ["policies"]);
         assert!(differing(&own, &[]).is_empty());
+    }
+
+    #[test]
+    fn a_node_counts_as_slow_from_its_start_until_it_has_warmed_up() {
+        let health = Health::new(Vec::new(), false);
+        let [me, peer, old] = [1, 2, 3].map(|n| NodeId::from_u64(n << 20));
+        for is_warming_up in [true, false] {
+            health.set_warming_up(is_warming_up);
+            assert_eq!(health.reported_load(me, None).has_slow_syncs, is_warming_up);
+            assert!(
+                health.report(true).can_lead,
+                "it takes over from a node that stops, or whose disk is full"
+            );
+        }
+        health.peer_loads.lock().insert(peer, health.load());
+        health.expect_start(peer);
+        health.expect_start(old);
+        let slow = Load { wants_spread: false, has_slow_syncs: true };
+        assert_eq!(*health.peer_loads.lock(), BTreeMap::from([(peer, slow)]));
     }
 
     #[test]

@@ -33,6 +33,7 @@ const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Checks this node until `stop`.
 pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
     let mut leaderless: HashMap<u32, Instant> = HashMap::new();
+    look_at_filters(replicas.context(), &replicas.running());
     loop {
         tokio::select! {
             () = sleep(SELF_CHECK_INTERVAL) => {}
@@ -42,6 +43,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
         look_at_disk(context, now);
         let running = replicas.running();
         look_at_load(context, running.iter().map(|replica| replica.queue().queued()).sum(), now);
+        look_at_filters(context, &running);
         for replica in &running {
             look_at_shard(context, replica, &mut leaderless, now);
         }
@@ -70,6 +72,12 @@ pub(crate) fn look_at_disk(context: &Context, now: Instant) {
     } else {
         tracing::error!("{disk}; leadership goes to replicas that can write, if there are any");
     }
+}
+
+/// Notes whether the node is still reading its keys after its start. It has yet to begin while no replica is open.
+fn look_at_filters(context: &Context, running: &[Arc<Replica>]) {
+    let is_reading = running.iter().any(|replica| replica.state().records.is_warming_up());
+    context.health.set_warming_up(is_reading || running.is_empty());
 }
 
 /// Takes a reading of the load.
@@ -171,6 +179,10 @@ async fn ask(context: &Context, link: &PeerLink, request: &PeerBody) -> Option<N
             // It may run an earlier version again: its reports from before that do not count.
             context.health.forget(link.peer(), request);
             Some(link.peer())
+        }
+        Err(error) if !link.is_up() || matches!(error, LinkError::Refused(_)) => {
+            context.health.expect_start(link.peer());
+            None
         }
         // Its last report still counts.
         _ => None,

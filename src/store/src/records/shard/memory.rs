@@ -38,6 +38,14 @@ impl ShardRecords {
         self.state.lock().filter.is_complete()
     }
 
+    /// Whether the filter is still to read the records that the shard was opened with. Not after a snapshot, and not if it
+    /// never will, for lack of memory.
+    #[must_use]
+    pub fn is_warming_up(&self) -> bool {
+        let state = self.state.lock();
+        state.is_cold && state.filter_wait() != Some(Wait::Memory)
+    }
+
     /// The number of records that the filter is sized for.
     pub(in crate::records) fn filter_records(&self) -> u64 {
         let state = self.state.lock();
@@ -92,6 +100,7 @@ impl ShardRecords {
         // Rows of a space that a snapshot has replaced do not count for the new one.
         if of == state.build() {
             let counted = state.counted();
+            state.is_cold &= matches!(next, Reading::Through(_));
             state.filter.read(next, counted);
         }
     }

@@ -72,6 +72,8 @@ struct State {
     generation: u64,
     overlay: Overlay,
     filter: Filter,
+    /// Whether the shard was opened with records, and the filter has not read them yet.
+    is_cold: bool,
     applied: AppliedMeta,
     /// The number of calls of apply.
     sequence: u64,
@@ -138,6 +140,7 @@ impl ShardRecords {
         durable: Option<LogPosition>,
     ) -> Result<Self, StoreError> {
         let mut state = State::load(&shared, space, generation)?;
+        state.is_cold = state.counted() > 0;
         // The engine's initial contents may only be in the page cache: they count as written, but not as durable.
         if state.applied.position.is_some() {
             (state.sequence, state.written.sequence) = (1, 1);
@@ -533,6 +536,7 @@ impl State {
             generation,
             overlay: Overlay::new(shared.share().cache_bytes),
             filter: Filter::new(Arc::clone(&shared.budget)),
+            is_cold: false,
             applied,
             sequence: 0,
             written,
