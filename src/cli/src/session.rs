@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use hapax_client::{Client, ClientConfig, Inspector};
 use hapax_core::{Answer, Ask, Nonce};
 use hapax_server::telemetry::report::Question;
+use hapax_wire::ClusterId;
 use hapax_wire::client::init::{InitReply, InitRequest};
 use hapax_wire::founding::FoundingId;
 use serde::de::DeserializeOwned;
@@ -21,6 +22,8 @@ const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(3);
 /// A client with the command's options.
 pub(crate) struct Session {
     client: Client,
+    /// Whether its cluster has stopped for another one.
+    is_stopped: bool,
 }
 
 impl Session {
@@ -43,12 +46,30 @@ impl Session {
             let _unread = screen.err(&format!("hapax: no answer from {seeds} yet; trying for {within}\n"));
             pending().await
         };
-        let client = tokio::select! {
-            client = Box::pin(Client::connect(config.clone())) => client?,
-            client = Box::pin(stopped) => client?,
+        let (client, is_stopped) = tokio::select! {
+            client = Box::pin(Client::connect(config.clone())) => (client?, false),
+            client = Box::pin(stopped) => (client?, true),
             never = notify => never,
         };
-        Ok(Self { client: client.with_release_reasons() })
+        Ok(Self { client: client.with_release_reasons(), is_stopped })
+    }
+
+    /// Another client with connections of its own; `None` unless it reaches this session's cluster, with this founding.
+    pub(crate) async fn another(
+        &self,
+        globals: &Globals,
+        cluster: ClusterId,
+        founding: Option<FoundingId>,
+    ) -> Option<Client> {
+        let mut config = client_config(globals);
+        config.cluster = Some(cluster);
+        let client = if self.is_stopped {
+            Box::pin(Client::connect_to_stopped(config)).await
+        } else {
+            Box::pin(Client::connect(config)).await
+        };
+        let other = Self { client: client.ok()?, is_stopped: self.is_stopped };
+        (other.founding().await.ok()? == founding).then_some(other.client)
     }
 
     /// Sends a request; an error reply is returned as an error. The wait may be longer than a node's limit.

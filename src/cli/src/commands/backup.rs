@@ -3,17 +3,25 @@
 use crate::args::Globals;
 use crate::exit::Exit;
 use crate::render::Screen;
+use crate::render::progress::shard_bar;
 use crate::session::Session;
 use crate::survey::Survey;
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
+use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
+use indicatif::{HumanBytes, ProgressBar};
+use std::cell::Cell;
+use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 /// The pause after no replica could export a shard.
@@ -57,14 +65,19 @@ impl BackupArgs {
         }
         let dir = if self.keep.is_some() { self.dir.join(series::name(began_ms)) } else { self.dir.clone() };
         let backup = Backup::create(&dir)?;
-        let shards = match save_all(session.client(), &backup, map.shards(), globals.timeout, screen).await {
+        let count = map.shards();
+        let others =
+            (1..count).take(SHARDS_AT_ONCE - 1).map(|_| session.another(globals, map.cluster, founding));
+        let saving =
+            Saving { backup: &backup, patience: globals.timeout, bar: shard_bar(count), bytes: Cell::new(0) };
+        let shards = match saving.save_all(session.client(), others.collect(), count, screen).await {
             Ok(shards) => shards,
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
         let manifest =
             backup.finish(&map, founding, began_ms, shards).context("cannot write the manifest")?;
-        let bytes: u64 = manifest.shards.iter().map(|file| file.bytes).sum();
+        let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
         let text = format!("{saved}: all that was acknowledged before {}\n", utc(began_ms));
         screen.show(&serde_json::to_value(&manifest)?, &text)?;
@@ -77,44 +90,95 @@ impl BackupArgs {
     }
 }
 
-/// Saves one shard after the other.
-async fn save_all(
-    client: &Client,
-    backup: &Backup,
-    count: u32,
+/// The shards of a backup, while they are saved.
+struct Saving<'a> {
+    backup: &'a Backup,
+    /// How long a shard may be without a leader that answers.
     patience: Duration,
-    screen: Screen,
-) -> anyhow::Result<Vec<ShardFile>> {
-    let mut shards = Vec::new();
-    for shard in 0..count {
-        let file = match save(client, backup, shard, patience).await {
-            Ok(file) => file,
-            Err(error) => bail!("shard {shard} was not saved: {error:#}"),
-        };
-        screen.err(&format!("shard {shard}: {} records ({} of {count})\n", file.records, shard + 1))?;
-        shards.push(file);
-    }
-    Ok(shards)
+    bar: ProgressBar,
+    /// What has been received.
+    bytes: Cell<u64>,
 }
 
-/// Asks the replicas of a shard in turn until its leader has sent all of it.
-async fn save(client: &Client, backup: &Backup, shard: u32, patience: Duration) -> anyhow::Result<ShardFile> {
-    let (mut failing_since, mut rounds) = (None, 0);
-    loop {
-        let mut reasons = Vec::new();
-        for addr in replicas(client, shard) {
-            match download(client, &addr, backup, shard).await {
-                Ok(()) => return backup.read_shard(shard),
-                Err(error) if is_temporary(&error) => reasons.push(format!("{addr}: {error}")),
-                Err(error) => return Err(error),
+impl Saving<'_> {
+    /// Saves all shards, and returns their files by number. A connection carries one export, so each client saves one shard
+    /// at a time: the `first` at once, and the `others` if and when they have connected.
+    async fn save_all(
+        self,
+        first: &Client,
+        mut others: FuturesUnordered<impl Future<Output = Option<Client>>>,
+        count: u32,
+        screen: Screen,
+    ) -> anyhow::Result<Vec<ShardFile>> {
+        let (mut waiting, mut running, mut shards) = (0..count, FuturesUnordered::new(), Vec::new());
+        let (this, mut idle) = (&self, Some(first.clone()));
+        loop {
+            if let Some(client) = idle.take()
+                && let Some(shard) = waiting.next()
+            {
+                running.push(async move { (shard, this.save(&client, shard).await, client) });
+            }
+            if running.is_empty() {
+                shards.sort_unstable_by_key(|file: &ShardFile| file.shard);
+                return Ok(shards);
+            }
+            tokio::select! {
+                Some(client) = others.next() => idle = client,
+                Some((shard, saved, client)) = running.next() => {
+                    let file = saved.map_err(|error| anyhow!("shard {shard} was not saved: {error:#}"))?;
+                    let line = format!("shard {shard}: {} records ({} of {count})\n", file.records, shards.len() + 1);
+                    self.bar.inc(1);
+                    self.bar.suspend(|| screen.err(&line))?;
+                    shards.push(file);
+                    idle = Some(client);
+                }
             }
         }
-        rounds += 1;
-        if failing_since.get_or_insert_with(Instant::now).elapsed() >= patience && rounds >= ROUNDS_MIN {
-            bail!("it has no leader that answers ({})", reasons.join("; "));
+    }
+
+    /// Asks the replicas of a shard in turn until its leader has sent all of it.
+    async fn save(&self, client: &Client, shard: u32) -> anyhow::Result<ShardFile> {
+        let (mut failing_since, mut rounds) = (None, 0);
+        loop {
+            let mut reasons = Vec::new();
+            for addr in replicas(client, shard) {
+                match self.download(client, &addr, shard).await {
+                    Ok(file) => return self.sync_and_verify(file, shard).await,
+                    Err(error) if is_temporary(&error) => reasons.push(format!("{addr}: {error}")),
+                    Err(error) => return Err(error),
+                }
+            }
+            rounds += 1;
+            if failing_since.get_or_insert_with(Instant::now).elapsed() >= self.patience
+                && rounds >= ROUNDS_MIN
+            {
+                bail!("it has no leader that answers ({})", reasons.join("; "));
+            }
+            sleep(EXPORT_BACKOFF).await;
+            let _old_one_is_tried = client.refresh_table().await;
         }
-        sleep(EXPORT_BACKOFF).await;
-        let _old_one_is_tried = client.refresh_table().await;
+    }
+
+    async fn download(&self, client: &Client, addr: &str, shard: u32) -> anyhow::Result<File> {
+        let mut file = self.backup.create_shard(shard)?;
+        let mut request = AdminRequest::Export(shard);
+        while let AdminReply::Part(part) = client.admin(addr, request).await? {
+            file.write_all(part.as_slice())?;
+            self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);
+            self.bar.set_message(format!("{} received", HumanBytes(self.bytes.get())));
+            request = AdminRequest::NextPart;
+        }
+        Ok(file)
+    }
+
+    /// On another thread: the other exports would time out meanwhile.
+    async fn sync_and_verify(&self, file: File, shard: u32) -> anyhow::Result<ShardFile> {
+        let backup = self.backup.clone();
+        spawn_blocking(move || {
+            file.sync_all()?;
+            backup.read_shard(shard)
+        })
+        .await?
     }
 }
 
@@ -134,14 +198,4 @@ fn is_temporary(error: &anyhow::Error) -> bool {
         code,
         Some(ErrorCode::NotLeader | ErrorCode::Unavailable | ErrorCode::Deadline | ErrorCode::Overloaded)
     )
-}
-
-async fn download(client: &Client, addr: &str, backup: &Backup, shard: u32) -> anyhow::Result<()> {
-    let mut file = backup.create_shard(shard)?;
-    let mut request = AdminRequest::Export(shard);
-    while let AdminReply::Part(part) = client.admin(addr, request).await? {
-        file.write_all(part.as_slice())?;
-        request = AdminRequest::NextPart;
-    }
-    Ok(file.sync_all()?)
 }

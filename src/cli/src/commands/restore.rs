@@ -3,14 +3,17 @@
 use super::server::{layers, refuse, setting};
 use crate::exit::Exit;
 use crate::render::Screen;
+use crate::render::progress::bar;
 use anyhow::ensure;
 use clap::Args;
 use hapax_core::{LogTime, Token};
 use hapax_raft::log_time::stamp::JUMP_MAX_MS;
+use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, Manifest};
 use hapax_server::config::{self, Flag};
-use hapax_server::node::{Restore, World};
+use hapax_server::node::{Restore, RestoreProgress, World};
 use hapax_server::text::times::{span, utc};
+use indicatif::ProgressBar;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -71,9 +74,12 @@ impl RestoreArgs {
         }
         let epoch = self.above_token.map_or(0, |token| Token::from(token).epoch());
         let restore = Restore { backup: &backup, manifest: &manifest, map: &map, epoch, now };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let running =
-            runtime.block_on(restore.run(&config, world, |line| drop(screen.err(&format!("{line}\n")))))?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(SHARDS_AT_ONCE)
+            .enable_all()
+            .build()?;
+        let progress = Progress { bar: bar("restoring", manifest.bytes().saturating_mul(2)), screen };
+        let running = runtime.block_on(restore.run(&config, world, progress))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
         let (dir, began) = (config.node.data_dir.display(), utc(began_ms));
         let text = format!(
@@ -88,6 +94,23 @@ impl RestoreArgs {
              data directories{init}\n"
         ))?;
         Ok(Exit::Ok)
+    }
+}
+
+/// Lines on standard error, and a bar below them.
+#[derive(Clone)]
+struct Progress {
+    bar: ProgressBar,
+    screen: Screen,
+}
+
+impl RestoreProgress for Progress {
+    fn advance(&self, bytes: u64) {
+        self.bar.inc(bytes);
+    }
+
+    fn say(&self, line: &str) {
+        let _unread = self.bar.suspend(|| self.screen.err(&format!("{line}\n")));
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod figures;
 pub(crate) mod grid;
 mod human;
 mod json;
+pub(crate) mod progress;
 pub(crate) mod reports;
 pub(crate) mod sheet;
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! and has the SHA-256 of every other file. Without it the backup is incomplete. A shard's file holds the chunks of a snapshot,
 //! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
 
+pub mod parallel;
 pub mod series;
 
 use crate::text::sha256;
@@ -47,10 +48,15 @@ impl Manifest {
     pub fn records(&self) -> u64 {
         self.shards.iter().map(|file| file.records).fold(0, u64::saturating_add)
     }
+
+    /// The size of the files of all shards.
+    pub fn bytes(&self) -> u64 {
+        self.shards.iter().map(|file| file.bytes).fold(0, u64::saturating_add)
+    }
 }
 
 /// The contents of one shard's file.
-#[derive(Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub struct ShardFile {
     /// The shard.
     pub shard: u32,
@@ -66,6 +72,7 @@ pub struct ShardFile {
 }
 
 /// The directory of a backup.
+#[derive(Clone)]
 pub struct Backup(PathBuf);
 
 impl Backup {
@@ -101,16 +108,25 @@ impl Backup {
         File::options().write(true).create(true).truncate(true).mode(0o600).open(self.path(shard))
     }
 
-    /// The chunks of a shard, not verified.
-    pub(crate) fn chunks(&self, shard: u32) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>>> {
+    /// The chunks of a shard, not verified. `progress` gets the number of bytes that each took in the file.
+    pub(crate) fn chunks(
+        &self,
+        shard: u32,
+        progress: impl Fn(u64),
+    ) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>>> {
         let mut file = BufReader::new(File::open(self.path(shard))?);
-        Ok(std::iter::from_fn(move || next_chunk(&mut file).transpose()))
+        let report = move |chunk: &Vec<u8>| progress((size_of::<u32>() + chunk.len()) as u64);
+        Ok(std::iter::from_fn(move || Some(next_chunk(&mut file).transpose()?.inspect(&report))))
     }
 
     /// Reads and verifies every record of a shard.
     pub fn read_shard(&self, shard: u32) -> anyhow::Result<ShardFile> {
+        self.read_shard_with(shard, drop)
+    }
+
+    fn read_shard_with(&self, shard: u32, progress: impl Fn(u64)) -> anyhow::Result<ShardFile> {
         let (mut reader, mut hash, mut bytes) = (SnapshotReader::new(shard), Sha256::new(), 0);
-        for chunk in self.chunks(shard)? {
+        for chunk in self.chunks(shard, progress)? {
             let chunk = chunk?;
             reader.read(&chunk)?;
             for part in [u32::try_from(chunk.len())?.to_le_bytes().as_slice(), &chunk] {
@@ -202,8 +218,13 @@ impl Backup {
 
     /// Verifies that a shard's file is the one that the manifest describes.
     pub fn verify(&self, file: &ShardFile) -> anyhow::Result<()> {
+        self.verify_with(file, drop)
+    }
+
+    /// Like [`Backup::verify`], and passes the size of each part that was read to `progress`.
+    pub(crate) fn verify_with(&self, file: &ShardFile, progress: impl Fn(u64)) -> anyhow::Result<()> {
         let path = self.path(file.shard);
-        let found = self.read_shard(file.shard).with_context(|| path.display().to_string())?;
+        let found = self.read_shard_with(file.shard, progress).with_context(|| path.display().to_string())?;
         ensure!(
             found == *file,
             "{} does not match {MANIFEST}: it may belong to another backup",

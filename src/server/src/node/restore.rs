@@ -7,10 +7,12 @@
 use super::World;
 use super::health::NodeHealth;
 use super::storage::Storage;
+use crate::backup::parallel::run_all;
 use crate::backup::{Backup, Manifest, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::{LogTime, META_SHARD, shard_name};
+use hapax_host::env::blocking;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;
 use hapax_raft::base::current_map;
@@ -35,17 +37,30 @@ pub struct Restore<'a> {
     pub now: LogTime,
 }
 
+/// The progress of a restore. It reads the files of all shards twice: to verify them, and to write their records.
+pub trait RestoreProgress: Clone + Send + Sync + 'static {
+    /// This many further bytes of the files have been read.
+    fn advance(&self, bytes: u64);
+    /// A step has begun or ended.
+    fn say(&self, line: &str);
+}
+
 impl Restore<'_> {
-    /// Writes the data directory of a node with this configuration; returns the number of running claims.
+    /// Writes the data directory of a node with this configuration; returns the number of running claims. Several shards
+    /// are written at once if the runtime has several threads.
     pub async fn run(
         &self,
         config: &Config,
         world: &World,
-        progress: impl Fn(String),
+        progress: impl RestoreProgress,
     ) -> anyhow::Result<usize> {
         let site = self.check(config)?;
-        progress(format!("verifying {} records", self.manifest.records()));
-        self.manifest.shards.iter().try_for_each(|file| self.backup.verify(file))?;
+        progress.say(&format!("verifying {} records", self.manifest.records()));
+        let verify = self.manifest.shards.iter().cloned().map(|file| {
+            let (backup, progress) = (self.backup.clone(), progress.clone());
+            async move { blocking(|| backup.verify_with(&file, |bytes| progress.advance(bytes))) }
+        });
+        run_all(verify, drop).await?;
         let health = NodeHealth::new("restoring", Arc::clone(&world.disk), config, None);
         let opened = Storage::open(config, world, (&health, &Security::open()), &StopFlag::new()).await?;
         let storage = opened.context("the restore was stopped")?;
@@ -56,17 +71,19 @@ impl Restore<'_> {
         let map = self.map.restored(ClusterId(config.cluster_id()), node, epoch, self.now)?;
         // The meta shard first: it is empty, so the directory has a replica at once.
         let (meta, data) = map.rows.split_last().context("the map has no shards")?;
-        let mut running = self.write(&storage, meta).await?;
-        for row in data {
-            let failed = || {
-                format!(
-                    "shard {} was not restored; empty the data directory before the next attempt",
-                    row.shard
-                )
+        let (mut running, mut restored) = (self.write(&storage, meta, progress.clone()).await?, 0);
+        let write = data.iter().map(|row| {
+            let (shard, written) = (row.shard, self.write(&storage, row, progress.clone()));
+            let failed = move || {
+                format!("shard {shard} was not restored; empty the data directory before the next attempt")
             };
-            running += self.write(&storage, row).await.with_context(failed)?;
-            progress(format!("shard {}: restored ({} of {})", row.shard, row.shard + 1, data.len()));
-        }
+            async move { Ok((shard, written.await.with_context(failed)?)) }
+        });
+        let done = |(shard, claims): (u32, usize)| {
+            (running, restored) = (running + claims, restored + 1);
+            progress.say(&format!("shard {shard}: restored ({restored} of {})", data.len()));
+        };
+        run_all(write, done).await?;
         let record = Record::restored(id, self.now.0);
         record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
         current_map::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
@@ -97,13 +114,23 @@ impl Restore<'_> {
         Ok(Site { zone: own.zone.clone(), peer_addr: own.peer.clone(), client_addr: own.client.clone() })
     }
 
-    async fn write(&self, storage: &Storage, row: &Row) -> anyhow::Result<usize> {
-        let seed = row.lineage.seed.context("a restored shard has a seed")?;
-        let writer = SeedWriter::begin(&storage.log, &storage.records, row.shard, seed)?;
-        let mut writer = writer.with_context(|| format!("shard {} exists already", shard_name(row.shard)))?;
-        if row.shard != META_SHARD {
-            writer.copy(self.backup.chunks(row.shard)?).await?;
+    /// The work of writing one shard; it returns the number of running claims.
+    fn write<P: RestoreProgress>(
+        &self,
+        storage: &Storage,
+        row: &Row,
+        progress: P,
+    ) -> impl Future<Output = anyhow::Result<usize>> + Send + use<P> {
+        let (log, records, backup) = (storage.log.clone(), storage.records.clone(), self.backup.clone());
+        let (shard, seed, now) = (row.shard, row.lineage.seed, self.now);
+        async move {
+            let seed = seed.context("a restored shard has a seed")?;
+            let writer = blocking(|| SeedWriter::begin(&log, &records, shard, seed))?;
+            let mut writer = writer.with_context(|| format!("shard {} exists already", shard_name(shard)))?;
+            if shard != META_SHARD {
+                writer.copy(backup.chunks(shard, move |bytes| progress.advance(bytes))?).await?;
+            }
+            Ok(writer.finish(Some(now)).await?)
         }
-        Ok(writer.finish(Some(self.now)).await?)
     }
 }

@@ -10,6 +10,7 @@ use crate::import::map::{Mapping, Meaning};
 use crate::import::read::{FileOptions, Format, Input, Source, encoding};
 use crate::render::Screen;
 use crate::render::figures::counted;
+use crate::render::progress::bar;
 use crate::session::Session;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -18,7 +19,6 @@ use hapax_core::LogTime;
 use hapax_core::policy::DURATION_MAX_MS;
 use hapax_server::gateway;
 use hapax_server::text::values;
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use summary::Report;
@@ -177,13 +177,6 @@ impl ImportArgs {
         let columns = mapping.as_ref().map(|it| it.columns().to_vec()).unwrap_or_default();
         Ok(Import { input: Input::new(source, options, columns)?, mapping })
     }
-}
-
-/// A progress bar on standard error, if that is a terminal.
-fn bar(doing: &'static str, length: u64) -> ProgressBar {
-    let style = ProgressStyle::with_template("{msg} {wide_bar} {percent}%, {eta} left");
-    let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::new(length).with_style(style).with_message(doing).with_finish(ProgressFinish::AndClear)
 }
 
 fn remember(text: &str) -> Result<Duration, String> {

@@ -1,0 +1,18 @@
+//! Progress bars. They appear on standard error, only if that is a terminal, and disappear when they are dropped.
+
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+
+/// A bar for work of a known length.
+pub(crate) fn bar(doing: &'static str, length: u64) -> ProgressBar {
+    styled("{msg} {wide_bar} {percent}%, {eta} left", length).with_message(doing)
+}
+
+/// A bar for shards whose sizes are not known. Its message says more.
+pub(crate) fn shard_bar(shards: u32) -> ProgressBar {
+    styled("{msg} {wide_bar} {pos} of {len} shards", shards.into())
+}
+
+fn styled(template: &str, length: u64) -> ProgressBar {
+    let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
+    ProgressBar::new(length).with_style(style).with_finish(ProgressFinish::AndClear)
+}
