@@ -1,6 +1,6 @@
 //! A backup under load is restored into a cluster of another size; a damaged one is refused.
 
-use crate::charges::{charge, claim, granted, keep};
+use crate::charges::{charge, claim, granted, keep, kept};
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::request::GetAsk;
 use hapax_client::{ClaimReply, GetReply, LogTime};
@@ -61,6 +61,33 @@ async fn a_backup_under_load_is_restored_into_another_cluster_and_no_token_repea
         ensure!(view.marked, "it may have been completed after the backup: {view:?}");
         new.finish()?;
     }
+    old.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn more_shards_than_are_worked_on_at_once_are_saved_and_restored_whole_or_not_at_all() -> Result<()> {
+    let old = TestCluster::start(program!(), Spec::nodes(1).shards(9)).await?;
+    let (hapax, client, backup) = (old.command(), old.client().await?, text(&old.path("backup")));
+    let keys: Vec<String> = (0..100).map(|n| format!("key-{n}")).collect();
+    for key in &keys {
+        keep(&client, key).await?;
+    }
+    hapax.succeeds(&["backup", &backup]).await?;
+
+    let (file, new) =
+        (old.path("backup/shard-6"), TestCluster::prepare(program!(), Spec::nodes(1).shards(9))?);
+    let intact = damage(&file, "key-")?;
+    hapax.fails(&["restore", &backup, "--config", &text(&new.config_file(0))], "shard-6").await?;
+    ensure!(!new.data_dir(0).join("identity").exists(), "nothing is written");
+    fs::write(&file, intact)?;
+    new.finish()?;
+
+    let new = restored(&backup, Spec::nodes(1).shards(9)).await?;
+    let client = new.client().await?;
+    for key in &keys {
+        kept(&client, key).await?;
+    }
+    new.finish()?;
     old.finish()
 }
 

@@ -11,7 +11,7 @@ const ORDERS: [(&str, &[&str]); 12] = [
     ("src/core/src", &["policy", "view", "record", "access", "verbs", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
-    ("src/store/src/records", &["engine", "snapshot", "shard"]),
+    ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
     ("src/client/src", &["released", "fingerprint", "link", "execute", "layer", "testing"]),
     (
         "src/raft/src",
