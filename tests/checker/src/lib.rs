@@ -15,6 +15,7 @@
 pub mod generate;
 pub mod history;
 mod index;
+mod marks;
 mod model;
 mod report;
 mod scan;
@@ -22,5 +23,6 @@ mod verdict;
 mod violation;
 mod witness;
 
+pub use marks::{Executions, Marks};
 pub use verdict::{Options, Verdict, check};
 pub use violation::{Tier, Violation};

@@ -2,6 +2,7 @@
 
 use crate::history::{Call, History, Phase, Policy, Reply};
 use crate::index::Index;
+use crate::marks::Marks;
 use crate::report::Report;
 use crate::violation::{Tier, Violation};
 use crate::{scan, witness};
@@ -44,6 +45,8 @@ pub struct Verdict {
     pub revisions: u64,
     /// See `revisions`.
     pub imports: u64,
+    /// Marking claims, give-ups and executions.
+    pub marks: Marks,
     /// How many addresses had an acknowledged outcome, and how many of those the final scan read from
     /// every node.
     pub acknowledged: u64,
@@ -85,6 +88,7 @@ pub fn check(history: &History, options: &Options) -> Verdict {
         run: history.header.run.clone(),
         seed: history.header.seed,
         operations: history.operations.len() as u64,
+        marks: Marks::count(history),
         ..Verdict::default()
     };
     let mut report = Report::default();
@@ -203,6 +207,7 @@ impl fmt::Display for Verdict {
             self.operations, self.addresses, self.indefinite, self.scanned, self.acknowledged
         )?;
         writeln!(f, "answered: {} claims with a revision, {} imports", self.revisions, self.imports)?;
+        writeln!(f, "{}", self.marks)?;
         let took: Vec<_> = self.took_ms.iter().map(|(tier, ms)| format!("{tier} {ms:.1} ms")).collect();
         writeln!(f, "took: {}", took.join(", "))?;
         for (rule, count) in &self.counts {

@@ -15,6 +15,8 @@ pub enum Call {
     Complete(Complete),
     /// End a claim without one.
     Release(Release),
+    /// Release by its nonce what a marking claim was granted.
+    GiveUp(GiveUp),
     /// Decide a claim in doubt.
     Resolve(Resolve),
     /// Drop what is kept.
@@ -36,6 +38,7 @@ impl Call {
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
             Self::Release(_) => "release",
+            Self::GiveUp(_) => "give_up",
             Self::Resolve(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
@@ -52,6 +55,7 @@ impl Call {
             Self::Renew(renew) => Some(&renew.address),
             Self::Complete(complete) => Some(&complete.address),
             Self::Release(release) => Some(&release.address),
+            Self::GiveUp(give_up) => Some(&give_up.address),
             Self::Resolve(resolve) => Some(&resolve.address),
             Self::Forget(forget) => Some(&forget.address),
             Self::Get(get) => Some(&get.address),
@@ -96,6 +100,9 @@ pub struct Claim {
     /// The revision that must be the current one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<u64>,
+    /// Set the no-return mark with the grant of a first attempt.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub mark: bool,
 }
 
 /// The digest of one named field of a request.
@@ -155,6 +162,16 @@ pub struct Release {
     /// Its holder does not know whether it had its effect.
     #[serde(default, skip_serializing_if = "is_false")]
     pub unknown: bool,
+}
+
+/// Release by its nonce what a marking claim was granted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GiveUp {
+    /// The record.
+    pub address: Name,
+    /// The nonce of the claim.
+    pub nonce: Hash16,
 }
 
 /// Decide a claim in doubt.

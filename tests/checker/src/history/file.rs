@@ -1,6 +1,6 @@
 //! Writing and reading histories, one line at a time.
 
-use super::{Fault, Header, History, Operation};
+use super::{Execution, Fault, Header, History, Operation};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, Write};
@@ -11,6 +11,7 @@ use std::io::{self, BufRead, Write};
 enum Line {
     Header(Box<Header>),
     Op(Box<Operation>),
+    Execution(Execution),
     Fault(Box<Fault>),
     End(End),
 }
@@ -46,6 +47,14 @@ impl<W: Write> Writer<W> {
     pub fn operation(&mut self, operation: &Operation) -> io::Result<()> {
         self.operations += 1;
         self.line("op", operation)
+    }
+
+    /// Adds an execution.
+    ///
+    /// # Errors
+    /// As `out` has them.
+    pub fn execution(&mut self, execution: &Execution) -> io::Result<()> {
+        self.line("execution", execution)
     }
 
     /// Adds a fault.
@@ -92,6 +101,7 @@ pub fn read(input: impl BufRead) -> anyhow::Result<History> {
     let end = loop {
         match lines.next().transpose()?.context("no end: the history was cut short")? {
             Line::Op(operation) => history.operations.push(*operation),
+            Line::Execution(execution) => history.executions.push(execution),
             Line::Fault(fault) => history.faults.push(*fault),
             Line::Header(_) => bail!("a second header"),
             Line::End(end) => break end,

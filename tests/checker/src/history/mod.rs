@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `{"header": …}` | [`Header`]: the first line; the run, its policies, what its clocks may do, what was planned |
 //! | `{"op": …}` | [`Operation`]: one call of one verb and its answer, in any order |
+//! | `{"execution": …}` | [`Execution`]: one call of a library's `execute`, and whether its work began |
 //! | `{"fault": …}` | [`Fault`]: one fault that was injected, and what proved that it took effect |
 //! | `{"end": …}` | the last line, with the number of operations; a file without it was cut short and is refused |
 //!
@@ -30,6 +31,7 @@
 //! - Fields that are absent are left out. Field names and the names of kinds are stable.
 
 mod call;
+mod execution;
 mod fault;
 mod file;
 mod hash;
@@ -40,7 +42,10 @@ mod operation;
 mod reply;
 mod view;
 
-pub use call::{Call, Claim, Complete, Field, Forget, ForgetMode, Get, List, Release, Renew, Resolve};
+pub use call::{
+    Call, Claim, Complete, Field, Forget, ForgetMode, Get, GiveUp, List, Release, Renew, Resolve,
+};
+pub use execution::Execution;
 pub use fault::{Fault, PlannedFault};
 pub use file::{Writer, read};
 pub use hash::{Fingerprint, Hash16};
@@ -58,6 +63,8 @@ pub struct History {
     pub header: Header,
     /// Its operations, in any order.
     pub operations: Vec<Operation>,
+    /// Its executions, in any order.
+    pub executions: Vec<Execution>,
     /// Its faults.
     pub faults: Vec<Fault>,
 }
@@ -66,6 +73,6 @@ impl History {
     /// An empty history of a run.
     #[must_use]
     pub fn new(header: Header) -> Self {
-        Self { header, operations: Vec::new(), faults: Vec::new() }
+        Self { header, operations: Vec::new(), executions: Vec::new(), faults: Vec::new() }
     }
 }

@@ -203,6 +203,9 @@ pub struct Granted {
     /// The highest revision that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<u64>,
+    /// Whether the mark of this attempt is stored; absent if the recorder does not know this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub marked: Option<bool>,
 }
 
 /// Why a call's own claim is over.

@@ -166,11 +166,16 @@ impl<'h> Model<'h> {
         let Stage::Claimed { deadline, checkpoint, marked, prior_mark, .. } = record.stage else {
             return None;
         };
-        let mark_fits = granted.prior_mark == prior_mark || granted.prior_mark == (prior_mark || marked);
+        // The claim's own mark tells of no earlier effect.
+        let prior_fits =
+            granted.prior_mark == prior_mark || granted.prior_mark && marked && !record.is_unused;
+        let may_hide = self.has_old_nodes && !record.is_unused;
+        let mark_fits = granted.marked.is_none_or(|said| said == marked || may_hide && !said);
         let fits = granted.recovered
             && granted.attempt == record.attempt
             && granted.previous == record.current()
             && granted.takeover == (record.attempt > 1)
+            && prior_fits
             && mark_fits
             && same_payload(checkpoint.map(|checkpoint| checkpoint.0), granted.checkpoint.as_ref());
         let deadline = if fits {
@@ -194,7 +199,9 @@ impl<'h> Model<'h> {
         let record = self.grant(cell, claim, Token::Known(granted.token), event, now);
         let Stage::Claimed { checkpoint, prior_mark, .. } = record.stage else { return };
         let lease_ms = self.lease(claim.lease_ms);
+        let marked = granted.marked == Some(true);
         let fits = event.exact
+            && marks(claim, &record).contains(&marked)
             && !granted.recovered
             && granted.token > cell.floor
             && granted.attempt == record.attempt
@@ -205,7 +212,7 @@ impl<'h> Model<'h> {
             && granted.prior_mark == prior_mark
             && same_payload(checkpoint.map(|checkpoint| checkpoint.0), granted.checkpoint.as_ref());
         if fits {
-            out.push((Cell { floor: granted.token, record: Some(record) }, now));
+            out.push((Cell { floor: granted.token, record: Some(with_mark(record, marked)) }, now));
         }
     }
 
@@ -224,7 +231,10 @@ impl<'h> Model<'h> {
         });
         if free && self.age(claim, now).1 {
             let token = Token::Unknown { places: event.places };
-            out.push((cell.with(self.grant(cell, claim, token, event, now)), now));
+            let record = self.grant(cell, claim, token, event, now);
+            out.extend(
+                marks(claim, &record).iter().map(|marked| (cell.with(with_mark(record, *marked)), now)),
+            );
         }
     }
 
@@ -265,6 +275,7 @@ impl<'h> Model<'h> {
             released_marked: before.is_some_and(|record| record.released_marked),
             verdict: None,
             has_failed: false,
+            is_unused: false,
             memory_ms: self.policy.memory_ms,
             order,
             stage,
@@ -321,6 +332,23 @@ impl<'h> Model<'h> {
             out.push((cell.with(reminded(&record, now)), now));
         }
     }
+}
+
+/// Whether a grant may come with the mark, or without. A history does not show whether a claim that could wait did.
+fn marks(claim: &Claim, granted: &Record<'_>) -> &'static [bool] {
+    match (claim.mark && granted.attempt == 1, claim.wait_ms) {
+        (false, _) => &[false],
+        (true, 0) => &[true],
+        (true, _) => &[false, true],
+    }
+}
+
+/// A record that was just granted, with the mark of its claim or without.
+fn with_mark(mut record: Record<'_>, is_marked: bool) -> Record<'_> {
+    if let Stage::Claimed { marked, .. } = &mut record.stage {
+        *marked = is_marked;
+    }
+    Record { is_unused: is_marked, ..record }
 }
 
 fn in_flight<'h>(

@@ -96,6 +96,7 @@ impl<'h> Model<'h> {
                 }
             }
             Ask::Call(Call::Import(import)) => self.import(cell, import, event, now, out),
+            Ask::Call(Call::GiveUp(give_up)) => self.give_up(cell, give_up, event, now, out),
             Ask::Call(Call::List(_)) => (),
             Ask::Call(call) => self.token_verb(cell, call, event, now, out),
         }

@@ -1,9 +1,11 @@
-//! The tables of the verbs that name a token.
+//! The tables of the verbs that name a token, and of giving up by a nonce.
 
-use super::cell::{Cause, Record, Stage};
+use super::cell::{Cause, Origin, Record, Stage};
 use super::claim::same_payload;
 use super::{After, Cell, Event, Instant, Model, Ref};
-use crate::history::{Call, Class, Complete, Forget, ForgetMode, Outcome, Release, Renew, Reply, Resolve};
+use crate::history::{
+    Call, Class, Complete, Forget, ForgetMode, GiveUp, Outcome, Release, Renew, Reply, Resolve,
+};
 
 /// What a verb does from one state: the reply it gives, if it is one that says no more than its kind,
 /// and the state that it leaves.
@@ -31,7 +33,7 @@ impl<'h> Model<'h> {
             Call::Release(release) => release.token,
             Call::Resolve(resolve) => resolve.token,
             Call::Forget(forget) => forget.token,
-            Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
+            Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
         };
         if token == 0 {
             return accept(event, Effect::Keep(Reply::Ignored), cell, now, out);
@@ -64,10 +66,32 @@ impl<'h> Model<'h> {
                 Call::Release(release) => self.release(&cell, &record, release, now),
                 Call::Resolve(resolve) => self.resolve(&cell, &record, resolve, now),
                 Call::Forget(forget) => self.forget(&cell, &record, forget, now),
-                Call::Claim(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
+                Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
             };
             accept(event, effect, &cell, now, out);
         }
+    }
+
+    pub(super) fn give_up(
+        &self,
+        cell: &Cell<'h>,
+        give_up: &GiveUp,
+        event: &Event<'h>,
+        now: Instant,
+        out: &mut Vec<After<'h>>,
+    ) {
+        let own = cell.record.filter(|record| {
+            record.is_unused
+                && matches!(record.stage, Stage::Claimed { .. } | Stage::InDoubt { .. })
+                && matches!(record.origin, Origin::Claim(claim) if claim.nonce == give_up.nonce)
+                && record.principal.0 == event.principal
+        });
+        let effect = own.map_or(Effect::Keep(Reply::Fenced), |record| {
+            let open = record.staged(self.open(&record, Cause::Released, now, None, false));
+            // It was the first attempt, so its caller vouches for all, also after a lapse.
+            Effect::Leave(Reply::Released, cell.with(Record { vouched: true, is_unused: false, ..open }))
+        });
+        accept(event, effect, cell, now, out);
     }
 
     fn renew(
@@ -82,6 +106,10 @@ impl<'h> Model<'h> {
         else {
             return Effect::Keep(Reply::Fenced);
         };
+        if record.is_unused && !event.exact {
+            // The first renewal ends the right to give up, which a read cannot do.
+            return Effect::Matched(None);
+        }
         let asked = now.after(self.clamped_lease(renew.lease_ms)).min(hold_ends);
         let newer = renew.seq > seq;
         let marked = marked || (newer && renew.mark);
@@ -100,7 +128,7 @@ impl<'h> Model<'h> {
         }
         let seq = seq.max(renew.seq);
         let stage = Stage::Claimed { since, deadline: moved, hold_ends, checkpoint, seq, marked, prior_mark };
-        Effect::Matched(Some(cell.with(Record { stage, ..*record })))
+        Effect::Matched(Some(cell.with(Record { stage, is_unused: false, ..*record })))
     }
 
     fn complete(
@@ -148,7 +176,8 @@ impl<'h> Model<'h> {
         Effect::Matched(Some(cell.with(match doubt {
             Some((_, checkpoint, marked)) => {
                 let stage = Stage::InDoubt { since: expires, checkpoint, marked };
-                Record { has_failed: record.has_failed || changes, stage, ..*record }
+                let is_unused = record.is_unused && !changes;
+                Record { has_failed: record.has_failed || changes, is_unused, stage, ..*record }
             }
             None => Self::kept(record, &complete.outcome, now, expires),
         })))
@@ -167,7 +196,8 @@ impl<'h> Model<'h> {
         };
         if release.unknown {
             let stage = Stage::InDoubt { since: now, checkpoint, marked: true };
-            return Effect::Leave(Reply::Released, cell.with(Record { stage, vouched: false, ..*record }));
+            let doubt = Record { stage, vouched: false, is_unused: false, ..*record };
+            return Effect::Leave(Reply::Released, cell.with(doubt));
         }
         let stage = self.open(record, Cause::Released, now, checkpoint, marked);
         let vouched = record.vouched && !(marked && checkpoint.is_some());

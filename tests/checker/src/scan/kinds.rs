@@ -30,6 +30,7 @@ fn wrong_kind(operation: &Operation) -> Found {
         Call::Renew(_) => &["renewed", "fenced", "ignored"],
         Call::Complete(_) => &["completed", "already_completed", "conflict", "fenced", "ignored"],
         Call::Release(_) => &["released", "fenced", "ignored"],
+        Call::GiveUp(_) => &["released", "fenced"],
         Call::Resolve(_) => &["resolved", "not_in_doubt", "fenced", "ignored"],
         Call::Forget(_) => &["forgotten", "changed", "ignored"],
         Call::Import(_) => &["imported", "exists", "too_old"],
@@ -68,8 +69,12 @@ fn wrong_error(index: &Index<'_>, operation: &Operation) -> Found {
     }
 }
 
-/// Past `not_after` nothing has an effect.
+/// Past `not_after` nothing has an effect, and a marking claim must have one.
 fn wrong_time(operation: &Operation) -> Found {
+    let marks = matches!(&operation.call, Call::Claim(claim) if claim.mark);
+    if marks && operation.not_after_ms.is_none() && operation.is_success() {
+        return Some(("mark without limit", "a marking claim without not_after was not refused"));
+    }
     let (end, witness) = (operation.not_after_ms?, operation.witness?);
     let reads = matches!(operation.call, Call::Get(_) | Call::List(_));
     let late = operation.is_success() && !reads && witness.log_time_ms > end;
@@ -79,6 +84,9 @@ fn wrong_time(operation: &Operation) -> Found {
 /// What changes a record went through the log, and stale answers come only to those who allow them.
 fn wrong_witness(operation: &Operation) -> Found {
     let basis = operation.witness?.basis;
+    if matches!(operation.call, Call::GiveUp(_)) && operation.is_success() && basis != Basis::Applied {
+        return Some(("give-up read", "a give-up that did not go through the log"));
+    }
     let changes = match &operation.reply {
         // A late error may find its revision in doubt already; the replay knows whether it did.
         Reply::Completed { late, .. } => {
@@ -104,7 +112,8 @@ fn wrong_token(operation: &Operation) -> Found {
     if granted.token == 0 {
         let (lease_ms, lease_left_ms) = (granted.lease_ms, granted.lease_left_ms);
         let shadow_of = granted.shadow_of.clone();
-        let shadow = Granted { lease_ms, lease_left_ms, shadow_of, ..Granted::default() };
+        let marked = granted.marked.and(Some(false));
+        let shadow = Granted { lease_ms, lease_left_ms, shadow_of, marked, ..Granted::default() };
         return (**granted != shadow).then_some(("kinds", "a shadow with the parts of a claim"));
     }
     let place = witness.index << 12 | u64::from(witness.position);

@@ -5,6 +5,7 @@
 
 mod batches;
 mod final_scan;
+mod give_ups;
 mod kinds;
 mod leaks;
 mod order;
@@ -20,6 +21,7 @@ pub(crate) use final_scan::FinalScan;
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) -> FinalScan {
     order::scan(index.history, report);
     batches::scan(index, report);
+    give_ups::scan(index, report);
     for operation in &index.history.operations {
         let found = kinds::wrong(index, operation).or_else(|| leaks::wrong(index, operation));
         if let Some((rule, what)) = found {

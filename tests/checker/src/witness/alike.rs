@@ -13,9 +13,12 @@ use std::collections::HashMap;
 pub(super) fn mark(loose: &mut [Loose<'_>], group: &Group<'_>) {
     let mut nonces: HashMap<Hash16, u32> = HashMap::new();
     for touch in &group.touches {
-        if let Call::Claim(claim) = &touch.operation.call {
-            *nonces.entry(claim.nonce).or_default() += 1;
-        }
+        let nonce = match &touch.operation.call {
+            Call::Claim(claim) => claim.nonce,
+            Call::GiveUp(give_up) => give_up.nonce,
+            _ => continue,
+        };
+        *nonces.entry(nonce).or_default() += 1;
     }
     let shown = group.touches.iter().any(shows_names);
     for number in 0..loose.len() {
@@ -33,7 +36,7 @@ fn are_alike(left: &Loose<'_>, right: &Loose<'_>, nonces: &HashMap<Hash16, u32>,
     // What the model reads of a claim, but for the nonce.
     let asks = |claim: &Claim| Claim {
         nonce: Hash16::default(),
-        wait_ms: 0,
+        wait_ms: u64::from(claim.mark && claim.wait_ms > 0),
         label: claim.label.clone().filter(|_| shown),
         trace: claim.trace.clone().filter(|_| shown),
         ..claim.clone()

@@ -9,7 +9,7 @@
 
 mod story;
 
-use hapax_checker::{Options, Tier, check};
+use hapax_checker::{Executions, Options, Tier, check};
 use std::collections::BTreeSet;
 use story::Case;
 
@@ -44,4 +44,20 @@ fn told_histories_are_judged_as_they_say() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(good >= 70 && bad >= 110 && void >= 7, "{good} good, {bad} bad, {void} void histories are told");
+}
+
+#[test]
+fn doubts_without_work_are_counted_by_key_and_by_the_way_of_marking() {
+    let marks = |executions: &str| {
+        let text = format!(
+            "== good: a doubt\nclaim n1 mark not_after 500 -> granted T1 marked\nwait 2000\nphase final\n\
+             get -> state in_doubt T1 marked read\n{executions}"
+        );
+        check(&story::parse(&text)[0].history, &Options::default()).marks
+    };
+    let twice = marks("executed cancelled\nexecuted");
+    assert_eq!((twice.claims, twice.granted, twice.apart), (1, 1, Executions::default()));
+    assert_eq!(twice.with_claim, Executions { all: 2, cancelled: 1, in_doubt: 1, in_doubt_cancelled: 1 });
+    assert_eq!(marks("executed apart").apart, Executions { all: 1, in_doubt: 1, ..Executions::default() });
+    assert_eq!(marks("executed\nexecuted T1").with_claim.in_doubt, 0);
 }

@@ -25,6 +25,9 @@
 //!   revision`. `rejected`, `error`: the class of an outcome. `completed doubt`: an error that leaves a revision in doubt,
 //!   `anew` from now on although its lease had lapsed.
 //! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
+//! - `claim n1 mark not_after N [waits]`: a marking claim; its grant says `marked`, or `untold` if the recorder lacks the field.
+//!   `give_up n1`: its release by the nonce. `stranger`: by another principal. `old_nodes`: the run has some.
+//! - `executed [T1] [apart] [cancelled]`: an execution, whose work began under that token or never.
 //! - lines about the run: `phase NAME`, `node N`, `planned ID KIND`, `fault ID KIND [proved]`, `expect reply
 //!   KIND`, `expect PHASE N`, `final_scan` (must be whole).
 //!
@@ -134,6 +137,13 @@ impl Teller {
             }
             "policy" => self.policy(words[1], words[2]),
             "private" => self.history.header.everyone_reads = false,
+            "old_nodes" => self.history.header.has_old_nodes = true,
+            "executed" => self.history.executions.push(Execution {
+                address: address("shop", "pay", b"k"),
+                marks_with_claim: !words.contains(&"apart"),
+                cancelled: words.contains(&"cancelled"),
+                began: Some(self.token(&words)).filter(|token| *token != 0),
+            }),
             "phase" => self.phase = serde_json::from_value(words[1].into()).unwrap(),
             "node" => self.node = words[1].parse().unwrap(),
             "planned" => {
@@ -224,7 +234,7 @@ impl Teller {
             invoke_us,
             return_us: answered_at,
             batch,
-            principal: Name::default(),
+            principal: if asked.contains(&"stranger") { "stranger".into() } else { Name::default() },
             not_after_ms: number(asked, "not_after").map(|after| 1_000_000 + after),
             call,
             reply,
@@ -287,6 +297,8 @@ impl Teller {
                     first_sent_ms: number(words, "sent").map(|sent| 1_000_000 + sent),
                     revision: number(words, "rev"),
                     expect: number(words, "expect"),
+                    mark: words.contains(&"mark"),
+                    wait_ms: if words.contains(&"waits") { 1000 } else { 0 },
                     ..Claim::default()
                 }))
             }
@@ -303,6 +315,7 @@ impl Teller {
                 Call::Complete(Complete { address, token, outcome, retention_ms: None })
             }
             "release" => Call::Release(Release { address, token, unknown: words.contains(&"unknown") }),
+            "give_up" => Call::GiveUp(GiveUp { address, nonce: Hash16::of(words[1].as_bytes()) }),
             "resolve" => {
                 let name = |of: &str| Hash16::of(format!("the name of {of}").as_bytes());
                 let wrong = words.iter().position(|word| *word == "replaces");
@@ -366,6 +379,7 @@ impl Teller {
                     recovered,
                     shadow_of: None,
                     previous: number(words, "previous"),
+                    marked: (!words.contains(&"untold")).then_some(words.contains(&"marked")),
                 }))
             }
             "shadow" => {
@@ -375,6 +389,7 @@ impl Teller {
                     lease_ms: 1000,
                     lease_left_ms: 1000,
                     shadow_of,
+                    marked: Some(words.get(1) == Some(&"marked")),
                     ..Granted::default()
                 }))
             }
