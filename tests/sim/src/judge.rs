@@ -88,6 +88,7 @@ pub fn judge(history: &History, final_scan: bool, verdict: &mut Verdict) {
     verdict.addresses = judged.addresses;
     verdict.indefinite = judged.indefinite;
     (verdict.revisions, verdict.imports) = (judged.revisions, judged.imports);
+    verdict.marks = judged.marks;
     verdict.replies = judged.replies;
     // A history that was cut may end before the faults have begun.
     verdict.is_starved =

@@ -15,7 +15,7 @@ use crate::random::Random;
 use crate::trace;
 use hapax_checker::history::Header;
 use hapax_cli::recover_all;
-use hapax_client::env::Env;
+use hapax_client::env::{Clock as _, Env};
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, ReleaseReply, omitted};
 use hapax_core::request::{CompleteAsk, ReleaseAsk, RenewAsk};
 use hapax_core::{Address, Blob, Metadata, Outcome, OutcomeClass, Token, Witness};
@@ -138,7 +138,8 @@ pub async fn run(plan: Rc<Plan>, load: Rc<Load>) -> turmoil::Result {
 
 /// The recorded load, from the beginning to its own scan.
 async fn work(plan: &Plan, load: &Load) {
-    let world = WorkloadWorld { network: Arc::new(SimNetwork), seed: plan.seed };
+    let world =
+        WorkloadWorld { network: Arc::new(SimNetwork), wall_ms: || ClientClock.wall_ms(), seed: plan.seed };
     let targets = Targets { nodes: (0..plan.nodes).map(client_addr).collect(), shards: plan.shards };
     let settings = Settings {
         workers: plan.workers,

@@ -50,6 +50,7 @@ pub fn replay(seed: u64, seconds: u64, history: Option<&Path>) -> anyhow::Result
 fn write(history: &History, path: &Path) -> anyhow::Result<()> {
     let mut writer = history::Writer::new(BufWriter::new(File::create(path)?), &history.header)?;
     history.operations.iter().try_for_each(|operation| writer.operation(operation))?;
+    history.executions.iter().try_for_each(|execution| writer.execution(execution))?;
     history.faults.iter().try_for_each(|fault| writer.fault(fault))?;
     writer.end()?;
     Ok(())

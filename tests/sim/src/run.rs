@@ -14,6 +14,7 @@ use crate::plan::Plan;
 use crate::site::Site;
 use crate::trace;
 use crate::{entropy, judge};
+use hapax_checker::Marks;
 use hapax_checker::history::{self, History};
 use hapax_core::META_SHARD;
 use hapax_wire::status::{ShardRole, ShardStatus};
@@ -94,6 +95,8 @@ pub struct Verdict {
     pub revisions: u64,
     /// Imports that were answered, errors aside.
     pub imports: u64,
+    /// Marking claims, give-ups and executions.
+    pub marks: Marks,
     /// How often each kind of reply was recorded.
     pub replies: BTreeMap<String, u64>,
     /// Answered calls of the product's client.

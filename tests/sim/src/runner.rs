@@ -49,6 +49,7 @@ pub struct Summary {
     imports: u64,
     /// Seeds that had both.
     with_records: u64,
+    marks: hapax_checker::Marks,
     replies: BTreeMap<String, u64>,
     answered: u64,
     unknown: u64,
@@ -195,6 +196,7 @@ impl Summary {
         self.revisions += verdict.revisions;
         self.imports += verdict.imports;
         self.with_records += u64::from(verdict.revisions > 0 && verdict.imports > 0);
+        self.marks.add(&verdict.marks);
         for (kind, count) in &verdict.replies {
             *self.replies.entry(kind.clone()).or_default() += count;
         }
@@ -274,6 +276,7 @@ impl Summary {
             "answered: {} claims with a revision and {} imports; {} seeds had both",
             self.revisions, self.imports, self.with_records
         ));
+        say(&self.marks.to_string());
         say(&format!(
             "callers: {} answered, {} refused as definite, {} unknown; {} completions acknowledged, {} found again",
             self.answered, self.refused, self.unknown, self.acknowledged, self.scanned

@@ -200,7 +200,11 @@ fn recorded(done: &Done, began: Instant) -> Fault {
 }
 
 fn judge(history: &History, report: &mut Report) {
-    let verdict = hapax_checker::check(history, &hapax_checker::Options::default());
+    let mut verdict = hapax_checker::check(history, &hapax_checker::Options::default());
+    let marks = verdict.marks;
+    if [marks.granted, marks.released, marks.apart.all, marks.with_claim.all].contains(&0) {
+        verdict.void.push("it lacks marked grants, give-ups or executions".to_owned());
+    }
     report.operations = verdict.operations;
     let answered = verdict.replies.iter().filter(|(kind, _)| !kind.starts_with("error:") && *kind != "none");
     report.answered = answered.map(|(_, count)| count).sum();
@@ -216,6 +220,7 @@ fn write(history: &History, file: &Path) -> Result<()> {
     let out = std::io::BufWriter::new(std::fs::File::create(file)?);
     let mut writer = Writer::new(out, &history.header)?;
     history.operations.iter().try_for_each(|operation| writer.operation(operation))?;
+    history.executions.iter().try_for_each(|execution| writer.execution(execution))?;
     history.faults.iter().try_for_each(|fault| writer.fault(fault))?;
     writer.end()?;
     Ok(())

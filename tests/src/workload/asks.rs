@@ -6,7 +6,7 @@ use super::rng::Rng;
 use hapax_client::omitted;
 use hapax_core::command::ForgetMode;
 use hapax_core::request::{
-    ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk,
+    ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
 use hapax_core::{
     Ask, Blob, Fingerprint, Label, Metadata, Money, Nonce, Outcome, OutcomeClass, Reason, Request, Revision,
@@ -114,6 +114,10 @@ pub(super) fn release(key: &Key, token: Token) -> Ask {
 
 pub(super) fn release_unknown(key: &Key, token: Token) -> Ask {
     Ask::ReleaseUnknown(ReleaseAsk { address: key.address.clone(), token, reason: None })
+}
+
+pub(super) fn give_up(key: &Key, nonce: Nonce) -> Ask {
+    Ask::GiveUp(GiveUpAsk { address: key.address.clone(), nonce })
 }
 
 /// Another outcome in place of what a resolve decided.

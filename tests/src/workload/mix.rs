@@ -2,6 +2,7 @@
 
 use super::acts::Worker;
 use super::caller::Caller;
+use super::executions;
 use super::keys::Keys;
 use super::recorder::Recorder;
 use super::rng::Rng;
@@ -19,6 +20,8 @@ use tokio::time::sleep;
 pub struct Settings {
     /// Workers, each with one act at a time.
     pub workers: usize,
+    /// Callers of `execute` for each way of marking.
+    pub executors: usize,
     /// Connections to each node, shared by the workers.
     pub lanes: usize,
     /// Keys that are acted on at a time.
@@ -33,7 +36,14 @@ impl Settings {
     /// For real nodes: as much as the machine gives.
     #[must_use]
     pub fn real() -> Self {
-        Self { workers: 48, lanes: 8, live_keys: 96, pause: Duration::ZERO, largest_result: 200 * 1024 }
+        Self {
+            workers: 48,
+            executors: 2,
+            lanes: 8,
+            live_keys: 96,
+            pause: Duration::ZERO,
+            largest_result: 200 * 1024,
+        }
     }
 
     /// For a simulation, in which every call costs more than its simulated time.
@@ -41,6 +51,7 @@ impl Settings {
     pub fn simulated() -> Self {
         Self {
             workers: 8,
+            executors: 1,
             lanes: 4,
             live_keys: 24,
             pause: Duration::from_millis(60),
@@ -57,11 +68,11 @@ pub struct Workload {
 }
 
 pub(super) struct Shared {
-    world: WorkloadWorld,
-    targets: Targets,
+    pub(super) world: WorkloadWorld,
+    pub(super) targets: Targets,
     routes: Arc<Routes>,
-    recorder: Arc<Recorder>,
-    settings: Settings,
+    pub(super) recorder: Arc<Recorder>,
+    pub(super) settings: Settings,
     keys: Arc<Keys>,
     is_over: AtomicBool,
     acts: AtomicU64,
@@ -87,14 +98,18 @@ impl Shared {
         Arc::new(Lane::new(Arc::clone(&self.world.network), targets, Arc::clone(&self.routes)))
     }
 
+    /// A stream of randomness that nobody else has.
+    pub(super) fn rng(&self) -> Rng {
+        Rng::new(self.world.seed, self.streams.fetch_add(1, Ordering::Relaxed))
+    }
+
     /// A caller of its own name and randomness.
     pub(super) fn caller(&self, lane: &Arc<Lane>, client: Name) -> Caller {
-        let stream = self.streams.fetch_add(1, Ordering::Relaxed);
         Caller {
             lane: Arc::clone(lane),
             routes: Arc::clone(&self.routes),
             recorder: Arc::clone(&self.recorder),
-            rng: Rng::new(self.world.seed, stream),
+            rng: self.rng(),
             client,
             shards: self.targets.shards,
         }
@@ -135,6 +150,9 @@ impl Workload {
             let caller = shared.caller(&lanes[lane], Name::from(format!("lane-{lane}")));
             let (keys, largest) = (Arc::clone(&shared.keys), settings.largest_result);
             workers.spawn(work(Worker { caller, keys, largest }, Arc::clone(&shared)));
+        }
+        for number in 0..2 * settings.executors {
+            workers.spawn(executions::run(Arc::clone(&shared), number, number % 2 == 1));
         }
         Self { shared, workers }
     }

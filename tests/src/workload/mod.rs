@@ -12,16 +12,20 @@
 //! | [`payload`] | bytes that carry their owner |
 //! | [`recorder`] | the history as it happens |
 //! | [`mix`] | workers and their acts |
+//! | `executions` | callers of the product's `execute`, whose connections a `tap` records |
 //! | [`overload`] | bursts over every bound |
 //! | [`surge`] | calls that come at a rate, answered or not |
 //! | [`scan`] | the reading of everything at the end |
 //!
-//! Contract: one sending is one recorded operation; nothing below a worker sends again.
+//! Contract: one sending is one recorded operation; nothing below a worker sends again, and the tap sees every copy that
+//! the product's client sends.
 
 mod acts;
 mod asks;
 mod caller;
+mod executions;
 mod keys;
+mod tap;
 
 pub mod mix;
 pub mod overload;
@@ -40,7 +44,7 @@ pub use scan::final_scan;
 pub use targets::Targets;
 
 use crate::certificates::everywhere;
-use hapax_client::env::{Connecting, Network, Stream, net};
+use hapax_client::env::{Connecting, Env, Network, Stream, net};
 use hapax_tls::Port;
 use std::sync::Arc;
 
@@ -49,6 +53,8 @@ use std::sync::Arc;
 pub struct WorkloadWorld {
     /// The way to the nodes.
     pub network: Arc<dyn Network>,
+    /// The callers' wall clock, ms since 1970.
+    pub wall_ms: fn() -> u64,
     /// From which everything random is drawn.
     pub seed: u64,
 }
@@ -63,7 +69,7 @@ impl WorkloadWorld {
     /// Real sockets.
     #[must_use]
     pub fn real(seed: u64) -> Self {
-        Self { network: Arc::new(Tcp), seed }
+        Self { network: Arc::new(Tcp), wall_ms: || Env::real().wall_ms(), seed }
     }
 }
 

@@ -55,6 +55,8 @@ const REPLIES: [&str; 30] = [
 ];
 /// Every state that a get can show.
 const STATES: [&str; 6] = ["absent", "claimed", "open", "in_doubt", "completed", "spent"];
+/// Situations in which a marked grant must be given up, each so often.
+const GIVE_UPS: ([&str; 4], u64) = (["granted", "lapsed", "renewed", "stranger"], 5);
 
 fn header() -> Result<Header> {
     let mut header = Header::new("three nodes without faults", SEED);
@@ -71,6 +73,7 @@ fn keep(history: &History) -> Result<PathBuf> {
     for operation in &history.operations {
         out.operation(operation)?;
     }
+    history.executions.iter().try_for_each(|execution| out.execution(execution))?;
     out.end()?;
     Ok(path)
 }
@@ -87,7 +90,8 @@ async fn a_load_hears_every_reply_and_its_history_is_whole() -> Result<()> {
         let tally = recorder.tally();
         let replies = REPLIES.iter().filter(|kind| !tally.replies.contains_key(**kind));
         let states = STATES.iter().filter(|state| !tally.states.contains_key(**state));
-        replies.chain(states).copied().collect::<Vec<&str>>()
+        let give_ups = GIVE_UPS.0.iter().filter(|it| tally.give_ups.get(**it) < Some(&GIVE_UPS.1));
+        replies.chain(states).chain(give_ups).copied().collect::<Vec<&str>>()
     };
     let overload = load.overload(BURST, Duration::from_secs(30)).await;
     until("every reply and so many operations", Duration::from_secs(90), async || {
@@ -110,5 +114,6 @@ async fn a_load_hears_every_reply_and_its_history_is_whole() -> Result<()> {
     if !verdict.is_accepted() {
         bail!("the history is rejected; it is in {}", keep(&history)?.display());
     }
+    ensure!(verdict.marks.apart.all > 0 && verdict.marks.with_claim.all > 0, "executions are missing");
     cluster.finish()
 }

@@ -104,6 +104,11 @@ impl Worker {
     pub(super) async fn cut(&mut self, key: &Key) {
         let count = self.caller.rng.between(1, 4);
         let requests: Vec<Request> = (0..count).map(|_| asks::request(self.any(key))).collect();
+        self.send_and_cut(&requests).await;
+    }
+
+    /// Sends them on a connection of their own, and cuts that a moment later.
+    pub(super) async fn send_and_cut(&mut self, requests: &[Request]) {
         let Some(first) = requests.first() else { return };
         let node = self.caller.node_for(first);
         let Some(session) = self.caller.lane.own_session(node).await else { return };
@@ -112,7 +117,7 @@ impl Worker {
             sleep(pause).await;
             session.cut();
         };
-        let calls = self.caller.call_on(&session, node, &requests, DEADLINE_MS);
+        let calls = self.caller.call_on(&session, node, requests, DEADLINE_MS);
         tokio::join!(biased; calls, cut);
     }
 }

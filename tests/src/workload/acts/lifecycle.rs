@@ -59,7 +59,7 @@ impl Worker {
         }
     }
 
-    async fn hold(&mut self, key: &Key, fingerprint: &Fingerprint, granted: &Granted) {
+    pub(super) async fn hold(&mut self, key: &Key, fingerprint: &Fingerprint, granted: &Granted) {
         remember(&mut key.known.lock().tokens, (granted.token, *fingerprint));
         self.renew(key, fingerprint, granted.token).await;
         let rng = &mut self.caller.rng;

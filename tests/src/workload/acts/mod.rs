@@ -3,6 +3,7 @@
 mod adversity;
 mod imports;
 mod lifecycle;
+mod marking;
 mod reads;
 mod refusals;
 mod replays;
@@ -30,10 +31,11 @@ enum Act {
     Cancel,
     Cut,
     Import,
+    Marking,
 }
 
 /// How often each comes.
-const WEIGHTS: [(u64, Act); 16] = [
+const WEIGHTS: [(u64, Act); 17] = [
     (34, Act::Lifecycle),
     (8, Act::ClaimAgain),
     (6, Act::OtherRequest),
@@ -50,6 +52,7 @@ const WEIGHTS: [(u64, Act); 16] = [
     (2, Act::Cancel),
     (1, Act::Cut),
     (8, Act::Import),
+    (10, Act::Marking),
 ];
 
 /// A worker's hands.
@@ -91,6 +94,7 @@ impl Worker {
             Act::Cancel => self.cancel(key).await,
             Act::Cut => self.cut(key).await,
             Act::Import => self.import(key).await,
+            Act::Marking => self.marking(key).await,
         }
     }
 }

@@ -60,6 +60,8 @@ pub struct Tally {
     pub successes: BTreeMap<&'static str, u64>,
     /// Gets by the state that they showed.
     pub states: BTreeMap<&'static str, u64>,
+    /// Marked grants whose caller then had a give-up answered, by the situation of that give-up.
+    pub give_ups: BTreeMap<&'static str, u64>,
     /// Calls that never reached a socket: no operations.
     pub unsent: u64,
 }
@@ -125,13 +127,27 @@ impl Recorder {
         }
     }
 
+    /// Notes an execution that has ended; the final scan reads its address.
+    pub fn execution(&self, address: &Address, execution: to::Execution) {
+        self.granted.lock().entry(address.clone()).or_insert(Fingerprint::EMPTY);
+        match &mut *self.kept.lock() {
+            Kept::Memory(history) => history.executions.push(execution),
+            Kept::File(file) => self.note_failure(file.execution(&execution)),
+        }
+    }
+
+    /// Counts a situation in [`Tally::give_ups`].
+    pub(super) fn gave_up(&self, situation: &'static str) {
+        *self.tally.lock().give_ups.entry(situation).or_default() += 1;
+    }
+
     /// What was heard so far.
     #[must_use]
     pub fn tally(&self) -> Tally {
         self.tally.lock().clone()
     }
 
-    /// Every address that was ever granted, completed or imported, in order, with the fingerprint of its latest grant
+    /// Every address that was ever granted, completed, imported or executed, in order, with the fingerprint of its latest grant
     /// where that was heard: all that may have an acknowledged outcome.
     #[must_use]
     pub fn granted(&self) -> Vec<(Address, Fingerprint)> {

@@ -34,6 +34,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             trace: ask.trace.as_ref().map(|trace| Name::from(trace.as_str())),
             revision: ask.revision.map(Revision::number),
             expect: ask.revision.and_then(Revision::expect),
+            mark: ask.mark,
         })),
         Ask::Renew(ask) => to::Call::Renew(to::Renew {
             address,
@@ -53,7 +54,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             let unknown = matches!(asked, Ask::ReleaseUnknown(_));
             to::Call::Release(to::Release { address, token: ask.token.as_u64(), unknown })
         }
-        Ask::GiveUp(_) => unreachable!("no workload gives up a claim"),
+        Ask::GiveUp(ask) => to::Call::GiveUp(to::GiveUp { address, nonce: Hash16(*ask.nonce.as_bytes()) }),
         Ask::Resolve(ask) => to::Call::Resolve(to::Resolve {
             address,
             token: ask.token.as_u64(),
@@ -176,6 +177,7 @@ fn granted(it: &Granted) -> to::Granted {
         recovered: it.recovered,
         shadow_of: it.shadow_of.as_ref().map(|it| Box::new(reply(it))),
         previous: it.previous,
+        marked: Some(it.marked),
     }
 }
 
