@@ -218,7 +218,9 @@ impl Key {
                 let lease_ms = rng.per_mille(400).then(|| rng.between(10, 500));
                 Call::Renew(Renew { address, token, seq, lease_ms, checkpoint, mark: rng.per_mille(150) })
             }
-            68..82 => Call::Release(Release { address, token, unknown: rng.per_mille(150) }),
+            68..82 => {
+                Call::Release(Release { address, token, unknown: rng.per_mille(150), has_reason: false })
+            }
             82..95 => Call::Resolve(self.resolve(rng, held, token)),
             _ => {
                 let mode = if rng.per_mille(600) { ForgetMode::Erase } else { ForgetMode::Reset };

@@ -162,6 +162,9 @@ pub struct Release {
     /// Its holder does not know whether it had its effect.
     #[serde(default, skip_serializing_if = "is_false")]
     pub unknown: bool,
+    /// Its holder says why.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_reason: bool,
 }
 
 /// Release by its nonce what a marking claim was granted.

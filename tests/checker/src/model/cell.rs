@@ -218,6 +218,8 @@ pub(crate) struct Record<'h> {
     pub(crate) verdict: Option<Ref<'h, Resolve>>,
     /// Whether its holder left it in doubt by an error. While that lasts, a view says so in place of an outcome.
     pub(crate) has_failed: bool,
+    /// Whether its last release gave a reason. While the state that it left lasts, a view says so in place of an outcome.
+    pub(crate) has_reason: bool,
     /// Whether its claim marked it, and nothing but time has changed it since. It counts while it is claimed or in doubt.
     pub(crate) is_unused: bool,
     /// The policy's memory, unless an import gave another.

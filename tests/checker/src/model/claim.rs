@@ -275,6 +275,7 @@ impl<'h> Model<'h> {
             released_marked: before.is_some_and(|record| record.released_marked),
             verdict: None,
             has_failed: false,
+            has_reason: false,
             is_unused: false,
             memory_ms: self.policy.memory_ms,
             order,

@@ -87,6 +87,7 @@ impl<'h> Model<'h> {
             released_marked: false,
             verdict: None,
             has_failed: false,
+            has_reason: false,
             is_unused: false,
             memory_ms,
             order: None,

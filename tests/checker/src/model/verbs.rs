@@ -194,6 +194,7 @@ impl<'h> Model<'h> {
             Stage::Open { cause: Cause::Released, .. } => return Effect::Keep(Reply::Released),
             _ => return Effect::Keep(Reply::Fenced),
         };
+        let record = &Record { has_reason: release.has_reason, ..*record };
         if release.unknown {
             let stage = Stage::InDoubt { since: now, checkpoint, marked: true };
             let doubt = Record { stage, vouched: false, is_unused: false, ..*record };

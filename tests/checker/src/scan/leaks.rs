@@ -54,8 +54,10 @@ fn shown(reply: &Reply) -> (Option<&Outcome>, Option<&Payload>) {
         },
         Reply::InDoubt { checkpoint, .. } => (None, checkpoint.as_ref()),
         Reply::State(view) => match &view.detail {
-            // A doubt has no result: what stands in its place is the reason for it.
-            Some(detail) if view.state == StateKind::InDoubt => (None, detail.checkpoint.as_ref()),
+            // These have no result: what stands in its place is the reason of a release or an error.
+            Some(detail) if matches!(view.state, StateKind::Open | StateKind::InDoubt) => {
+                (None, detail.checkpoint.as_ref())
+            }
             Some(detail) => (detail.outcome.as_ref(), detail.checkpoint.as_ref()),
             None => (None, None),
         },

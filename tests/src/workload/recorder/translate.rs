@@ -52,7 +52,8 @@ pub(super) fn call(asked: &Ask) -> to::Call {
         }),
         Ask::Release(ask) | Ask::ReleaseUnknown(ask) => {
             let unknown = matches!(asked, Ask::ReleaseUnknown(_));
-            to::Call::Release(to::Release { address, token: ask.token.as_u64(), unknown })
+            let has_reason = ask.reason.as_ref().is_some_and(|reason| !reason.is_empty());
+            to::Call::Release(to::Release { address, token: ask.token.as_u64(), unknown, has_reason })
         }
         Ask::GiveUp(ask) => to::Call::GiveUp(to::GiveUp { address, nonce: Hash16(*ask.nonce.as_bytes()) }),
         Ask::Resolve(ask) => to::Call::Resolve(to::Resolve {

@@ -11,6 +11,7 @@
 //!   [attempt N] [r1]`, and so on; `lost` is no answer (`lost kept`: of a claim that was granted), `refused` a definite error, `unsure` an indefinite one.
 //! - `release T1 unknown`: its holder does not know what happened. `resolve T1 r2 replaces r1`: corrected;
 //!   `resolved again`: it was so before. `r1 omitted`: a result that was not kept.
+//! - `release T1 because`: with a reason, which a view shows as `r1? error`.
 //! - `read`: answered from applied state. `index-N`, `time-N`, `time+N`: the witness says otherwise.
 //! - `policy NAME VALUE` before the first operation.
 //! - `waits`: a get that waits for its state to end.
@@ -314,7 +315,12 @@ impl Teller {
                 let outcome = self.outcome(&words[1..]).unwrap();
                 Call::Complete(Complete { address, token, outcome, retention_ms: None })
             }
-            "release" => Call::Release(Release { address, token, unknown: words.contains(&"unknown") }),
+            "release" => Call::Release(Release {
+                address,
+                token,
+                unknown: words.contains(&"unknown"),
+                has_reason: words.contains(&"because"),
+            }),
             "give_up" => Call::GiveUp(GiveUp { address, nonce: Hash16::of(words[1].as_bytes()) }),
             "resolve" => {
                 let name = |of: &str| Hash16::of(format!("the name of {of}").as_bytes());
