@@ -139,7 +139,7 @@ impl Story {
         let limits = Limits {
             queued: 100,
             entries: 2,
-            entry_commands: 24,
+            entry_commands: 16,
             waiters_per_address: 3,
             waiters_per_node: 100,
         };

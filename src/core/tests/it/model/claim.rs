@@ -50,7 +50,7 @@ fn enforce(claim: &Claim, q: &Question<'_>) -> Answered {
     match &q.status {
         Status::Absent => grant(claim, q, 1, Blob::default(), false),
         Status::Running { checkpoint, marked, .. } => {
-            says(running(claim, last, q, some(checkpoint), last.prior_mark || *marked))
+            says(running(claim, last, q, some(checkpoint), *marked))
         }
         Status::Open { why, .. } if last.nonce == claim.nonce => {
             says(Reply::Ended(if *why == Why::Lapsed { Ended::Lapsed } else { Ended::Released }))
@@ -111,13 +111,7 @@ fn mismatch(claim: &Claim, last: &Grant, status: &Status) -> Mismatch {
     Mismatch { algorithm: false, fields, revision: false }
 }
 
-fn running(
-    claim: &Claim,
-    last: &Grant,
-    q: &Question<'_>,
-    checkpoint: Option<Blob>,
-    prior_mark: bool,
-) -> Reply {
+fn running(claim: &Claim, last: &Grant, q: &Question<'_>, checkpoint: Option<Blob>, marked: bool) -> Reply {
     let left = deadline(q.history) - q.now;
     if last.nonce == claim.nonce && last.principal == q.command.principal {
         return Reply::Granted(Granted {
@@ -127,11 +121,11 @@ fn running(
             lease_left_ms: left,
             checkpoint,
             takeover: last.attempt > 1,
-            prior_mark,
+            prior_mark: last.prior_mark || marked,
             recovered: true,
             shadow_of: None,
             previous: None,
-            marked: false,
+            marked: marked && q.command.format > 2,
         });
     }
     let retry_after_ms = if left < 1000 { left } else { 1000 };

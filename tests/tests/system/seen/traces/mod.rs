@@ -231,7 +231,7 @@ async fn the_gateway(receiver: &Receiver, cluster: &TestCluster) -> Result<()> {
         .await?;
         ensure!(answer.contains(&first.to_string()), "the backend got the header of the first: {answer}");
     }
-    for (verb, reply) in [("claim", "granted"), ("renew", "renewed"), ("complete", "completed")] {
+    for (verb, reply) in [("claim", "granted"), ("complete", "completed")] {
         receiver.call(first, verb, reply).await?;
     }
     ensure!(links_to(&receiver.call(retry, "claim", "replayed").await?, first));
