@@ -13,7 +13,7 @@ use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::reply::Replied;
 use hapax_core::request::GiveUpAsk;
-use hapax_core::{Ask, ErrorCode, LogTime, Reply, Request};
+use hapax_core::{Answer, Ask, ErrorCode, LogTime, Reply, Request};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,8 @@ impl Marking {
     }
 }
 
-/// Claims with the mark. Returns `None` if a plain claim must follow: to wait, or because the mark cannot be had.
+/// Claims with the mark. Returns `None` if a plain claim must follow: to wait, because the mark cannot be had, or
+/// because its grant was lost and is released.
 pub(super) async fn claim(
     client: &Client,
     claim: &ClaimRequest,
@@ -71,6 +72,13 @@ pub(super) async fn claim(
     if !may_be_granted_unseen {
         pending.0 = None;
     }
+    // The doubt may be that of its own grant, whose lease was shorter than the call.
+    if let (Ok(Replied { reply: Reply::InDoubt(_), .. }), Some(GiveUp { client, ask, .. })) =
+        (&replied, &pending.0)
+        && release(client, ask).await.is_ok_and(|answer| answer.reply == Reply::Released)
+    {
+        return Ok(None);
+    }
     match replied {
         Ok(Replied { reply: Reply::InFlight(_), .. }) if !claim.wait.is_zero() => Ok(None),
         Err(error)
@@ -82,6 +90,10 @@ pub(super) async fn claim(
         }
         replied => replied.map(Some),
     }
+}
+
+async fn release(client: &Client, ask: &GiveUpAsk) -> Result<Answer, Error> {
+    client.send(Request { not_after: None, ask: Ask::GiveUp(ask.clone()) }).await
 }
 
 /// Gives up the claim when dropped, which also happens when its caller is cancelled.
@@ -114,15 +126,13 @@ impl GiveUp {
         let until = env::after(env.now(), CONCLUSION_RESEND_TIMEOUT);
         let mut backoff = Backoff::new(CONCLUSION_RESEND_BACKOFF);
         while env.now() < until {
-            let answer = client.send(Request { not_after: None, ask: Ask::GiveUp(ask.clone()) }).await;
+            let answer = release(&client, &ask).await;
             drop(slot.take());
             let pause = match answer.map(|answer| answer.witness) {
                 Ok(Some(witness)) if witness.time > not_after => return,
                 Ok(Some(witness)) => {
                     Duration::from_millis(not_after.left_at(witness.time)) + LOG_TIME_BACKOFF
                 }
-                // A cluster that does not know this call has not known the claim either.
-                Err(error) if error.code() == ErrorCode::Version => return,
                 Err(error) if !may_pass(&error) => break,
                 Ok(None) | Err(_) => backoff.next(env),
             };

@@ -187,3 +187,41 @@ async fn a_caller_that_must_wait_marks_apart() {
     assert_eq!(cluster.marks().iter().filter(|mark| **mark).count(), 1);
     assert!(verbs(&cluster.world).ends_with(&["claim", "renew", "complete"]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_doubt_of_its_own_lost_grant_is_not_reported_but_that_of_another_is() {
+    for is_own in [true, false] {
+        let mut copies = 0;
+        let cluster = Cluster::new(move |seen, model| {
+            copies += 1;
+            let mut request = seen.request.clone();
+            if let (Ask::Claim(claim), false) = (&mut request.ask, is_own) {
+                claim.nonce = [9; 16].try_into().expect("not zero");
+            }
+            (copies == 1).then(|| {
+                model.apply(&request);
+                Act::Silence
+            })
+        })
+        .await;
+        let work = |run: Execution| async move { run.mark().await.map(|()| Ending::Success(5)) };
+        let short = execute(&cluster.client).lease(Duration::from_secs(1)).mark_with_claim();
+        assert_eq!(
+            short.run(work).await.expect("answered").name(),
+            if is_own { "fresh" } else { "in_doubt" }
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_does_not_know_the_release_yet_does_not_end_giving_up() {
+    let mut refusals = 0;
+    let cluster = Cluster::new(move |seen, model| {
+        refusals += i32::from(!is_claim(seen));
+        loses_grants(seen, model).or_else(|| (refusals == 1).then(|| refuse(ErrorCode::Version, true)))
+    })
+    .await;
+    assert!(charge(cluster.client.clone()).await.is_err());
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(cluster.state(), StateKind::Open);
+}
