@@ -190,14 +190,30 @@ func TestAClaimThatArrivesAfterItsReleaseIsFreed(t *testing.T) {
 	testkit.Equal(t, record(t, direct, "k").State, hapax.StateOpen)
 }
 
-func TestAClusterThatRefusesTheReleaseIsNotAskedAgain(t *testing.T) {
-	c, _, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
-		if call.Verb == "claim" {
-			return testkit.Problem(http.StatusUnauthorized, "unauthenticated", false)
-		}
-		return testkit.Problem(http.StatusServiceUnavailable, "version", true)
-	})
-	testkit.Equal(t, asError(t, executeNothing(bg, t, c)).Reply, "unauthenticated")
-	testkit.Is(t, c.Shutdown(bg), nil)
-	testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "release"})
+func TestAReleaseIsRepeatedOnlyAfterATransientRefusal(t *testing.T) {
+	for name, want := range map[string]struct {
+		status int
+		state  hapax.State
+		verbs  []string
+	}{
+		"forbidden": {http.StatusForbidden, hapax.StateClaimed, []string{"claim+mark", "release"}},
+		"version":   {http.StatusServiceUnavailable, hapax.StateOpen, []string{"claim+mark", "release", "release"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
+				switch {
+				case call.Verb == "claim":
+					call.Forward()
+					return testkit.Problem(http.StatusUnauthorized, "unauthenticated", false)
+				case call.Number == 1:
+					return testkit.Problem(want.status, name, true)
+				}
+				return call.Forward()
+			})
+			testkit.Equal(t, asError(t, executeNothing(bg, t, c)).Reply, "unauthenticated")
+			testkit.Is(t, c.Shutdown(bg), nil)
+			testkit.Equal(t, relay.Verbs(), want.verbs)
+			testkit.Equal(t, record(t, direct, "k").State, want.state)
+		})
+	}
 }

@@ -47,7 +47,7 @@ func (cl *Claim) release(ctx context.Context) error {
 			}
 			cl.released()
 			sleep(ctx, min(max(Millis(cl.notAfterMS+1-reply.Witness.TimeMS), minReleaseInterval), maxReleaseInterval))
-		case isDefinite(err) && !Is(err, "quota"):
+		case isDefinite(err) && !Is(err, "quota", "version"): // During an upgrade, another node may have granted the mark.
 			return err
 		default:
 			sleep(ctx, backoff)

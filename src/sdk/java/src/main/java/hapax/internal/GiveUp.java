@@ -3,6 +3,7 @@ package hapax.internal;
 import hapax.Reply;
 import hapax.UnavailableException;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -14,6 +15,8 @@ final class GiveUp {
     private static final long CALL_TIMEOUT_MIN_MS = 10_000; // The client's timeout may be what was too short for the claim.
     private static final long INTERVAL_MIN_MS = 100;
     private static final long INTERVAL_MAX_MS = 10_000;
+    /** During an upgrade, one node may answer {@code version} although another has granted the mark. */
+    private static final Set<String> TRANSIENT = Set.of("quota", "version");
 
     private final Core core;
     private final Address address;
@@ -58,7 +61,7 @@ final class GiveUp {
                 core.marks().unreleased().remove(this);
                 repeatAfter(notAfterMs + 1 - logTimeMs);
             }
-        } else if (reply.flag("definite") && !reply.is("quota")) {
+        } else if (reply.flag("definite") && !TRANSIENT.contains(reply.name())) {
             fail(reply.toString());
         } else {
             backOff();

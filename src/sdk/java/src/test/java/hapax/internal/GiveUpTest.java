@@ -179,11 +179,31 @@ class GiveUpTest extends BehindRelay {
 
     @Test
     void aClusterThatRefusesTheReleaseIsNotAskedAgain() throws IOException {
-        start(request -> request.is("claim") ? UNANSWERED : Answer.problem(503, "version", true));
+        start(request -> request.is("claim") ? UNANSWERED : FORBIDDEN);
         executeNothing();
         assertTrue(client.close(Duration.ofSeconds(30)));
         assertEquals(List.of("claim+mark", "release"), relay.verbs());
         assertEquals(0, client.core().marks().givingUp().get());
+    }
+
+    @Test
+    void aReleaseIsRepeatedAfterVersion() throws IOException {
+        refuseTheFirstRelease(Answer.problem(503, "version", true));
+        executeNothing();
+        assertTrue(client.close(Duration.ofSeconds(30)));
+        assertEquals(List.of("claim+mark", "release", "release"), relay.verbs());
+        assertEquals("open", state());
+    }
+
+    /** The claim is granted, but unanswered. */
+    private void refuseTheFirstRelease(Answer refusal) throws IOException {
+        start(request -> {
+            if (request.is("release")) {
+                return request.number() == 1 ? refusal : finalRelease(request);
+            }
+            request.forward();
+            return UNANSWERED;
+        });
     }
 
     @Test
