@@ -2,13 +2,17 @@ package hapax_test
 
 import (
 	"context"
+	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"hapax"
 	"hapax/internal/testkit"
+	"hapax/internal/wire"
 )
 
 // executeNothing returns the error of a call whose work must not run.
@@ -148,6 +152,43 @@ func TestARefusalAfterAnUnansweredSendLeavesNoDoubt(t *testing.T) {
 			testkit.Is(t, c.Shutdown(bg), nil)
 			testkit.Equal(t, record(t, direct, "k").State, hapax.StateOpen)
 		})
+	}
+}
+
+func TestTheDoubtOfALostGrantIsNotReported(t *testing.T) {
+	c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
+		if call.Verb != "claim" || call.Number > 1 {
+			return call.Forward()
+		}
+		call.Body["lease_ms"] = 100
+		call.Forward()
+		waiter := *call
+		waiter.Body = maps.Clone(call.Body)
+		maps.Copy(waiter.Body, map[string]any{"nonce": wire.Nonce(), "mark": false, "wait_ms": 30_000})
+		testkit.Equal(t, waiter.Forward().Body["reply"], any("in_doubt"))
+		return nil
+	})
+	executeMarked(t, c, direct, "k")
+	testkit.Is(t, c.Shutdown(bg), nil)
+	testkit.Equal(t, relay.Verbs()[:3], []string{"claim+mark", "claim+mark", "release"})
+	testkit.Equal(t, slices.Contains(relay.Verbs()[3:], "release"), true)
+}
+
+func TestADoubtThatMayBeAnothersIsReported(t *testing.T) {
+	for _, refusal := range []*testkit.Answer{nil, testkit.Problem(http.StatusForbidden, "forbidden", true)} {
+		c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
+			switch {
+			case call.Number == 1 && call.Verb == "claim":
+				return nil
+			case call.Number == 1 && refusal != nil:
+				return refusal
+			}
+			return call.Forward()
+		})
+		testkit.Is(t, errorOf(execute(direct, "k", 1, 0, io.EOF)), io.EOF)
+		testkit.Is(t, executeNothing(bg, t, c), hapax.ErrInDoubt)
+		testkit.Is(t, c.Shutdown(bg), nil)
+		testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "claim+mark", "release", "release"})
 	}
 }
 

@@ -7,7 +7,7 @@
 "use strict";
 const { randomUUID } = require("./builtins.cjs").crypto;
 const { HOLD_MS, now } = require("./calls.cjs");
-const { InFlight } = require("./errors.cjs");
+const { InDoubt, InFlight, Unavailable } = require("./errors.cjs");
 const { GiveUps } = require("./give-ups.cjs");
 const { Moment } = require("./moment.cjs");
 const { Sends } = require("./sends.cjs");
@@ -55,6 +55,23 @@ class Claimant {
    * @param {number} until @param {boolean} mark @returns {Promise<Answer>}
    */
   async claim(until, mark) {
+    try {
+      return await this.#claimOrWait(until, mark);
+    } catch (error) {
+      if (!(error instanceof InDoubt) || !(await this.#freesOwnGrant())) throw error;
+      throw new Unavailable({ reply: "ended", detail: "the lease ended before its grant arrived, and the key is free again" });
+    }
+  }
+
+  /** Whether a doubt came from a lost grant to this nonce, which is now released. @returns {Promise<boolean>} */
+  async #freesOwnGrant() {
+    if (!this.#sends.mayHaveEffect) return false;
+    const answer = await this.#releaser(this.#claim.timeout_ms)().catch(() => undefined);
+    return answer?.reply === "released";
+  }
+
+  /** @param {number} until @param {boolean} mark @returns {Promise<Answer>} */
+  async #claimOrWait(until, mark) {
     let rest = {};
     // `too_late` for the application's own `not_after_ms` must reach the application.
     if (mark && (this.#claim.not_after_ms ?? null) === null && this.#marks.areUsable) {
@@ -84,9 +101,14 @@ class Claimant {
   /** Gives the nonce up if it may have a marked grant without a holder. @param {boolean} isHeld @returns {void} */
   close(isHeld) {
     if (isHeld || !this.#sends.mayHaveEffect) return;
+    const { tenant = this.#calls._tenant, operation, key, key_encoding } = this.#claim;
+    this.#marks.giveUps.add({ tenant, operation, key, key_encoding }, this.#releaser(), this.#notAfterMs);
+  }
+
+  /** Sends the release by nonce. @param {number} [timeout_ms] @returns {() => Promise<Answer>} */
+  #releaser(timeout_ms) {
     const { tenant = this.#calls._tenant, operation, key, key_encoding, traceparent, nonce } = this.#claim;
-    const release = () => this.#calls.call("release", operation, key, { tenant, key_encoding, traceparent, nonce, _sends: new Sends() });
-    this.#marks.giveUps.add({ tenant, operation, key, key_encoding }, release, this.#notAfterMs);
+    return () => this.#calls.call("release", operation, key, { tenant, key_encoding, traceparent, nonce, timeout_ms, _sends: new Sends() });
   }
 
   /** @param {Answer} members @returns {Promise<Answer>} */

@@ -12,7 +12,7 @@ from typing import Final
 
 from ._clock import now
 from ._give_ups import GiveUps
-from .errors import Answer, HapaxError, InFlight
+from .errors import Answer, HapaxError, InDoubt, InFlight, Unavailable
 
 _HOLD_MS: Final = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
 _REFUSED_BACKOFF_S: Final = 60.0
@@ -67,6 +67,21 @@ class Claimant:
 
     def claim(self, until: float, mark: bool) -> Answer:
         """`granted` or `replayed`. It waits for another holder up to `until`."""
+        try:
+            return self._claim_or_wait(until, mark)
+        except InDoubt:
+            if not self._frees_own_grant():
+                raise
+        raise Unavailable({"reply": "ended", "detail": "the lease ended before its grant arrived, and the key is free again"})
+
+    def _frees_own_grant(self) -> bool:
+        """Whether a doubt came from a lost grant to this nonce, which is now released."""
+        try:
+            return self._sends.unrefuted > 0 and self._releaser()(timeout=self._timeout)["reply"] == "released"
+        except HapaxError:
+            return False
+
+    def _claim_or_wait(self, until: float, mark: bool) -> Answer:
         claim = self._claim
         # `too_late` for the application's own `not_after_ms` must reach the application.
         if mark and claim.get("not_after_ms") is None and self._marks.are_usable:
@@ -94,9 +109,13 @@ class Claimant:
     def close(self) -> None:
         """Gives the nonce up if it may have a marked grant without a holder."""
         if self._sends.unrefuted and not self.is_held:
-            members = {name: self._claim[name] for name in (*_RELEASE_MEMBERS, "nonce") if name in self._claim}
-            subject = f"{members['operation']} in {members['tenant']}, key {members['key']!r}"
-            self._marks.give_ups.add(subject, partial(self._call, "release", **members, _sends=Sends()), self._not_after_ms)
+            subject = f"{self._claim['operation']} in {self._claim['tenant']}, key {self._claim['key']!r}"
+            self._marks.give_ups.add(subject, self._releaser(), self._not_after_ms)
+
+    def _releaser(self) -> Callable[..., Answer]:
+        """Sends the release by nonce. It does not hold the request, which may be large."""
+        members = {name: self._claim[name] for name in (*_RELEASE_MEMBERS, "nonce") if name in self._claim}
+        return partial(self._call, "release", **members, _sends=Sends())
 
 
 def _refuses_mark(answer: Answer) -> bool:

@@ -12,6 +12,8 @@ import hapax
 from .proxy import TIMEOUT_S, Proxy, problem
 from .support import OPERATION, KeyedTest
 
+LEASE_MS = 100
+
 
 def is_marking(request):
     return request.verb == "claim" and request.body.get("mark", False)
@@ -191,6 +193,44 @@ class GivingUp(MarkingTest):
             self.assertTrue(give_ups._changed.wait_for(lambda: not give_ups._unfinished, TIMEOUT_S))
         self.assertEqual(replies, ["fenced", True, "released"])
         self.assert_free()
+
+    def lose_answer_until_doubt(self, refusal=None):
+        """The first claim loses its answer, and its copy finds the key in doubt. `refusal` answers the first release."""
+        def treat(request):
+            if request.verb == "release" and refusal and len(self.proxy.requests) == 3:
+                return refusal
+            status, answer = request.forward()
+            if len(self.proxy.requests) == 1:
+                with self.assertRaises(hapax.InDoubt):
+                    self.client.call("claim", OPERATION, self.key, request=1, wait_ms=30_000)
+                return None
+            if request.verb == "release" and len(self.proxy.requests) > 3:
+                answer["witness"]["time_ms"] = self.proxy.requests[0].body["not_after_ms"] + 1
+            return status, answer
+
+        self.connect(treat)
+
+    def test_the_doubt_of_a_lost_grant_is_not_reported(self):
+        for _ in self.each_client():
+            self.lose_answer_until_doubt()
+            with self.assertRaises(hapax.Unavailable) as raised:
+                self.run_once(lease_ms=LEASE_MS)
+            self.assertEqual(raised.exception.reply, "ended")
+            self.assert_free()
+            self.close()
+            self.assertEqual(self.sent(), ["marking", "marking", "release", "release"])
+
+    def test_a_doubt_that_may_be_anothers_is_reported(self):
+        token = self.client.call("claim", OPERATION, self.key, request=1)["token"]
+        self.client.call("renew", OPERATION, self.key, token=token, seq=1, mark=True)
+        self.client.call("release", OPERATION, self.key, token=token, unknown=True)
+        for refusal in (None, problem(403, "forbidden")):
+            self.lose_answer_until_doubt(refusal)
+            self.assertRaises(hapax.InDoubt, self.run_once)
+            self.close()
+            self.assertRaises(hapax.InDoubt, self.run_once)
+            self.close()
+            self.assertEqual(self.sent(), ["marking", "marking", "release", "release", "marking"])
 
     def test_a_claim_without_any_effect_is_not_released(self):
         self.connect(lambda request: problem(503, "unavailable") if len(self.proxy.requests) == 1 else problem(403, "forbidden"))

@@ -4,13 +4,14 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { Client, Unavailable } from "hapax";
+import { Client, InDoubt, Unavailable } from "hapax";
 import { GiveUps } from "../give-ups.cjs";
 import { Sends } from "../sends.cjs";
 import { Key, OPERATION, client as direct, never } from "../test-support/node.js";
 import { forward, gate, problem, startProxy } from "../test-support/proxy.js";
 
 const FORBIDDEN = problem(403, "forbidden");
+const LEASE_MS = 100;
 
 async function connect(context, treat) {
   const proxy = await startProxy(context, treat);
@@ -95,6 +96,39 @@ test("a claim that arrives after the first release is freed", async (context) =>
   await freed;
   assert.deepEqual(replies, ["fenced", true, "released"]);
   await assertFree(key);
+});
+
+/** The first claim loses its answer, and its copy finds the key in doubt. `refusal` answers the first release. */
+function loseAnswerUntilDoubt(context, key, refusal) {
+  return connect(context, async (request, number) => {
+    if (refusal && number === 2) return refusal;
+    const reply = await forward(request);
+    if (number === 0) return assert.rejects(direct.call("claim", OPERATION, key.key, { request: 1, wait_ms: 30_000 }), InDoubt);
+    if (request.verb === "release" && number > 2) reply.answer.witness.time_ms = Number.MAX_SAFE_INTEGER;
+    return reply;
+  });
+}
+
+test("the doubt of a lost grant is not reported", async (context) => {
+  const key = new Key();
+  const { client, run, verbs } = await loseAnswerUntilDoubt(context, key);
+  await assert.rejects(run(key, { lease_ms: LEASE_MS }), { name: "Unavailable", reply: "ended" });
+  await assertFree(key);
+  await client.close();
+  assert.deepEqual(verbs(), ["marking", "marking", "release", "release"]);
+});
+
+test("a doubt that may be another's is reported", async (context) => {
+  const key = new Key();
+  await assert.rejects(key.execute(1, () => Promise.reject(new RangeError())), RangeError);
+  for (const refusal of [undefined, FORBIDDEN]) {
+    const { client, run, verbs } = await loseAnswerUntilDoubt(context, key, refusal);
+    for (let count = 0; count < 2; count += 1) {
+      await assert.rejects(run(key), InDoubt);
+      await client.close();
+    }
+    assert.deepEqual(verbs(), ["marking", "marking", "release", "release", "marking"]);
+  }
 });
 
 test("a claim without any effect is not released", async (context) => {

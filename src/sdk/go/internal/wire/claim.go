@@ -57,6 +57,10 @@ func (c *Client) NewClaim(a Address, body Body) *Claim {
 // Send claims the key, and waits for another caller until waitUntil. With mark, a grant may be marked, but need not be.
 func (cl *Claim) Send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
 	reply, err := cl.send(ctx, mark, waitUntil)
+	if Is(err, "in_doubt") && cl.freesOwnGrant(ctx) {
+		ended := NewError("ended", "the lease ended before its grant arrived, and the key is free again")
+		return ended.Reply, ended
+	}
 	cl.granted = err == nil && reply.Name == "granted"
 	return reply, err
 }

@@ -12,6 +12,25 @@ const (
 	maxReleaseInterval = 10 * time.Second
 )
 
+func (cl *Claim) releaseRequest() (request, error) {
+	req, err := newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
+	req.needsMarks = true
+	return req, err
+}
+
+// freesOwnGrant reports whether a doubt came from a lost grant to this nonce, which is now released.
+func (cl *Claim) freesOwnGrant(ctx context.Context) bool {
+	if !cl.unanswered {
+		return false
+	}
+	req, err := cl.releaseRequest()
+	if err != nil {
+		return false
+	}
+	reply, err := cl.client.send(ctx, cl.client.lifetime, req, cl.client.Timeout())
+	return err == nil && reply.Name == "released"
+}
+
 // giveUp frees, in the background, what may have been granted to the nonce. The caller's cancellation does not stop it.
 func (cl *Claim) giveUp(caller context.Context) {
 	c := cl.client
@@ -31,11 +50,10 @@ func (cl *Claim) giveUp(caller context.Context) {
 
 // release repeats the release until it is answered at a log time at which no copy of the claim can take effect any more.
 func (cl *Claim) release(ctx context.Context) error {
-	req, err := newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
+	req, err := cl.releaseRequest()
 	if err != nil {
 		return err
 	}
-	req.needsMarks = true
 	backoff := minReleaseInterval
 	for ctx.Err() == nil {
 		// Not the client's timeout, which may be what was too short for the claim.

@@ -1,5 +1,6 @@
 package hapax.internal;
 
+import hapax.HapaxException;
 import hapax.Reply;
 import java.util.HashMap;
 import java.util.Map;
@@ -31,8 +32,24 @@ public final class Claim implements AutoCloseable {
     /** Claims the key, and waits for another caller until {@code waitUntil}. With the mark, a grant need not be marked. */
     public Reply send(boolean withMark, long waitUntil) {
         Reply reply = withMark && core.marks().mayAsk() ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
+        if (reply.is("in_doubt") && freesOwnGrant()) {
+            return Replies.local("ended", "the lease ended before its grant arrived, and the key is free again");
+        }
         isGranted = reply.is("granted");
         return reply;
+    }
+
+    /** Whether a doubt came from a lost grant to this nonce, which is now released. */
+    private boolean freesOwnGrant() {
+        try {
+            return markingSends.isAnyUnanswered() && core.send(release()).is("released");
+        } catch (HapaxException e) {
+            return false;
+        }
+    }
+
+    private Call release() {
+        return address.call("release", Map.of("nonce", nonce)).needingMarks();
     }
 
     /** When the call that gave the last reply was first sent. */
@@ -83,7 +100,7 @@ public final class Claim implements AutoCloseable {
     @Override
     public void close() {
         if (markingSends.isAnyUnanswered() && !isGranted) {
-            new GiveUp(core, address, nonce, notAfterMs).start();
+            new GiveUp(core, address, release(), notAfterMs).start();
         }
         core.marks().unreleased().remove(this);
     }

@@ -2,7 +2,6 @@ package hapax.internal;
 
 import hapax.Reply;
 import hapax.UnavailableException;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
@@ -25,11 +24,11 @@ final class GiveUp {
     private final long until = Clock.now() + TIMEOUT_MS;
     private long backoffMs = INTERVAL_MIN_MS;
 
-    GiveUp(Core core, Address address, String nonce, long notAfterMs) {
+    GiveUp(Core core, Address address, Call release, long notAfterMs) {
         this.core = core;
         this.address = address;
+        this.release = release;
         this.notAfterMs = notAfterMs;
-        release = address.call("release", Map.of("nonce", nonce)).needingMarks();
     }
 
     void start() {

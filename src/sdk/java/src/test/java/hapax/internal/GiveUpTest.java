@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import hapax.InDoubtException;
 import hapax.Key;
 import hapax.UnavailableException;
 import hapax.harness.Relay;
@@ -140,6 +141,46 @@ class GiveUpTest extends BehindRelay {
         assertTrue(client.close(Duration.ofSeconds(30)));
         assertEquals("open", state());
         assertEquals(0, client.core().marks().givingUp().get());
+    }
+
+    @Test
+    void theDoubtOfALostGrantIsNotReported() throws IOException {
+        start(request -> {
+            if (request.is("release")) {
+                return finalRelease(request);
+            } else if (!request.is("claim") || request.number() > 1) {
+                return request.forward();
+            }
+            request.body().put("lease_ms", 100);
+            request.forward();
+            assertThrows(InDoubtException.class, () -> direct.once("op", "k", 1, Long.class).execute(it -> 7L));
+            return Answer.problem(504, "deadline", false);
+        });
+        executeMarked(client, "k");
+        assertTrue(client.close(Duration.ofSeconds(30)));
+        assertEquals(List.of("claim+mark", "claim+mark", "release"), relay.verbs().subList(0, 3));
+        assertEquals(2, relay.verbs().stream().filter("release"::equals).count());
+    }
+
+    @Test
+    void theDoubtOfAnotherIsReported() throws IOException {
+        assertInDoubt(GiveUpTest::finalRelease);
+    }
+
+    @Test
+    void aDoubtWhoseReleaseFailsIsReported() throws IOException {
+        assertInDoubt(request -> FORBIDDEN);
+    }
+
+    private void assertInDoubt(Relay.Handler release) throws IOException {
+        assertThrows(IOException.class, () -> direct.once("op", "k", 1, Long.class).execute(it -> {
+            throw new IOException();
+        }));
+        start(request -> request.is("release") ? release.handle(request)
+                : request.number() == 1 ? Answer.problem(504, "deadline", false) : request.forward());
+        assertEquals("in_doubt", executeNothing());
+        assertTrue(client.close(Duration.ofSeconds(30)));
+        assertEquals(List.of("claim+mark", "claim+mark", "release", "release"), relay.verbs());
     }
 
     @Test
