@@ -57,7 +57,7 @@ class Client:
         this client's certificate or token; else that in HAPAX_SECURITY_DIR. `open`: talk to other machines without.
         `traceparent`: gives the W3C `traceparent` of the current span; else that of OpenTelemetry, if it is imported."""
         self._security = security or os.environ.get("HAPAX_SECURITY_DIR")
-        self._connections, self._marks = Connections(self._security), Marks()
+        self._connections, self._marks = Connections(self._security), Marks(timeout)
         nodes = nodes or os.environ.get("HAPAX_NODES") or "http://127.0.0.1:7431"
         self._nodes = [urlsplit(node.rstrip("/")) for node in (nodes.split(",") if isinstance(nodes, str) else nodes)]
         if not all(node.scheme in ("http", "https") and node.hostname for node in self._nodes):

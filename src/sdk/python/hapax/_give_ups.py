@@ -1,8 +1,10 @@
 """Frees what an abandoned marking claim was granted, or may still be granted.
 
 The release by nonce is repeated until it is answered at a log time past the claim's `not_after_ms`: no copy of the claim can be
-granted after that. A few threads send all releases, and do not keep the process alive. A fork leaves its parent's to the parent."""
+granted after that. A few threads send all releases. The interpreter's exit waits only for the first answer to each, at most for the
+client's timeout. A fork leaves its parent's to the parent."""
 
+import atexit
 import heapq
 import logging
 import os
@@ -40,8 +42,8 @@ class _GiveUp:
 class GiveUps:
     """The unfinished give-ups of one client in one process."""
 
-    def __init__(self) -> None:
-        self.process = os.getpid()
+    def __init__(self, timeout: float) -> None:
+        self.process, self.timeout = os.getpid(), timeout
         self._changed = threading.Condition()
         self._queue: list[_GiveUp] = []
         self._unfinished = self._unanswered = self._threads = 0
@@ -56,8 +58,7 @@ class GiveUps:
         with self._changed:
             heapq.heappush(self._queue, _GiveUp(now(), now() + _GIVE_UP_TIMEOUT_S, not_after_ms, subject, release))
             self._unfinished += 1
-            self._unanswered += 1
-            self._changed.notify_all()
+            self._count_unanswered(1)
             if self._threads >= _THREADS_MAX:
                 return
             self._threads += 1
@@ -81,6 +82,10 @@ class GiveUps:
     def _count_unanswered(self, change: int) -> None:
         with self._changed:
             self._unanswered += change
+            if self._unanswered:
+                _awaited_at_exit.add(self)
+            else:
+                _awaited_at_exit.discard(self)
             self._changed.notify_all()
 
     def _serve(self) -> None:
@@ -89,7 +94,7 @@ class GiveUps:
             pause = _send(give_up)
             with self._changed:
                 if not was_answered and (give_up.was_answered or pause is None):
-                    self._unanswered -= 1
+                    self._count_unanswered(-1)
                 if pause is None:
                     self._unfinished -= 1
                 else:
@@ -105,6 +110,17 @@ class GiveUps:
                 self._changed.wait(left)
             self._threads -= 1
             return None
+
+
+_awaited_at_exit: set[GiveUps] = set()
+
+
+@atexit.register
+def _drain_all() -> None:
+    began = now()
+    for give_ups in _awaited_at_exit.copy():
+        if give_ups.process == os.getpid():
+            give_ups.drain(began + give_ups.timeout - now())
 
 
 def _send(give_up: _GiveUp) -> float | None:

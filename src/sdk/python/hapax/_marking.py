@@ -35,14 +35,14 @@ class Sends:
 class Marks:
     """Whether the claims of one client ask for the mark, and those that it has given up."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout: float) -> None:
         self._refused_until = float("-inf")
-        self._give_ups = GiveUps()
+        self._give_ups = GiveUps(timeout)
 
     @property
     def give_ups(self) -> GiveUps:
         if self._give_ups.process != os.getpid():
-            self._give_ups = GiveUps()
+            self._give_ups = GiveUps(self._give_ups.timeout)
         return self._give_ups
 
     @property

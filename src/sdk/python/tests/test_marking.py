@@ -3,8 +3,11 @@
 import asyncio
 import signal
 import socket
+import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 from unittest import mock
 
 import hapax
@@ -13,6 +16,17 @@ from .proxy import TIMEOUT_S, Proxy, problem
 from .support import OPERATION, KeyedTest
 
 LEASE_MS = 100
+#: It never closes its client. Its fork has no thread that releases, and would wait for the whole timeout.
+EXITING_PROGRAM = """
+import os, signal, sys, hapax
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+try:
+    hapax.Client(sys.argv[1], timeout=600).execute(*sys.argv[2:], 1, print)
+except hapax.HapaxError:
+    if os.fork():
+        os.wait()
+        print("the fork has ended", flush=True)
+"""
 
 
 def is_marking(request):
@@ -138,6 +152,37 @@ class GivingUp(MarkingTest):
         self.close()
         self.assertEqual(self.sent()[:2], ["marking", "release"])
         self.assert_free()
+
+    def test_a_program_that_exits_leaves_no_doubt(self):
+        for ending in ("error", "signal"):
+            with self.subTest(ending):
+                self.new_key()
+                self.exit_after(ending)
+                self.assert_free()
+
+    def exit_after(self, ending):
+        def treat(request):
+            if request.verb == "release":
+                may_release.wait(TIMEOUT_S)
+                return problem(503, "unavailable") if self.sent().count("release") < 3 else request.forward()
+            request.forward()
+            granted.set()
+            if ending == "signal":
+                ended.wait(TIMEOUT_S)
+            return problem(401, "unauthenticated", definite=False)
+
+        granted, may_release, ended = threading.Event(), threading.Event(), threading.Event()
+        self.connect(treat)
+        command = [sys.executable, "-c", EXITING_PROGRAM, self.proxy.url, OPERATION, self.key]
+        with subprocess.Popen(command, cwd=Path(hapax.__file__).parents[1], stdout=subprocess.PIPE, text=True) as program:
+            self.assertTrue(granted.wait(TIMEOUT_S))
+            if ending == "signal":
+                program.terminate()
+            else:
+                self.assertEqual(program.stdout.readline(), "the fork has ended\n")
+            may_release.set()
+        ended.set()
+        self.assertEqual(program.returncode, 0)
 
     def test_a_cancelled_caller_leaves_no_doubt(self):
         self.is_async = True

@@ -34,6 +34,7 @@ final class GiveUp {
     void start() {
         core.marks().givingUp().incrementAndGet();
         core.marks().unreleased().add(this, address);
+        core.marks().exitHook().add(this, core.timeoutMs());
         core.marks().threads().execute(this::step);
     }
 
@@ -57,7 +58,7 @@ final class GiveUp {
             if (logTimeMs > notAfterMs) {
                 finish();
             } else {
-                core.marks().unreleased().remove(this);
+                stopAwaiting();
                 repeatAfter(notAfterMs + 1 - logTimeMs);
             }
         } else if (reply.flag("definite") && !TRANSIENT.contains(reply.name())) {
@@ -85,6 +86,12 @@ final class GiveUp {
 
     private void finish() {
         core.marks().givingUp().decrementAndGet();
+        stopAwaiting();
+    }
+
+    /** Lets the client close, and the JVM exit. */
+    private void stopAwaiting() {
+        core.marks().exitHook().remove(this);
         core.marks().unreleased().remove(this);
     }
 }

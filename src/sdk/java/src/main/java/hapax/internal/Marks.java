@@ -11,6 +11,7 @@ public final class Marks {
     private static final int THREADS_MAX = 8;
 
     private final Obligations unreleased = new Obligations();
+    private final ExitHook exitHook = new ExitHook();
     private final AtomicInteger givingUp = new AtomicInteger();
     private final ScheduledExecutorService threads = Background.pool(THREADS_MAX);
     private volatile long refusedUntil = Long.MIN_VALUE;
@@ -26,6 +27,10 @@ public final class Marks {
     /** The claims that may need a release, until a node has answered one. */
     public Obligations unreleased() {
         return unreleased;
+    }
+
+    ExitHook exitHook() {
+        return exitHook;
     }
 
     /** Counts the nonces whose release is not final. */

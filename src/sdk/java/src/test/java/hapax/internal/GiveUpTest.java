@@ -5,14 +5,17 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import hapax.HapaxException;
 import hapax.InDoubtException;
 import hapax.Key;
 import hapax.UnavailableException;
+import hapax.harness.Environment;
 import hapax.harness.Relay;
 import hapax.harness.Relay.Answer;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -234,6 +237,27 @@ class GiveUpTest extends BehindRelay {
         assertTrue(client.close(Duration.ofSeconds(30)));
         assertEquals(List.of("claim+mark", "release", "release"), relay.verbs());
         assertEquals("open", state());
+    }
+
+    @Test
+    void aProgramThatExitsWithoutClosing() throws IOException, InterruptedException {
+        refuseTheFirstRelease(Answer.problem(429, "quota", true));
+        var java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+        Process program = new ProcessBuilder(java, "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"),
+                Exiting.class.getName(), relay.url(), direct.tenant()).inheritIO().start();
+        try {
+            assertEquals(0, program.waitFor());
+        } finally {
+            program.destroyForcibly();
+        }
+        assertEquals("open", state());
+    }
+
+    static final class Exiting {
+        public static void main(String[] args) {
+            var client = Environment.client().nodes(args[0]).tenant(args[1]).build();
+            assertThrows(HapaxException.class, () -> client.once("op", "k", 1, Long.class).execute(it -> 7L));
+        }
     }
 
     /** The claim is granted, but unanswered. */
