@@ -156,11 +156,12 @@ func TestARefusalAfterAnUnansweredSendLeavesNoDoubt(t *testing.T) {
 }
 
 func TestTheDoubtOfALostGrantIsNotReported(t *testing.T) {
+	t.Parallel()
 	c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
 		if call.Verb != "claim" || call.Number > 1 {
 			return call.Forward()
 		}
-		call.Body["lease_ms"] = 100
+		call.Body["lease_ms"] = 1000
 		call.Forward()
 		waiter := *call
 		waiter.Body = maps.Clone(call.Body)
@@ -254,7 +255,9 @@ func TestAReleaseIsRepeatedOnlyAfterATransientRefusal(t *testing.T) {
 			testkit.Equal(t, asError(t, executeNothing(bg, t, c)).Reply, "unauthenticated")
 			testkit.Is(t, c.Shutdown(bg), nil)
 			testkit.Equal(t, relay.Verbs(), want.verbs)
-			testkit.Equal(t, record(t, direct, "k").State, want.state)
+			r, err := direct.Get(bg, hapax.Address{Operation: operation, Key: "k"}, hapax.GetParams{})
+			testkit.Is(t, err, nil)
+			testkit.Equal(t, r.State, want.state)
 		})
 	}
 }

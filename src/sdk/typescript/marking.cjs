@@ -108,7 +108,8 @@ class Claimant {
   /** Sends the release by nonce. @param {number} [timeout_ms] @returns {() => Promise<Answer>} */
   #releaser(timeout_ms) {
     const { tenant = this.#calls._tenant, operation, key, key_encoding, traceparent, nonce } = this.#claim;
-    return () => this.#calls.call("release", operation, key, { tenant, key_encoding, traceparent, nonce, timeout_ms, _sends: new Sends() });
+    const members = { tenant, key_encoding, traceparent, nonce, timeout_ms };
+    return () => this.#calls.call("release", operation, key, { ...members, _sends: new Sends() });
   }
 
   /** @param {Answer} members @returns {Promise<Answer>} */

@@ -15,13 +15,13 @@ import hapax
 from .proxy import TIMEOUT_S, Proxy, problem
 from .support import OPERATION, KeyedTest
 
-LEASE_MS = 100
+LEASE_MS = 1000
 #: It never closes its client. Its fork has no thread that releases, and would wait for the whole timeout.
 EXITING_PROGRAM = """
 import os, signal, sys, hapax
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 try:
-    hapax.Client(sys.argv[1], timeout=600).execute(*sys.argv[2:], 1, print)
+    hapax.Client(sys.argv[1], timeout=120).execute(*sys.argv[2:], 1, print)
 except hapax.HapaxError:
     if os.fork():
         os.wait()
@@ -163,7 +163,8 @@ class GivingUp(MarkingTest):
     def exit_after(self, ending):
         def treat(request):
             if request.verb == "release":
-                may_release.wait(TIMEOUT_S)
+                if not may_release.wait(TIMEOUT_S):
+                    return problem(403, "forbidden")
                 return problem(503, "unavailable") if self.sent().count("release") < 3 else request.forward()
             request.forward()
             granted.set()

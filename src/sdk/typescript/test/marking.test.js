@@ -11,7 +11,7 @@ import { Key, OPERATION, client as direct, never } from "../test-support/node.js
 import { forward, gate, problem, startProxy } from "../test-support/proxy.js";
 
 const FORBIDDEN = problem(403, "forbidden");
-const LEASE_MS = 100;
+const LEASE_MS = 1000;
 
 async function connect(context, treat) {
   const proxy = await startProxy(context, treat);

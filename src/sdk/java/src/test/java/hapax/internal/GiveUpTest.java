@@ -154,7 +154,7 @@ class GiveUpTest extends BehindRelay {
             } else if (!request.is("claim") || request.number() > 1) {
                 return request.forward();
             }
-            request.body().put("lease_ms", 100);
+            request.body().put("lease_ms", 1000);
             request.forward();
             assertThrows(InDoubtException.class, () -> direct.once("op", "k", 1, Long.class).execute(it -> 7L));
             return Answer.problem(504, "deadline", false);
