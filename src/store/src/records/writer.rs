@@ -170,7 +170,7 @@ impl RecordWriter {
         if room.takes(self.shared.config.sweep_rows * SWEPT_ROW_BYTES) {
             self.sweep_if_due(&shards, now_ms)?;
         }
-        if !closing && memory_care::step(&self.shared, &shards)? {
+        if !closing && memory_care::step(&self.shared, &shards, room)? {
             wait_ms = wait_ms.min(BLOOM_FILL_INTERVAL_MS);
         }
         Ok(Some(Duration::from_millis(wait_ms.max(1))))
