@@ -12,7 +12,7 @@ use crate::reply::{Granted, Reply};
 use crate::revision::Revision;
 use crate::time::LogTime;
 use crate::token::Token;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// An event to count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +146,8 @@ fn complete_event(reply: &Reply, record: Option<&Record>) -> Option<Event> {
 #[derive(Clone, Debug)]
 pub struct CountedPairs {
     capacity: usize,
-    pairs: BTreeSet<(Token, Nonce)>,
+    /// Seeded by the process, since callers choose nonces. No answer depends on its order.
+    pairs: foldhash::HashSet<(Token, Nonce)>,
     order: VecDeque<(Token, Nonce)>,
 }
 
@@ -154,7 +155,7 @@ impl CountedPairs {
     /// Remembers at most `capacity` calls (at least 1).
     #[must_use]
     pub fn new(capacity: usize) -> Self {
-        Self { capacity: capacity.max(1), pairs: BTreeSet::new(), order: VecDeque::new() }
+        Self { capacity: capacity.max(1), pairs: foldhash::HashSet::default(), order: VecDeque::new() }
     }
 
     /// Whether to count this call: true only the first time.
