@@ -16,12 +16,22 @@
 use crate::client::{Client, Inner};
 use crate::error::Error;
 use hapax_core::{ErrorCode, Invalid};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::runtime::{self, Handle};
+
+/// The id of this process, if it has promised not to fork.
+static ONLY_PROCESS: OnceLock<u32> = OnceLock::new();
+
+/// Promises that no fork of this process uses a client. That saves a system call at each check, and a request through the
+/// layer has about thirty.
+#[doc(hidden)]
+pub fn promise_no_forks() {
+    ONLY_PROCESS.get_or_init(std::process::id);
+}
 
 /// The id of this process.
 pub(crate) fn process() -> u32 {
-    std::process::id()
+    ONLY_PROCESS.get().copied().unwrap_or_else(std::process::id)
 }
 
 /// The process and the runtimes that own a client's state.

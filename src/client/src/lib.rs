@@ -110,6 +110,8 @@ pub use execute::{
     Raw, Reconcile, Reconciled, RecoveringExecute, Replay, RevisedExecute,
 };
 #[doc(hidden)]
+#[doc(hidden)]
+pub use fork::promise_no_forks;
 pub use inspect::Inspector;
 pub use listing::{ListRequest, Listing, ShardPage};
 pub use reply::{

@@ -67,6 +67,7 @@ impl GatewayArgs {
             screen.out(config.to_toml().as_bytes())?;
             return Ok(Exit::Ok);
         }
+        hapax_client::promise_no_forks();
         gateway::run(&config, self.end_with_stdin)?;
         Ok(Exit::Ok)
     }
