@@ -55,6 +55,14 @@ async def _in_turn(function: Callable[..., T], /, *args: Any, **kwargs: Any) -> 
     return await asyncio.wrap_future(_seated(partial(function, *args, **kwargs)))
 
 
+def _schedule(coroutine: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> Future[T]:
+    try:
+        return asyncio.run_coroutine_threadsafe(coroutine, loop)
+    except RuntimeError:
+        coroutine.close()
+        raise
+
+
 class AsyncRun(Run):
     """What a coroutine is given: its hold on the claim."""
 
@@ -75,7 +83,7 @@ class AsyncClient:
         self._client = Client(nodes, **options)
 
     async def close(self) -> None:
-        """`Client.close`, which here also waits for the claims of callers that were cancelled before their work began."""
+        """`Client.close`, which here also waits for the claims and the work of callers that were cancelled."""
         await apart(self._client.close)
 
     async def call(self, verb: str, operation: str, key: str | bytes, **members: Any) -> Answer:
@@ -112,7 +120,7 @@ def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], An
             on_gone: Callable[[Future[Any]], None] | None = None) -> Coroutine[Any, Any, Executed[Any]]:
     """Begins `execute` in a thread at once, with the work on the running event loop.
 
-    `on_gone` gets the thread's future if the caller leaves before the work begins: the thread then releases what it is granted."""
+    `on_gone` gets the thread's future if the caller leaves first. The thread records work that has begun, and else releases its grant."""
     loop, gone, began = asyncio.get_running_loop(), threading.Event(), threading.Event()
     seats: list[Turn] = []  # For the call that records the result.
     if has_begun:
@@ -137,9 +145,15 @@ def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], An
         use_seat(None)
         future, turned = None, threading.Event()
         while not loop.is_closed() and (future is None or turned.is_set() or loop.is_running()):
-            future, turned = future or asyncio.run_coroutine_threadsafe(begin_and_reserve(run), loop), threading.Event()
-            loop.call_soon_threadsafe(turned.set)
+            try:
+                future, turned = future or _schedule(begin_and_reserve(run), loop), threading.Event()
+                loop.call_soon_threadsafe(turned.set)
+            except RuntimeError:  # The loop has just been closed.
+                if future is None or not future.done():
+                    break
             if wait([future], _STOPPED_S).done:
+                if future.cancelled() and not began.is_set():  # A loop that ends cancels its tasks, also before their first step.
+                    break
                 use_seat(seats.pop() if seats else None)
                 return future.result()
         gone.set()  # Before the look at `began`: if the loop runs again, the work does not begin.
@@ -154,7 +168,7 @@ def on_loop(execute: Callable[[Driver], Executed[Any]], work: Callable[[Any], An
             return await asyncio.wrap_future(executing)
         finally:
             gone.set()
-            if on_gone and not began.is_set() and not executing.done():
+            if on_gone and not executing.done():
                 on_gone(executing)
 
     return outcome()

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import Future
 from pathlib import Path
 from unittest import mock
 
@@ -193,6 +194,45 @@ class GivingUp(MarkingTest):
                 asyncio.run(self.cancel_at(moment))
                 self.assertEqual(self.sent()[-1], "release")
                 self.assert_free()
+
+    def test_closing_waits_for_the_work_of_a_cancelled_caller(self):
+        async def cancel_and_close():
+            client = hapax.AsyncClient(Proxy(self, lambda request: request.forward()).url)
+            began, closing = asyncio.Event(), asyncio.Event()
+
+            async def work(run):
+                began.set()
+                await closing.wait()
+                await run.checkpoint("a round trip, which outlasts a close that does not wait")
+                return "paid"
+
+            caller = asyncio.create_task(client.execute(OPERATION, self.key, 1, work))
+            await began.wait()
+            caller.cancel()
+            await asyncio.wait([caller])
+            asyncio.get_running_loop().call_soon(closing.set)
+            await client.close()
+            return self.client.call("get", OPERATION, self.key)["state"]
+
+        self.assertEqual(asyncio.run(cancel_and_close()), "completed")
+
+    def test_a_loop_that_ends_just_before_the_work_leaves_no_doubt(self):
+        def closed(coroutine, loop):
+            raise RuntimeError("Event loop is closed")
+
+        def cancelled(coroutine, loop):
+            coroutine.close()
+            future = Future()
+            future.cancel()
+            future.set_running_or_notify_cancel()
+            return future
+
+        for ending in (closed, cancelled):
+            self.new_key()
+            client = hapax.AsyncClient(Proxy(self, lambda request: request.forward()).url)
+            with mock.patch("asyncio.run_coroutine_threadsafe", ending), self.assertRaises(hapax.TryAgain):
+                asyncio.run(client.execute(OPERATION, self.key, 1, self.fail))
+            self.assertEqual(self.client.call("get", OPERATION, self.key)["state"], "open")
 
     async def cancel_at(self, moment):
         def hold(request):
