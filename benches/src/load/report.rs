@@ -215,7 +215,7 @@ impl Report {
         }
         writeln!(
             text,
-            "answers that broke the rules: {}; read back: {} completed keys, {} lost",
+            "answers that broke the rules: {}; reads of completed keys: {}, of which lost: {}",
             self.wrong,
             self.read_back,
             self.read_back_lost.len()

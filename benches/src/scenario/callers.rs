@@ -44,9 +44,7 @@ impl Callers {
             Via::Native => {
                 let mut stores = Vec::new();
                 for _ in 0..plan.clients {
-                    stores.push(
-                        Hapax::with(config.clone(), Arc::clone(tenants)).await.context("cannot connect")?,
-                    );
+                    stores.push(connect_native(config, tenants).await?);
                 }
                 Stores::Native(stores)
             }
@@ -55,6 +53,8 @@ impl Callers {
                 Stores::Http(addresses.map(|at| Http::new(*at, plan.timeout, Arc::clone(tenants))).collect())
             }
             Via::Gateway => {
+                // A gateway starts without its cluster, and would only answer 503.
+                connect_native(config, tenants).await?;
                 let service = Protected::start(&plan.program, config, tenants, Arc::clone(&work)).await?;
                 let handle = |_| Gateway::new(service.address, plan.timeout, Arc::clone(tenants));
                 Stores::Gateway((0..options.workers).map(handle).collect(), service)
@@ -80,4 +80,9 @@ impl Callers {
             }
         }
     }
+}
+
+async fn connect_native(config: &ClientConfig, tenants: &Arc<Tenants>) -> Result<Hapax> {
+    let hint = "cannot connect; without --via http, --cluster names the nodes' client ports";
+    Hapax::with(config.clone(), Arc::clone(tenants)).await.context(hint)
 }

@@ -64,7 +64,9 @@ pub(super) async fn choose(addresses: &[String], role: Option<Role>) -> Result<V
     for address in addresses {
         match reach(address).await {
             Ok(address) => up.push(address),
-            Err(error) => last_error = error.context(format!("no HTTP API at {address}")),
+            Err(error) => {
+                last_error = error.context(format!("no HTTP API at {address}; use the port of api.listen"))
+            }
         }
     }
     if up.is_empty() {
