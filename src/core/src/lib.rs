@@ -58,7 +58,7 @@ pub use outcome::{Metadata, Omitted, Outcome, OutcomeClass, Payload};
 pub use policy::{Mode, OnLapse, Policies, Policy, PolicyError, PolicyTable, Terms};
 pub use portable::Portable;
 pub use prepare_request::{Prepared, prepare_request};
-pub use prevented::{CountedPairs, Event};
+pub use prevented::Event;
 pub use quota::{QuotaLedger, QuotaLimits, Quotas};
 pub use read::{ReadAt, read_get, read_lost, read_verb};
 pub use record::{Record, Settled, State, ViewLevel};

@@ -12,7 +12,6 @@ use crate::reply::{Granted, Reply};
 use crate::revision::Revision;
 use crate::time::LogTime;
 use crate::token::Token;
-use std::collections::VecDeque;
 
 /// An event to count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,37 +138,5 @@ fn complete_event(reply: &Reply, record: Option<&Record>) -> Option<Event> {
         Reply::Conflict => Some(Event::Conflict { resolved }),
         Reply::AlreadyCompleted if resolved => Some(Event::CompleteAfterResolve),
         _ => None,
-    }
-}
-
-/// Recently counted calls; the oldest are dropped first.
-#[derive(Clone, Debug)]
-pub struct CountedPairs {
-    capacity: usize,
-    /// Seeded by the process, since callers choose nonces. No answer depends on its order.
-    pairs: foldhash::HashSet<(Token, Nonce)>,
-    order: VecDeque<(Token, Nonce)>,
-}
-
-impl CountedPairs {
-    /// Remembers at most `capacity` calls (at least 1).
-    #[must_use]
-    pub fn new(capacity: usize) -> Self {
-        Self { capacity: capacity.max(1), pairs: foldhash::HashSet::default(), order: VecDeque::new() }
-    }
-
-    /// Whether to count this call: true only the first time.
-    pub fn count(&mut self, prevented: &Prevented) -> bool {
-        let pair = (prevented.incarnation, prevented.nonce);
-        if !self.pairs.insert(pair) {
-            return false;
-        }
-        self.order.push_back(pair);
-        if self.order.len() > self.capacity
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.pairs.remove(&oldest);
-        }
-        true
     }
 }

@@ -5,7 +5,7 @@ use crate::world::*;
 use hapax_core::command::Command;
 use hapax_core::policy::{Mode, OnLapse};
 use hapax_core::prevented::{Prevented, event};
-use hapax_core::{CountedPairs, Event, LogTime, Money, Reply, Token};
+use hapax_core::{Event, LogTime, Money, Reply, Token};
 
 fn event_of(world: &mut World, time: u64, command: &Command) -> Option<Event> {
     let mut seen = None;
@@ -103,19 +103,4 @@ fn the_value_at_stake_is_the_records() {
         let Some(Event::Replay(prevented)) = event_of(&mut world, time, &dearer) else { panic!() };
         assert_eq!(prevented.value, euros(1200));
     }
-}
-
-#[test]
-fn a_value_is_counted_once_a_call_within_bounded_memory() {
-    let mut counted = CountedPairs::new(2);
-    let (a, b, c) =
-        (prevented(Token::from(1), 1), prevented(Token::from(1), 2), prevented(Token::from(2), 1));
-    assert!(counted.count(&a) && counted.count(&b));
-    assert!(!counted.count(&a) && !counted.count(&b));
-    // The oldest is forgotten for the newest, not the lately counted.
-    assert!(counted.count(&c));
-    assert!(!counted.count(&b) && !counted.count(&c));
-    assert!(counted.count(&a));
-    let mut least = CountedPairs::new(0);
-    assert!(least.count(&a) && !least.count(&a));
 }

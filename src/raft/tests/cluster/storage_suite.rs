@@ -144,7 +144,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         appends: hapax_raft::shard::consensus::deferred_apply::Appends::default(),
         differs: StopFlag::new(),
         led_term: 0.into(),
-        counted: Mutex::new(hapax_core::CountedPairs::new(16)),
+        counted: Mutex::new(hapax_raft::shard::consensus::counted_calls::CountedCalls::new(16)),
         disk_reads: hapax_raft::base::read_permits::ReadPermits::new(1).of_shard(0),
         uncounted: Arc::default(),
         observer: Arc::new(Silent),

@@ -2,6 +2,7 @@
 
 pub mod choose_leader;
 pub mod convert;
+pub mod counted_calls;
 pub mod deferred_apply;
 pub mod digests;
 pub mod dispute;

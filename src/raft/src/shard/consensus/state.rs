@@ -7,12 +7,13 @@ use crate::base::read_permits::ShardReadPermits;
 use crate::base::types::StoredMembership;
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
+use crate::shard::consensus::counted_calls::CountedCalls;
 use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
-use hapax_core::prevented::{CountedPairs, Event};
+use hapax_core::prevented::Event;
 use hapax_core::{
     Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect,
 };
@@ -91,7 +92,7 @@ pub struct ReplicaState {
     /// How far the log is appended and synced.
     pub appends: Appends,
     /// The calls whose prevented value was counted recently.
-    pub counted: Mutex<CountedPairs>,
+    pub counted: Mutex<CountedCalls>,
     /// Limits this shard's reads from the engine.
     pub disk_reads: ShardReadPermits,
     /// Notified when the records of a replica of this node must be counted for quotas.

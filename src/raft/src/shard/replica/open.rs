@@ -7,6 +7,7 @@
 use crate::base::codec;
 use crate::base::observe::Anomaly;
 use crate::base::own_replicas::Placement;
+use crate::shard::consensus::counted_calls::CountedCalls;
 use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
@@ -14,7 +15,6 @@ use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
 use crate::shard::replica::rebuild;
 use hapax_core::command::FORMAT;
-use hapax_core::prevented::CountedPairs;
 use hapax_core::{META_SHARD, Quotas, ShardState};
 use hapax_host::stop::StopFlag;
 use hapax_store::log::{GroupLog, LogError, LogPosition};
@@ -148,7 +148,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         appends: Appends::default(),
         differs: StopFlag::new(),
         led_term: 0.into(),
-        counted: parking_lot::Mutex::new(CountedPairs::new(counted)),
+        counted: parking_lot::Mutex::new(CountedCalls::new(counted)),
         disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),
         observer: Arc::clone(&context.observer),
