@@ -11,7 +11,9 @@ use axum::routing::any;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use futures_util::stream::{StreamExt as _, iter, try_unfold};
-use hapax_client::layer::{BoxError, IdempotencyLayer, KeyFrom, OnFailure, Outcome, Webhook, caller};
+use hapax_client::layer::{
+    BoxError, FirstSentFrom, IdempotencyLayer, KeyFrom, OnFailure, Outcome, Webhook, caller,
+};
 use hapax_client::{Client, ClientConfig, Execution, Finding};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -87,6 +89,11 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
                 ("json", pointer) => KeyFrom::json(pointer),
                 ("form", name) => KeyFrom::form(name),
                 (_, name) => KeyFrom::path(path, name),
+            }),
+            "first_sent_from" => layer.first_sent_from(match (text, text.strip_prefix("header:")) {
+                ("key", _) => FirstSentFrom::key(),
+                (_, Some(name)) => FirstSentFrom::header(name.parse()?),
+                _ => FirstSentFrom::default(),
             }),
             "webhook" => {
                 let sender = match text {

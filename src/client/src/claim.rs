@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::fingerprint::Print;
+use crate::first_sent;
 use crate::reply::{ClaimReply, Replied};
 use crate::verbs::typed;
 use hapax_core::request::ClaimAsk;
@@ -41,6 +42,8 @@ pub struct ClaimRequest {
     pub(crate) lease: Option<Duration>,
     pub(crate) wait: Duration,
     pub(crate) first_sent: Option<LogTime>,
+    /// Whether `first_sent` is set from the key when the claim is sent.
+    pub(crate) is_dated_by_key: bool,
     pub(crate) label: Option<Label>,
     pub(crate) trace: Option<Trace>,
     pub(crate) value: Option<Money>,
@@ -61,6 +64,7 @@ impl ClaimRequest {
             lease: None,
             wait: Duration::ZERO,
             first_sent: None,
+            is_dated_by_key: false,
             label: None,
             trace: None,
             value: None,
@@ -100,10 +104,19 @@ impl ClaimRequest {
         self
     }
 
-    /// When this logical request was first sent, for a caller that may retry after longer than the cluster's memory.
+    /// When this logical request was first sent, the same for every retry. It protects a retry whose record was forgotten
+    /// or lost. The time is not checked: [`first_sent::checked`] does that.
     #[must_use]
     pub fn first_sent(mut self, time: LogTime) -> Self {
-        self.first_sent = Some(time);
+        (self.first_sent, self.is_dated_by_key) = (Some(time), false);
+        self
+    }
+
+    /// Takes [that time](Self::first_sent) from the key instead. The claim is `invalid` unless the key is a UUID of
+    /// version 7 or a ULID with a plausible time, and also if it has a revision.
+    #[must_use]
+    pub fn first_sent_from_key(mut self) -> Self {
+        self.is_dated_by_key = true;
         self
     }
 
@@ -186,6 +199,7 @@ impl ClaimRequest {
             lease: lease_ms.map(Duration::from_millis),
             wait: Duration::from_millis(wait_ms),
             first_sent,
+            is_dated_by_key: false,
             label,
             trace,
             value,
@@ -212,11 +226,15 @@ impl Client {
     /// The same; sets `in_doubt` if a copy was left without a definite answer.
     pub(crate) async fn claim_noting(
         &self,
-        claim: ClaimRequest,
+        mut claim: ClaimRequest,
         in_doubt: &mut bool,
     ) -> Result<Replied<Reply>, Error> {
         // All copies come from this process: a forked one must not be granted the same claim.
         let inner = self.inner();
+        if claim.is_dated_by_key {
+            let (key, has_revision) = (claim.address.key(), claim.revision.is_some());
+            claim.first_sent = Some(first_sent::of_claimed_key(key, has_revision, inner.env.wall_ms())?);
+        }
         let sent = inner.env.now();
         if let Some((replayed, witness)) = inner.cache.get(&claim.address, claim.cached_forms(), sent) {
             inner.counts.cached.fetch_add(1, Ordering::Relaxed);

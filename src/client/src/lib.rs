@@ -41,6 +41,7 @@
 //! | the individual verbs | [`Client::claim`], [`Client::renew`], [`Client::complete`], [`Client::release`], [`Client::get`], [`Client::list`], [`Client::resolve`], [`Client::forget`], [`Client::batch`] |
 //! | an entity that only moves forwards | [`Execute::revision`], [`Client::claim_revision`], [`Revised`] |
 //! | a good key | [`keys`] |
+//! | when a request was first sent | [`Execute::first_sent`], [`Execute::first_sent_from_key`], [`first_sent`] |
 //! | recognising the same request | [`fingerprint`] |
 //! | errors | [`Error`]: definite or indefinite |
 //! | limits and timeouts | [`ClientConfig`] |
@@ -83,6 +84,7 @@ pub mod env;
 mod error;
 mod execute;
 pub mod fingerprint;
+pub mod first_sent;
 mod fork;
 mod inspect;
 pub mod keys;

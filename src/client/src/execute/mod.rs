@@ -154,9 +154,15 @@ impl Execute {
         self
     }
 
-    /// When this logical request was first sent.
+    /// When this logical request was first sent; see [`ClaimRequest::first_sent`].
     pub fn first_sent(mut self, time: LogTime) -> Self {
         self.claim = self.claim.first_sent(time);
+        self
+    }
+
+    /// Takes that time from the key; see [`ClaimRequest::first_sent_from_key`].
+    pub fn first_sent_from_key(mut self) -> Self {
+        self.claim = self.claim.first_sent_from_key();
         self
     }
 

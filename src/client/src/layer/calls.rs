@@ -22,6 +22,9 @@ pub trait Calls: Sync {
 
     /// Now, on the monotonic clock.
     fn now(&self) -> Instant;
+
+    /// Now, in milliseconds since 1970.
+    fn wall_ms(&self) -> u64;
 }
 
 impl Calls for Client {
@@ -35,6 +38,10 @@ impl Calls for Client {
 
     fn now(&self) -> Instant {
         self.env().now()
+    }
+
+    fn wall_ms(&self) -> u64 {
+        self.env().wall_ms()
     }
 }
 

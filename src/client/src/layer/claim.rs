@@ -11,7 +11,7 @@ use crate::fingerprint::Print;
 use crate::reply::ClaimReply;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use hapax_core::{Address, Trace, TraceParent};
+use hapax_core::{Address, LogTime, Trace, TraceParent};
 use http::{Request, Response};
 use std::convert::Infallible;
 use std::future::ready;
@@ -52,11 +52,15 @@ impl Claim {
         client: &Client,
         settings: &Settings,
         request: &Request<Bytes>,
+        first_sent: Option<LogTime>,
     ) -> Result<Decision<Box<OwnClaim>>, Error> {
         let Self { address, redirect, .. } = self;
         let mut execute = client.execute(address.clone(), self.print.clone()).lease(LEASE_TIMEOUT);
         if !settings.route.retries_failures() {
             execute = execute.mark_with_claim();
+        }
+        if let Some(time) = first_sent {
+            execute = execute.first_sent(time);
         }
         // As text too: a node that takes no traces with calls still keeps this one in the record.
         if let Some(trace) = self.trace.and_then(|parent| Trace::new(parent.to_string()).ok()) {

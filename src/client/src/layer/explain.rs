@@ -8,8 +8,8 @@ pub const PROBLEMS_PATH: &str = "/hapax/problems/";
 pub fn explain(name: &str) -> Option<&'static str> {
     Some(match name {
         "invalid" => {
-            "The request is malformed, or lacks its Idempotency-Key or the header that names its caller. It was not \
-             run. Correct what title and detail name."
+            "The request is malformed, or lacks its Idempotency-Key, the header that names its caller, or the time at \
+             which it was first sent. It was not run. Correct what title and detail name."
         }
         "too_large" => "The request body exceeds the size limit. It was not run. Send a smaller one.",
         "unmatched" => {

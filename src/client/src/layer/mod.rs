@@ -60,6 +60,7 @@ mod claim;
 mod decide;
 mod explain;
 mod fingerprint;
+mod first_sent_from;
 mod grpc;
 mod headers;
 mod key;
@@ -84,6 +85,7 @@ mod webhook;
 
 pub use body::{Body, BoxError};
 pub use explain::{PROBLEMS_PATH, explain};
+pub use first_sent_from::FirstSentFrom;
 pub use headers::{can_be_dropped, can_be_kept};
 pub use key_from::KeyFrom;
 pub use method::overrides as method_overrides;
@@ -119,6 +121,8 @@ const BODY_MEMORY_BYTES: usize = 1 << 30;
 
 /// The default size limit for the body of one request.
 const REQUEST_BYTES: usize = 1 << 20;
+
+const COMPARES_FIRST_SENT: &str = "the header of first_sent_from must not be a fingerprint_header";
 
 /// The state of an [`IdempotencyLayer`] before [`IdempotencyLayer::caller`] is called.
 #[derive(Clone, Copy, Debug)]
@@ -218,6 +222,17 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
+    /// Claims each request with the time at which it was first sent, which protects a retry whose record was forgotten
+    /// or lost. A request with a bad time is refused with 400, and so is one without if the policy requires it.
+    ///
+    /// # Panics
+    /// If its header is also a [`fingerprint_header`](Self::fingerprint_header).
+    pub fn first_sent_from(mut self, source: FirstSentFrom) -> Self {
+        self.settings.route.first_sent_from = Some(source);
+        assert!(!self.settings.route.compares_first_sent(), "{COMPARES_FIRST_SENT}");
+        self
+    }
+
     /// Handles each event of a webhook once. The key is the event's id, and deliveries are not compared. Only a 2xx is
     /// remembered, and replayed without its body; a 3xx or 4xx but 408 releases the key.
     ///
@@ -267,8 +282,12 @@ impl<C> IdempotencyLayer<C> {
 
     /// Compares this header, too: a request with another value, or without it, is a mismatch. For headers that change
     /// the meaning of a request, such as an API version.
+    ///
+    /// # Panics
+    /// If it is the header of [`first_sent_from`](Self::first_sent_from).
     pub fn fingerprint_header(mut self, name: HeaderName) -> Self {
         self.settings.route.rules.headers.push(name);
+        assert!(!self.settings.route.compares_first_sent(), "{COMPARES_FIRST_SENT}");
         self
     }
 

@@ -3,6 +3,7 @@
 //! Contract: every invalid option is reported, by its name.
 
 use super::fingerprint::Members;
+use super::first_sent_from::FirstSentFrom;
 use super::headers::{can_be_dropped, can_be_kept};
 use super::key_from::KeyFrom;
 use super::outcome::Outcome;
@@ -23,6 +24,7 @@ pub struct Options<'a> {
     /// The pattern of the path; empty if it is not known.
     pub path: &'a str,
     pub key_from: Option<&'a str>,
+    pub first_sent_from: Option<&'a str>,
     pub required: bool,
     pub webhook: Option<&'a str>,
     pub on_failure: Option<&'a str>,
@@ -53,6 +55,13 @@ impl Options<'_> {
         route.webhook = self.webhook(&mut faults);
         route.rules.members = self.members(&mut faults);
         self.headers(&mut route, &mut faults);
+        match self.first_sent_from.map(FirstSentFrom::parse).transpose() {
+            Ok(source) => route.first_sent_from = source,
+            Err(why) => faults.push(("first_sent_from", why.into())),
+        }
+        if route.compares_first_sent() {
+            faults.push(("first_sent_from", "names a header that is also in fingerprint_headers".into()));
+        }
         if let Some(ms) = self.shed_within_ms {
             route.outcomes.shed_within = Duration::from_millis(ms);
         }
@@ -145,7 +154,7 @@ impl Options<'_> {
     }
 }
 
-fn can_be_compared(name: &HeaderName) -> bool {
+pub(super) fn can_be_compared(name: &HeaderName) -> bool {
     !["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]
         .contains(&name.as_str())
 }

@@ -9,13 +9,14 @@
 
 use super::calls::{Calls, look_up};
 use super::fingerprint::{Target, digest_of};
+use super::first_sent_from::is_required_by;
 use crate::claim::ClaimRequest;
 use crate::digest::base32;
 use crate::error::Error;
 use crate::reply::ClaimReply;
 use crate::verbs::{check_outcome, typed};
 use hapax_core::request::{CompleteAsk, ReleaseAsk};
-use hapax_core::{Address, Ask, Fingerprint, Metadata, Outcome, OutcomeClass, StateKind, Token};
+use hapax_core::{Address, Ask, Fingerprint, LogTime, Metadata, Outcome, OutcomeClass, StateKind, Token};
 
 /// The record that stores the redirect of one request with one key, if it got one.
 #[derive(Clone, Debug)]
@@ -76,8 +77,14 @@ impl Redirect {
     }
 
     async fn claim(&self, calls: &impl Calls) -> Result<ClaimReply, Error> {
-        let ask = ClaimRequest::new(self.address.clone()).fingerprint(self.fingerprint).ask(calls.nonce()?);
-        typed(calls.ask(Ask::Claim(ask)).await?.reply)
+        let claim = ClaimRequest::new(self.address.clone()).fingerprint(self.fingerprint);
+        let mut answer = calls.ask(Ask::Claim(claim.ask(calls.nonce()?))).await;
+        if answer.as_ref().is_err_and(is_required_by) {
+            // This record guards no effect, so each claim of it is a new request.
+            let dated = claim.first_sent(LogTime(calls.wall_ms()));
+            answer = calls.ask(Ask::Claim(dated.ask(calls.nonce()?))).await;
+        }
+        typed(answer?.reply)
     }
 
     async fn release(&self, calls: &impl Calls, token: Token) {

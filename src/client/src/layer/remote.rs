@@ -13,7 +13,7 @@ use super::outcome::{self, Outcome};
 use super::problem::Problem;
 use super::redirect::Redirect;
 use super::route::Answered;
-use super::{KeyPresence, REQUEST_BYTES, grpc, key, replay};
+use super::{KeyPresence, REQUEST_BYTES, first_sent_from, grpc, key, replay};
 use crate::error::Error;
 use crate::execute::{Ending, omit_result, stored};
 use crate::fingerprint::Print;
@@ -126,7 +126,7 @@ impl Route {
     pub async fn claim(&self, calls: &impl Calls, ask: &ClaimAsk, context: &Context) -> Step {
         let (address, redirect) = (&ask.address, &context.redirect(&ask.address));
         let deciding = Deciding { calls, claimant: &Remote { calls, ask }, address, redirect };
-        let refusal = |error| Some(Problem::not_claimed(error).into_bytes());
+        let refusal = |error| Some(self.not_claimed(error).into_bytes());
         let (reply, witness, response) = match deciding.decide().await {
             Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted.into()), witness, None),
             Ok(Decision::Answer(reply, witness)) => {
@@ -139,7 +139,9 @@ impl Route {
                 refusal(&error),
             ),
             Err(error) => {
-                let response = refusal(&error).filter(|_| error.code() == ErrorCode::Quota);
+                let is_for_client =
+                    error.code() == ErrorCode::Quota || first_sent_from::is_required_by(&error);
+                let response = refusal(&error).filter(|_| is_for_client);
                 (Reply::Error(error.to_refusal()), None, response)
             }
         };

@@ -194,6 +194,11 @@ impl Reporter {
         (self.handled, self.key_fault) = (Some(Handled::Refused), problem.key_fault());
     }
 
+    /// Sets the result of a request with a key that is refused for the time at which it was first sent.
+    pub(super) fn refused_for_time(&mut self) {
+        (self.handled, self.key_fault) = (Some(Handled::Refused), Some(KeyPresence::Present));
+    }
+
     /// Sets the service's own time.
     pub(super) fn served(&mut self, span: Duration) {
         self.served = Some(span);

@@ -3,15 +3,17 @@
 //! Contract: pure. Layer, gateway and the node that judges for a middleware all decide here, so their records are equal.
 
 use super::fingerprint::{self, Identity, Members, Rules};
+use super::first_sent_from::{self, FirstSentFrom};
 use super::headers::{self, Kept};
 use super::key_from::KeyFrom;
 use super::outcome::{self, Outcome, Outcomes, Seen};
 use super::problem::Problem;
 use super::webhook::{self, OnFailure, Webhook};
 use super::{grpc, is_event_stream};
+use crate::error::Error;
 use crate::execute::{Ending, Stored, stored};
 use bytes::Bytes;
-use hapax_core::{Key, Metadata, OutcomeClass, Payload};
+use hapax_core::{Key, LogTime, Metadata, OutcomeClass, Payload};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Response, StatusCode};
 use std::time::Duration;
@@ -22,6 +24,7 @@ pub struct Route {
     /// `None` for the webhook's source, or else the default.
     pub(super) key_from: Option<KeyFrom>,
     pub(super) key_required: bool,
+    pub(super) first_sent_from: Option<FirstSentFrom>,
     pub(super) webhook: Option<(Webhook, OnFailure)>,
     pub(super) rules: Rules,
     pub(super) outcomes: Outcomes,
@@ -58,6 +61,7 @@ impl Default for Route {
         Self {
             key_from: None,
             key_required: true,
+            first_sent_from: None,
             webhook: None,
             rules: Rules { members: Members::All, headers: Vec::new() },
             outcomes: Outcomes::default(),
@@ -85,6 +89,37 @@ impl Route {
                 Err(source.refusal("is missing").for_key(super::KeyPresence::Missing))
             }
             key => Ok(key),
+        }
+    }
+
+    /// When a request with this key was first sent, if the route has a source for that and the request a time.
+    ///
+    /// # Errors
+    /// The refusal for the end client.
+    pub fn first_sent(
+        &self,
+        request: &Parts,
+        body: &[u8],
+        key: &[u8],
+        now_ms: u64,
+    ) -> Result<Option<LogTime>, Problem> {
+        let Some(source) = &self.first_sent_from else { return Ok(None) };
+        source.find((request, body), key, now_ms).map_err(|(part, why)| match part {
+            Some(part) => Problem::invalid(part, why),
+            None => self.key_from().refusal(why),
+        })
+    }
+
+    /// Whether the header with that time would be part of the fingerprint.
+    pub(super) fn compares_first_sent(&self) -> bool {
+        self.first_sent_from.as_ref().is_some_and(|source| source.reads_any(&self.rules.headers))
+    }
+
+    /// The refusal of a request whose claim failed.
+    pub(super) fn not_claimed(&self, error: &Error) -> Problem {
+        match first_sent_from::is_required_by(error) {
+            true => first_sent_from::missing(self.first_sent_from.as_ref()),
+            false => Problem::not_claimed(error),
         }
     }
 

@@ -9,7 +9,7 @@ use super::problem::{Problem, is_away};
 use super::redirect::Redirect;
 use super::report::{Handled, Reporter};
 use super::run::{Pending, Ran, run};
-use super::{CallerOf, Settings, Watch, grpc, method, outcome, replay};
+use super::{CallerOf, Settings, Watch, first_sent_from, grpc, method, outcome, replay};
 use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
@@ -240,9 +240,17 @@ impl Shared {
         E: Send + 'static,
     {
         let Keyed { claim, body, share } = keyed;
+        let (route, now_ms) = (&self.settings.route, self.settings.client.env().wall_ms());
+        let first_sent = match route.first_sent(&parts, &body, claim.address.key(), now_ms) {
+            Ok(time) => time,
+            Err(problem) => {
+                report.refused_for_time();
+                return Ok(problem.into_response());
+            }
+        };
         let request = Request::from_parts(parts, body);
         let client = self.client_for(claim.trace);
-        let decision = claim.decide(&client, &self.settings, &request).await;
+        let decision = claim.decide(&client, &self.settings, &request, first_sent).await;
         let request = request.map(Body::from);
         match decision {
             Ok(Decision::Run(own)) => {
@@ -259,8 +267,11 @@ impl Shared {
                 pass(inner, request).await
             }
             Ok(Decision::Undecided(error)) | Err(error) => {
-                report.handled(Handled::Unavailable);
-                Ok(Problem::not_claimed(&error).into_response())
+                match first_sent_from::is_required_by(&error) {
+                    true => report.refused_for_time(),
+                    false => report.handled(Handled::Unavailable),
+                }
+                Ok(route.not_claimed(&error).into_response())
             }
         }
     }

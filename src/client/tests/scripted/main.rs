@@ -3,6 +3,8 @@
 mod concluding;
 mod examples;
 mod executing;
+#[cfg(feature = "tower")]
+mod first_sent;
 mod holder;
 #[cfg(feature = "tower")]
 mod layer;

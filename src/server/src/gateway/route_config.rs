@@ -27,6 +27,10 @@ pub struct RouteConfig {
     /// else in the header `Idempotency-Key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_from: Option<String>,
+    /// The time at which a request was first sent is in its `key` (a UUID of version 7 or a ULID), in `header:NAME`, or
+    /// with `header` in `Idempotency-First-Sent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_sent_from: Option<String>,
     /// The route receives the webhooks of `stripe`, `github`, `shopify` or `standard`. It needs `on_failure`, an
     /// `operation` of its own, and a `caller` unless the gateway's is `one`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -100,6 +104,7 @@ impl RouteConfig {
             operation: &self.operation,
             path: self.target.split_once(' ').map_or("", |(_, path)| path.trim_start()),
             key_from: self.key_from.as_deref(),
+            first_sent_from: self.first_sent_from.as_deref(),
             required: self.key == KeyRule::Required,
             webhook: self.webhook.as_deref(),
             on_failure: self.on_failure.as_deref(),

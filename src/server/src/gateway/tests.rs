@@ -18,6 +18,7 @@ unavailable = "pass"
 keep_headers = ["x-request-id"]
 drop_headers = ["etag"]
 fingerprint_headers = ["api-version"]
+first_sent_from = "header:x-sent"
 shed_within_ms = 0
 outcomes = { 409 = "rejected" }
 
@@ -86,6 +87,10 @@ fn every_error_names_its_field() {
         ("etag", "X-Request-Id", "route[1].drop_headers"),
         ("api-version", "connection", "route[1].fingerprint_headers"),
         ("shed_within_ms = 0", "shed_within_ms = 60001", "route[1].shed_within_ms"),
+        ("header:x-sent", "now", "route[1].first_sent_from"),
+        ("x-sent", "", "route[1].first_sent_from"),
+        ("x-sent", "Cookie", "route[1].first_sent_from"),
+        ("x-sent", "Api-Version", "route[1].first_sent_from"),
         ("409 =", "5xx =", "route[1].outcomes"),
         ("rejected", "refused", "route[1].outcomes"),
         ("caller = ", "leave_ms = 600001\ncaller = ", "leave_ms"),

@@ -78,7 +78,7 @@ fn read(api: &Api, text: &str) -> Result<Vec<Result<Asked, Refusal>>, Refusal> {
 
 fn read_call(api: &Api, text: &RawValue) -> Result<Asked, Refusal> {
     let mut members = Members::read(text.get(), "the call")?;
-    let asked = members.take::<Verb>("verb")?.read(members, &|| api.env.nonce())?;
+    let asked = members.take::<Verb>("verb")?.read(members, &|| api.env.nonce(), api.env.clock.wall_ms())?;
     // A waiting call would delay the answers to all others.
     if asked.wait_ms > 0 { Err(invalid("wait_ms", "is not allowed in a batch")) } else { Ok(asked) }
 }

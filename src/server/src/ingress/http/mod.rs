@@ -224,7 +224,8 @@ async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) ->
     let trace = calls::trace_of(request.headers());
     let asked = async {
         let body = api.room.read(request).await?;
-        let asked = verb.read(Members::read(body.text()?, "the body")?, &|| api.env.nonce())?;
+        let members = Members::read(body.text()?, "the body")?;
+        let asked = verb.read(members, &|| api.env.nonce(), api.env.clock.wall_ms())?;
         Ok((api.service()?, asked))
     };
     match asked.await {

@@ -11,6 +11,7 @@ use super::shared_fields::{
 };
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
+use hapax_client::first_sent;
 use hapax_core::request::{
     CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
@@ -84,7 +85,13 @@ bodies! {
         lease_ms: Option<u64>,
         /// How long to wait while another caller runs, ms; at most 60000.
         wait_ms: Option<u64>,
-        /// When this request was first sent, ms since 1970.
+        /// When this request was first sent, the same for all its retries: the digits of ms since 1970, RFC 3339 or an
+        /// HTTP date. A time before September 2001, or over a minute in the future, is refused.
+        first_sent: Option<String>,
+        /// `key` takes that time from the key, which must be a UUID of version 7 or a ULID.
+        #[cfg_attr(test, schema(pattern = "^key$"))]
+        first_sent_from: Option<String>,
+        /// That time as a number that is not checked, ms since 1970.
         first_sent_ms: Option<u64>,
         /// Text for operators, at most 256 bytes.
         #[cfg_attr(test, schema(max_length = 256))]
@@ -277,14 +284,19 @@ impl Verb {
         }
     }
 
-    /// Parses a complete body. `draw` generates a nonce for a claim without one.
+    /// Parses a complete body. `draw` generates a nonce for a claim without one, and `now_ms` is the wall clock.
     ///
     /// # Errors
     /// `invalid` or `too_large`, definite; names the invalid member.
-    pub(super) fn read(self, mut members: Members<'_>, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
+    pub(super) fn read(
+        self,
+        mut members: Members<'_>,
+        draw: &dyn Fn() -> Nonce,
+        now_ms: u64,
+    ) -> Result<Asked, Refusal> {
         let from = &mut members;
         let asked = match self {
-            Self::Claim => Claim::read(from)?.ask(draw),
+            Self::Claim => Claim::read(from)?.ask(draw, now_ms),
             Self::Renew => Renew::read(from)?.ask(),
             Self::Complete => Complete::read(from)?.ask(),
             Self::Release => Release::read(from)?.ask(),
@@ -303,8 +315,26 @@ fn at_once(ask: Ask, not_after_ms: Option<u64>) -> Asked {
 }
 
 impl Claim {
-    fn ask(self, draw: &dyn Fn() -> Nonce) -> Result<Asked, Refusal> {
+    /// The time from whichever of the three members has it.
+    fn first_sent_ms(&self, key: &[u8], now_ms: u64) -> Result<Option<u64>, Refusal> {
+        let time = match (self.first_sent.as_deref(), self.first_sent_from.as_deref(), self.first_sent_ms) {
+            (None, None, unchecked) => return Ok(unchecked),
+            (Some(text), None, None) => first_sent::parse(text, now_ms),
+            (None, Some("key"), None) => first_sent::of_claimed_key(key, self.revision.is_some(), now_ms),
+            (None, Some(_), None) => return Err(invalid("first_sent_from", "is not key")),
+            _ => {
+                return Err(invalid(
+                    "first_sent",
+                    "is given twice: choose it, first_sent_from or first_sent_ms",
+                ));
+            }
+        };
+        time.map(|time| Some(time.0)).map_err(|it| invalid(it.field, it.why))
+    }
+
+    fn ask(self, draw: &dyn Fn() -> Nonce, now_ms: u64) -> Result<Asked, Refusal> {
         let address = self.address()?;
+        let first_sent_ms = self.first_sent_ms(address.key(), now_ms)?;
         let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
         let mark = self.mark.unwrap_or_default();
         for (name, is_given) in
@@ -314,7 +344,7 @@ impl Claim {
                 return Err(invalid(name, "is missing: a claim with mark needs it"));
             }
         }
-        let Self { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value, .. } = self;
+        let Self { nonce, lease_ms, wait_ms, label, trace, value, .. } = self;
         let revision = Revision::optional(self.revision.map(|it| it.0), self.expect.map(|it| it.0))?;
         let mut ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
             .ask(address, print, draw)?;

@@ -72,8 +72,8 @@ objects! {
         lease_ms: Option<u64>,
         /// As in a claim.
         wait_ms: Option<u64>,
-        /// As in a claim.
-        first_sent_ms: Option<u64>,
+        /// As in a claim. It takes precedence over `route.first_sent_from`.
+        first_sent: Option<String>,
         /// As in a claim.
         label: Option<String>,
         /// As in a claim.
@@ -155,6 +155,8 @@ objects! {
     HttpRoute {
         /// `header:NAME`, `json:/POINTER` or `form:NAME`.
         key_from: Option<String>,
+        /// Where a request says when it was first sent: `key`, `header` or `header:NAME`.
+        first_sent_from: Option<String>,
         /// Whether a request without a key is refused; default: true.
         required: Option<bool>,
         /// `stripe`, `github`, `shopify` or `standard`.
@@ -193,7 +195,7 @@ impl HttpClaim {
             nonce: self.nonce.take(),
             lease_ms: self.lease_ms,
             wait_ms: self.wait_ms,
-            first_sent_ms: self.first_sent_ms,
+            first_sent_ms: None,
             label: self.label.take(),
             trace: self.trace.take(),
             value,
@@ -208,6 +210,7 @@ pub(super) fn route(options: Option<HttpRoute>, operation: &str) -> Result<Route
         operation,
         path: "",
         key_from: it.key_from.as_deref(),
+        first_sent_from: it.first_sent_from.as_deref(),
         required: it.required.unwrap_or(true),
         webhook: it.webhook.as_deref(),
         on_failure: it.on_failure.as_deref(),

@@ -17,6 +17,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use bodies::{HttpClaim, HttpEnd, HttpResolve};
+use hapax_client::first_sent;
 use hapax_client::layer::remote::{Calls, Context, Handled, Keyed, Step};
 use hapax_client::layer::{KeyPresence, Problem};
 use hapax_core::request::ReleaseAsk;
@@ -107,6 +108,10 @@ impl Calls for Cluster<'_> {
     fn now(&self) -> Instant {
         Instant::now()
     }
+
+    fn wall_ms(&self) -> u64 {
+        self.env.clock.wall_ms()
+    }
 }
 
 /// Handles one call.
@@ -141,7 +146,7 @@ async fn claim(
     let route = bodies::route(call.route.take(), &call.operation)?;
     let found =
         call.key.as_ref().map(|key| shared_fields::key_bytes(&key.0, call.key_encoding)).transpose()?;
-    let terms = call.take_terms();
+    let mut terms = call.take_terms();
     let (request, body) = match call.http.into_parts() {
         Ok(parts) => parts,
         Err(problem) => return Ok(refused(problem)),
@@ -149,7 +154,7 @@ async fn claim(
     let is_slow = body.len() > INLINE_BYTES_MAX || request.headers.contains_key("content-encoding");
     let identify = move || {
         let _until_identified = reserved;
-        (route.keyed(&request, &body, found), route)
+        (route.keyed(&request, &body, found), route, request)
     };
     let identified = if is_slow { aside(identify).await } else { Some(identify()) };
     let stopping = || Refusal::definite(hapax_core::ErrorCode::Unavailable, "the node is stopping");
@@ -163,16 +168,28 @@ async fn claim(
     if let Some(presence) = presence {
         cluster.count_key(&tenant, &operation, presence);
     }
-    let (Keyed { key, print, context, fallback }, route) = match identified {
-        (Ok(Some(keyed)), route) => (keyed, route),
-        (Ok(None), _) => {
+    let (Keyed { key, print, context, fallback }, route, request) = match identified {
+        (Ok(Some(keyed)), route, request) => (keyed, route, request),
+        (Ok(None), ..) => {
             return Ok(Rendered {
                 status: 200,
                 retry_after_s: None,
                 text: br#"{"reply":"without_key"}"#.into(),
             });
         }
-        (Err(problem), _) => return Ok(refused(problem)),
+        (Err(problem), ..) => return Ok(refused(problem)),
+    };
+    let first_sent = match &call.first_sent {
+        Some(text) => first_sent::parse(text, cluster.wall_ms())
+            .map(Some)
+            .map_err(|invalid| Problem::invalid(invalid.field, invalid.why)),
+        // No source that has a text reads the body.
+        None => route.first_sent(&request, &[], key.as_bytes(), cluster.wall_ms()),
+    };
+    drop(request);
+    terms.first_sent_ms = match first_sent {
+        Ok(time) => time.map(|time| time.0),
+        Err(problem) => return Ok(refused(problem)),
     };
     if let Some(why) = fallback {
         let operation = operation.as_str();

@@ -6,6 +6,7 @@ use hapax_core::{Blob, Fingerprint, Nonce, Payload, Token};
 
 const AT: &str = r#""operation":"payments.charge","key":"order-991""#;
 const UUID_4: &str = "6f1c4a52-9d7e-4c0b-8f3a-2b1d0e9c8a77";
+const NOW_MS: u64 = 1_800_000_000_000;
 
 fn draw() -> Nonce {
     Nonce::try_from([7; 16]).unwrap()
@@ -13,7 +14,7 @@ fn draw() -> Nonce {
 
 fn read(verb: Verb, more: &str) -> Result<Ask, Refusal> {
     let text = format!("{{{AT}{more}}}");
-    let asked = verb.read(Members::read(&text, "the body")?, &draw)?;
+    let asked = verb.read(Members::read(&text, "the body")?, &draw, NOW_MS)?;
     Ok(asked.request.ask)
 }
 
@@ -50,6 +51,34 @@ fn a_claim_has_the_fingerprint_of_the_rust_client() {
     let hex = format!(r#","fingerprint":"opaque:{}""#, "ab".repeat(32));
     let Ask::Claim(ask) = read(Verb::Claim, &hex).unwrap() else { panic!("not a claim") };
     assert_eq!(ask.fingerprint.unwrap().algorithm, Fingerprint::ALGORITHM_OPAQUE);
+}
+
+#[test]
+fn a_claim_says_in_one_of_three_ways_when_it_was_first_sent() {
+    let sent = |more: &str| {
+        let text = format!(r#"{{"operation":"op","key":"01FWHE4YDG0123456789ABCDEZ",{more}}}"#);
+        match Verb::Claim.read(Members::read(&text, "the body").unwrap(), &draw, NOW_MS) {
+            Ok(asked) => match asked.request.ask {
+                Ask::Claim(ask) => Ok(ask.first_sent.map(|time| time.0)),
+                other => panic!("{other:?}"),
+            },
+            Err(refusal) => Err(refusal.field.unwrap()),
+        }
+    };
+    for (more, expected) in [
+        (r#""request":1"#, Ok(None)),
+        (r#""first_sent_ms":1000"#, Ok(Some(1000))),
+        (r#""first_sent":"2022-02-22T19:22:22Z""#, Ok(Some(1_645_557_742_000))),
+        (r#""first_sent_from":"key""#, Ok(Some(1_645_557_742_000))),
+        (r#""first_sent":"1900000000000""#, Err("first_sent")),
+        (r#""first_sent":"secret""#, Err("first_sent")),
+        (r#""first_sent_from":"header""#, Err("first_sent_from")),
+        (r#""first_sent_from":"key","first_sent_ms":1000"#, Err("first_sent")),
+        (r#""first_sent_from":"key","revision":1"#, Err("first_sent")),
+    ] {
+        assert_eq!(sent(more), expected.map_err(str::to_owned), "{more}");
+    }
+    assert_eq!(fault(Verb::Claim, r#","first_sent_from":"key""#), "key");
 }
 
 #[test]
