@@ -1,10 +1,10 @@
 //! `hapax claim`: ask for the right to run.
 
-use crate::args::{Globals, Print, RevisionArgs, Target, ms};
+use crate::args::{FirstSentArgs, Globals, Print, RevisionArgs, Target, ms};
 use crate::render::clamped::Asked;
 use clap::Args;
 use hapax_core::request::{Ask, ClaimAsk};
-use hapax_core::{Label, LogTime, Money, Nonce, Reply, Trace};
+use hapax_core::{Label, Money, Nonce, Reply, Trace};
 use hapax_server::text::values;
 use std::time::Duration;
 
@@ -41,10 +41,8 @@ pub(super) struct ClaimArgs {
     /// Wait up to this long, such as 30s, while another caller is running the operation
     #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = values::duration)]
     wait: Duration,
-    /// State when this request was first sent, in milliseconds since 1970; a request older than the time for which keys
-    /// are remembered is not run (exit status 18)
-    #[arg(long, value_name = "MS")]
-    first_sent: Option<u64>,
+    #[command(flatten)]
+    pub(super) first_sent: FirstSentArgs,
     /// State the value at stake, such as 12.34EUR, for the estimate of prevented losses
     #[arg(long, value_name = "AMOUNT", value_parser = values::money)]
     value: Option<Money>,
@@ -72,7 +70,7 @@ impl ClaimArgs {
             nonce: self.nonce.unwrap_or(fresh),
             lease_ms: self.lease.map(ms),
             wait_ms: ms(self.wait),
-            first_sent: self.first_sent.map(LogTime),
+            first_sent: self.first_sent.of(self.target.key())?,
             label: self.label.clone(),
             trace: self.trace.clone(),
             value: self.value,
@@ -89,7 +87,10 @@ impl ClaimArgs {
                 let complete = format!("--token {} --outcome success --result FILE", it.token);
                 Some(format!("run it, then\n  {}", command("complete", &complete)))
             }
-            Reply::InFlight(_) => Some(command("claim", &format!("{}--wait 30s", self.revision.typed()))),
+            Reply::InFlight(_) => Some(command(
+                "claim",
+                &format!("{}{}--wait 30s", self.revision.typed(), self.first_sent.typed()),
+            )),
             Reply::InDoubt(it) => Some(format!(
                 "find out whether it happened; then one of\n  {}\n  {}",
                 command(

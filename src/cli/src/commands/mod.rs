@@ -138,18 +138,15 @@ pub fn definition() -> clap::Command {
 impl Cli {
     /// Refuses what only two options together make wrong.
     fn checked(self) -> Result<Self, clap::Error> {
-        let revision = match &self.command {
-            Command::Claim(args) => args.revision,
-            Command::Run(args) => args.revision,
+        let (revision, first_sent) = match &self.command {
+            Command::Claim(args) => (args.revision, args.first_sent.of(args.target.key())),
+            Command::Run(args) => (args.revision, args.first_sent.of(args.target.key())),
             _ => return Ok(self),
         };
-        let usage = |it: hapax_core::Invalid| {
-            clap::Error::raw(
-                clap::error::ErrorKind::ValueValidation,
-                format!("--{} is {}\n", it.field, it.why),
-            )
-        };
-        revision.checked().map(|_| self).map_err(usage)
+        let usage = |text: String| clap::Error::raw(clap::error::ErrorKind::ValueValidation, text);
+        revision.checked().map_err(|it| usage(format!("--{} is {}\n", it.field, it.why)))?;
+        first_sent.map_err(|it| usage(format!("--first-sent-from key: the key {}\n", it.why)))?;
+        Ok(self)
     }
 }
 
@@ -258,7 +255,10 @@ async fn verb(
     screen: Screen,
 ) -> anyhow::Result<Exit> {
     let ask = match command {
-        Command::Claim(args) => args.ask(globals, session.nonce()?)?,
+        Command::Claim(args) => {
+            screen.warn(args.first_sent.warning().as_slice())?;
+            args.ask(globals, session.nonce()?)?
+        }
         Command::Renew(args) => args.ask(globals, session.wall_ms())?,
         Command::Complete(args) => args.ask(globals)?,
         Command::Release(args) => args.ask(globals)?,

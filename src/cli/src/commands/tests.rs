@@ -55,6 +55,33 @@ fn a_claim() {
 }
 
 #[test]
+fn a_claim_says_when_it_was_first_sent() {
+    const ULID: &str = "01FWHE4YDG0123456789ABCDEZ";
+    for (options, ms, warns) in [
+        ("--first-sent-from key", 1_645_557_742_000, false),
+        ("--first-sent 2022-02-22T19:22:22Z", 1_645_557_742_000, false),
+        ("--first-sent 1645557742", 1_645_557_742, true),
+        ("--first-sent 1645557742000000", 1_645_557_742_000_000, true),
+    ] {
+        let line = format!("hapax claim op {ULID} {options}");
+        let Ask::Claim(claim) = ask(&line).unwrap() else { panic!() };
+        let Command::Claim(args) = parse(&line).unwrap().command else { panic!() };
+        assert_eq!((claim.first_sent.unwrap().0, args.first_sent.warning().is_some()), (ms, warns), "{line}");
+    }
+    for options in [
+        "k --first-sent yesterday",
+        "k --first-sent 2999-01-01T00:00:00Z",
+        "k --first-sent-from key",
+        &format!("{ULID} --first-sent-from key --first-sent 1645557742000"),
+        &format!("{ULID} --first-sent-from key --revision 1"),
+    ] {
+        for line in [format!("hapax claim op {options}"), format!("hapax run op {options} -- true")] {
+            assert!(parse(&line).and_then(Cli::checked).is_err(), "{line}");
+        }
+    }
+}
+
+#[test]
 fn a_body_is_fingerprinted() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), b"abc").unwrap();

@@ -24,7 +24,7 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use crate::args::{Globals, RevisionArgs, Target, ms};
+use crate::args::{FirstSentArgs, Globals, RevisionArgs, Target, ms};
 use crate::exit::Exit;
 use crate::render::{Screen, Shown, clamped, span, utc};
 use crate::session::Session;
@@ -33,7 +33,7 @@ use clap::Args;
 use hapax_client::CompleteReply;
 use hapax_core::reply::{Granted, Replayed};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk};
-use hapax_core::{Ask, ErrorCode, Fields, LogTime, Money, Outcome, OutcomeClass, Reason, Reply, Token};
+use hapax_core::{Ask, ErrorCode, Fields, Money, Outcome, OutcomeClass, Reason, Reply, Token};
 use hapax_server::text::values;
 use job::{Attended, Job, Watch};
 use lease::{Lease, Lost, Terms};
@@ -104,17 +104,15 @@ Exit status: that of the command, 128+N if signal N ended it; or one of hapax it
 A command may exit with one of these itself; --json distinguishes them.")]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    target: Target,
+    pub(super) target: Target,
     #[command(flatten)]
     pub(super) revision: RevisionArgs,
     /// Let the claim last this long after a crash of this run, such as 30s; it is renewed while the command runs;
     /// default: from the policy
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     lease: Option<Duration>,
-    /// State when this run was first tried, in milliseconds since 1970; if its record may have been forgotten or lost
-    /// since, the command does not run (exit status 18)
-    #[arg(long, value_name = "MS")]
-    first_sent: Option<u64>,
+    #[command(flatten)]
+    pub(super) first_sent: FirstSentArgs,
     /// Wait up to this long, such as 5m, for another run to finish; default: no limit
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     wait: Option<Duration>,
@@ -189,7 +187,8 @@ enum Ended {
 impl RunArgs {
     /// Claims, runs and completes; or replays.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
-        let revision = self.revision.checked()?;
+        let (revision, first_sent) = (self.revision.checked()?, self.first_sent.of(self.target.key())?);
+        screen.warn(self.first_sent.warning().as_slice())?;
         let input = match (self.stdin, self.no_stdin) {
             (true, _) => Input::own(|| self.say_waiting(screen)).await?,
             (_, true) => Input::none(),
@@ -206,7 +205,7 @@ impl RunArgs {
                 nonce: run.session.nonce()?,
                 lease_ms: self.lease.map(ms),
                 wait_ms: ms(turn.wait),
-                first_sent: self.first_sent.map(LogTime),
+                first_sent,
                 label: None,
                 trace: None,
                 value: self.value,

@@ -201,7 +201,7 @@ fn a_command_was_interrupted_if_it_did_not_end_by_itself() {
 fn the_arguments_and_the_input_are_the_fingerprint() {
     let request = |command: &[&str], input| {
         let args = RunArgs {
-            first_sent: None,
+            first_sent: Default::default(),
             target: Target::new("op", "k"),
             lease: None,
             wait: None,
