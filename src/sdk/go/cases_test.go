@@ -45,12 +45,14 @@ type (
 		Request, Result                              json.RawMessage
 		Tenant, Token, Verdict, Reason, Mode, Faults string
 		Outcome                                      hapax.Outcome
-		Revision                                     *int64  `json:"revision,string"`
-		Expect                                       *int64  `json:"expect,string"`
-		KeyEncoding                                  string  `json:"key_encoding"`
-		Wait                                         *millis `json:"wait_ms"`
-		Lease                                        millis  `json:"lease_ms"`
-		Within                                       millis  `json:"within_ms"`
+		Revision                                     *int64     `json:"revision,string"`
+		Expect                                       *int64     `json:"expect,string"`
+		KeyEncoding                                  string     `json:"key_encoding"`
+		Wait                                         *millis    `json:"wait_ms"`
+		Lease                                        millis     `json:"lease_ms"`
+		Within                                       millis     `json:"within_ms"`
+		FirstSent                                    *time.Time `json:"first_sent"`
+		FirstSentFrom                                string     `json:"first_sent_from"`
 		Mark                                         *bool
 		Force, Recover                               bool
 		Nodes                                        []string
@@ -110,8 +112,9 @@ func TestCases(t *testing.T) {
 	data, err := os.ReadFile("../cases.json")
 	testkit.Is(t, err, nil)
 	var cases []struct {
-		Name  string
-		Steps []step
+		Name   string
+		Steps  []step
+		KeyAge *millis `json:"key_age_ms"`
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -120,6 +123,9 @@ func TestCases(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			p := player{t: t, key: wire.Nonce()}
+			if c.KeyAge != nil {
+				p.key = fmt.Sprintf("%012x7%s", time.Now().Add(-c.KeyAge.duration()).UnixMilli(), strings.ReplaceAll(p.key, "-", "")[13:])
+			}
 			for _, s := range c.Steps {
 				p.play(s)
 			}
@@ -238,6 +244,12 @@ func (p *player) execute(s step) {
 	}
 	if m.Mark != nil && !*m.Mark {
 		opts = append(opts, hapax.ManualMark())
+	}
+	if m.FirstSent != nil {
+		opts = append(opts, hapax.FirstSent(*m.FirstSent))
+	}
+	if m.FirstSentFrom == "key" {
+		opts = append(opts, hapax.FirstSentFromKey())
 	}
 	opts = append(opts, p.revisionOptions(m)...)
 	runs, wantRuns, begun := 0, 1, time.Now()

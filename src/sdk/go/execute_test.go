@@ -176,3 +176,8 @@ func TestFieldsNameWhatDiffers(t *testing.T) {
 	testkit.Is(t, errorOf(execute(c, "k", []int{1, 2}, 7, nil, fields)), nil)
 	testkit.Equal(t, asError(t, errorOf(execute(c, "k", []int{2, 1}, 7, nil, fields))).Fields, []string{"amount"})
 }
+
+func TestTheZeroTimeIsNoFirstSent(t *testing.T) {
+	err := errorOf(execute(testkit.Client(t, hapax.Config{}), "k", 1, 7, nil, hapax.FirstSent(time.Time{})))
+	testkit.Equal(t, asError(t, err).Reply, "invalid")
+}

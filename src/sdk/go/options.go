@@ -17,6 +17,7 @@ type Option func(*options)
 type options struct {
 	claim        ClaimParams
 	tenant       string
+	hasFirstSent bool
 	manualMark   bool
 	retention    time.Duration
 	rejected     func(error) bool
@@ -32,6 +33,9 @@ func newOptions(opts []Option) (*options, error) {
 		apply(o)
 	}
 	err := errors.Join(wire.CheckDuration("Retention", o.retention), wire.CheckDuration("the time of Recover", o.recoverAfter))
+	if o.hasFirstSent && o.claim.FirstSent.IsZero() {
+		err = errors.Join(err, errors.New("FirstSent is the zero time"))
+	}
 	if err != nil {
 		return nil, invalid("options", err)
 	}
@@ -62,8 +66,15 @@ func Label(label string) Option { return func(o *options) { o.claim.Label = labe
 // Value states the money at stake, such as "12.34EUR".
 func Value(value string) Option { return func(o *options) { o.claim.Value = value } }
 
-// FirstSent states when the request was first sent. One that is older than the cluster's memory gets [ErrSpent].
-func FirstSent(t time.Time) Option { return func(o *options) { o.claim.FirstSent = t } }
+// FirstSent states when the request was first sent, the same for every retry. One that is older than the cluster's memory gets
+// [ErrSpent]. The zero time and a time over a minute in the future are errors.
+func FirstSent(t time.Time) Option {
+	return func(o *options) { o.claim.FirstSent, o.hasFirstSent = t, true }
+}
+
+// FirstSentFromKey takes that time from the key, which must be a UUID of version 7 or a ULID. It excludes [FirstSent] and
+// [Revision].
+func FirstSentFromKey() Option { return func(o *options) { o.claim.FirstSentFromKey = true } }
 
 // Rejected makes the work's errors that match final refusals. The stored result is {"error": type, "message": text}.
 func Rejected(match func(error) bool) Option { return func(o *options) { o.rejected = match } }

@@ -28,6 +28,8 @@ type ClaimParams struct {
 	Value     string
 	Revision  *int64 // nil for a plain key
 	Expect    *int64
+
+	FirstSentFromKey bool
 }
 
 // Claimed is the reply to a claim: a grant, or else the outcome of an earlier run.
@@ -78,7 +80,10 @@ func (p ClaimParams) body() (wire.Body, error) {
 		"value":    wire.Optional(p.Value),
 	}
 	if !p.FirstSent.IsZero() {
-		body["first_sent_ms"] = p.FirstSent.UnixMilli()
+		body["first_sent"] = p.FirstSent.UTC().Format(time.RFC3339Nano)
+	}
+	if p.FirstSentFromKey {
+		body["first_sent_from"] = "key"
 	}
 	if err := setRevisions(body, p.Revision, p.Expect); err != nil {
 		return nil, err

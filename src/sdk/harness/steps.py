@@ -5,6 +5,7 @@ import hashlib
 import http.client
 import json
 import socket
+import time
 import uuid
 from dataclasses import dataclass
 from typing import Any
@@ -51,7 +52,10 @@ class Run:
     def __init__(self, case: Json, cluster: Cluster, script: Script) -> None:
         # Digits, so that it can be a number in JSON.
         self._key, self._cluster, self._script = str(uuid.uuid4().int % (9 * 10**19) + 10**19), cluster, script
-        self._case = json.loads(json.dumps(case).replace("$key", self._key))
+        now_ms = time.time_ns() // 10**6
+        uuid7 = uuid.UUID(f"{now_ms:012x}7{uuid.uuid4().hex[13:]}")
+        text = json.dumps(case).replace("$key", self._key).replace("$now", str(now_ms)).replace("$uuid7", str(uuid7))
+        self._case = json.loads(text)
         self._stored: Json = {}
         self._scenes: list[tuple[Json, Scene]] = []
 

@@ -3,6 +3,7 @@
 const { Calls, now } = require("./calls.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Spent, TryAgain, Unrecorded } = require("./errors.cjs");
 const { NothingHappened, Reject } = require("./errors.cjs");
+const { firstSentMembers } = require("./first-sent.cjs");
 const { Unfinished, finish } = require("./lazy.cjs");
 const { Claimant, Marks } = require("./marking.cjs");
 const { addressOf, asHolder, isHeldByCaller } = require("./nesting.cjs");
@@ -15,6 +16,7 @@ const { revisionMembers } = require("./revisions.cjs");
 const { Run } = require("./run.cjs");
 
 /** @import { Answer, Key } from "./calls.cjs" */
+/** @import { Time } from "./first-sent.cjs" */
 /** @import { Checked } from "./options.cjs" */
 /** @import { Doubt } from "./recover.cjs" */
 /** @import { Revision } from "./revisions.cjs" */
@@ -31,11 +33,13 @@ const { Run } = require("./run.cjs");
  * - `recover_after_ms`: how long a key is in doubt before `recover` is asked. Each of the two needs the other.
  * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
+ * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
  * @template {any[]} [A=any[]]
  * @typedef {{
  *   recover?: (this: any, doubt: Doubt, ...args: A) => unknown, recover_after_ms?: number,
  *   revision?: Revision | ((this: any, ...args: A) => Revision),
  *   expect?: Revision | null | ((this: any, ...args: A) => Revision | null),
+ *   first_sent?: Time | ((this: any, ...args: A) => Time), first_sent_from?: "key",
  *   wait_ms?: number, mark?: boolean, rejected?: Function[], retryable?: Retryable | readonly Retryable[], retention_ms?: number,
  *   encode?: (result: any) => unknown, decode?: (stored: any) => unknown, [x: string]: unknown
  * }} Options
@@ -65,7 +69,7 @@ class Client extends Calls {
     const { mark, retention_ms, hooks } = checked;
     // The work may change what it was given, and the calls that follow must still name the same record.
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
-    Object.assign(claim, revisionMembers(claim));
+    Object.assign(claim, revisionMembers(claim), firstSentMembers(claim));
     // Timers make some of them, so the trace is decided here.
     Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
     const address = addressOf(claim, this._tenant);
@@ -194,9 +198,9 @@ function setDefaultClient(client) {
 
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too.
- * All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are
- * those of `execute`.
+ * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `first_sent` and `first_sent_ms` may be functions of the
+ * arguments, too. All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other
+ * options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
@@ -218,6 +222,7 @@ function idempotent(operation, { key, request, client, ...options }, work) {
       if (typeof option === "function") given[name] = option.apply(this, args) ?? undefined;
     }
     if (typeof options.revision === "function") given.revision = options.revision.apply(this, args);
+    if (typeof options.first_sent === "function") given.first_sent = options.first_sent.apply(this, args);
     if (typeof options.expect === "function") {
       given.expect = options.expect.apply(this, args);
       demand(given.expect !== undefined, "what expect returns", "a revision, or null for any");

@@ -67,6 +67,9 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 	if e.address.Key != "" {
 		body.SetKey(e.address.Key)
 	}
+	if sent := e.findFirstSent(); !sent.IsZero() {
+		body["first_sent"] = sent.UTC().Format(time.RFC3339Nano)
+	}
 	var inFlight *wire.Reply
 	mayRecover, lapses := e.lookup != nil, 0
 	for first := true; ; first = false {
@@ -92,6 +95,15 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 			return grant, first && wire.IsOutage(err), err
 		}
 	}
+}
+
+func (e *exchange) findFirstSent() time.Time {
+	if e.firstSent == nil {
+		return time.Time{}
+	}
+	r := withBody(e.r.Context(), e.r, e.body)
+	defer removeUploads(r, e.r)
+	return e.firstSent(r, e.body)
 }
 
 func (e *exchange) recoverDoubt(ctx context.Context, address wire.Address, reply *wire.Reply) bool {

@@ -30,6 +30,7 @@ var eventIDs = map[Sender]string{
 // route holds the options that the node applies.
 type route struct {
 	KeyFrom            string          `json:"key_from,omitempty"`
+	FirstSentFrom      string          `json:"first_sent_from,omitempty"`
 	Required           bool            `json:"required"`
 	Webhook            Sender          `json:"webhook,omitempty"`
 	OnFailure          OnFailure       `json:"on_failure,omitempty"`
@@ -57,6 +58,9 @@ type config struct {
 	keyHeader string
 	keyPath   string
 	keyFunc   func(*http.Request, []byte) string
+
+	firstSentHeader string
+	firstSent       func(*http.Request, []byte) time.Time
 
 	passUnavailable bool
 	warn            bool
@@ -89,6 +93,7 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 		apply(c)
 	}
 	c.parseKeySource()
+	c.parseFirstSentSource()
 	c.checkScope()
 	c.checkRoute()
 	if err := errors.Join(c.problems...); err != nil {
@@ -119,6 +124,21 @@ func (c *config) parseKeySource() {
 		c.require(kind == "json" && strings.HasPrefix(name, "/") || kind == "form" && name != "",
 			"KeyFrom: %q is not header:NAME, json:/POINTER, form:NAME or path:NAME", source)
 	}
+}
+
+func (c *config) parseFirstSentSource() {
+	switch source := c.route.FirstSentFrom; {
+	case source == "header":
+		c.firstSentHeader = "idempotency-first-sent"
+	case strings.HasPrefix(source, "header:"):
+		c.firstSentHeader = strings.ToLower(strings.TrimPrefix(source, "header:"))
+	default:
+		c.require(source == "" || source == "key", "FirstSentFrom: %q is not key, header or header:NAME", source)
+		return
+	}
+	c.checkHeaders("FirstSentFrom", []string{c.firstSentHeader}, neverCompared, "is a credential or applies to one connection")
+	c.require(!slices.Contains(c.route.FingerprintHeaders, c.firstSentHeader),
+		"FirstSentFrom: %s is also in FingerprintHeaders", c.firstSentHeader)
 }
 
 func (c *config) checkScope() {

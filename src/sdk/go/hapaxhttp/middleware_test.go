@@ -375,3 +375,14 @@ func TestReconcile(t *testing.T) {
 	replay := post(handler, "/", "")
 	testkit.Equal(t, []any{replay.Code, replay.Header().Get("X-Receipt"), replay.Body.String()}, []any{201, "7", "k"})
 }
+
+func TestAFunctionSaysWhenARequestWasFirstSent(t *testing.T) {
+	for _, c := range []struct {
+		sent   time.Time
+		status int
+	}{{time.Now(), 200}, {time.Now().AddDate(-1, 0, 0), 410}, {time.Now().Add(time.Hour), 400}, {time.Time{}, 400}} {
+		sent := FirstSent(func(*http.Request, []byte) time.Time { return c.sent })
+		handler := protect(testkit.Client(t, hapax.Config{}), echo, sent, FirstSentFrom("key"))
+		testkit.Equal(t, post(handler, "/", "body").Code, c.status)
+	}
+}

@@ -86,6 +86,23 @@ func KeyFunc(find func(r *http.Request, body []byte) string) Option {
 	}
 }
 
+// FirstSentFrom says where a request has the time at which it was first sent: in its "key", which must then be a UUID of version 7
+// or a ULID, in "header:NAME", or with "header" in Idempotency-First-Sent. A request with a bad time gets 400.
+func FirstSentFrom(source string) Option {
+	return func(c *config) {
+		c.require(source != "", "FirstSentFrom is empty")
+		c.route.FirstSentFrom = source
+	}
+}
+
+// FirstSent finds that time with a function, which must not change the body. If it returns the zero time, [FirstSentFrom] applies.
+func FirstSent(find func(r *http.Request, body []byte) time.Time) Option {
+	return func(c *config) {
+		c.require(find != nil, "FirstSent is nil")
+		c.firstSent = find
+	}
+}
+
 // A Sender is a source of webhooks.
 type Sender string
 

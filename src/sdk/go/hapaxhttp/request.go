@@ -81,7 +81,7 @@ func (c *config) tenantOf(r *http.Request) (tenant string, ok bool) {
 // describe returns what a node needs to compare r with other requests.
 func (c *config) describe(r *http.Request, body []byte) wire.Body {
 	headers := headerPairs(r.Header, func(name string) bool {
-		return name == "content-type" || name == "content-encoding" || name == c.keyHeader ||
+		return name == "content-type" || name == "content-encoding" || name == c.keyHeader || name == c.firstSentHeader ||
 			isOverride(name) || slices.Contains(c.route.FingerprintHeaders, name)
 	})
 	if slices.Contains(c.route.FingerprintHeaders, "host") { // net/http moves it out of the header.

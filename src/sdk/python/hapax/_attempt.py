@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 from ._doubt import is_due, of_answer
+from ._first_sent import first_sent_members
 from ._forms import BYTES, to_json
 from ._lazy import Finish, Layer, restore
 from ._options import take_options
@@ -53,7 +54,7 @@ class Attempt:
     def __init__(self, tenant: str, operation: str, key: object, request: object, given: dict[str, Any]) -> None:
         members = dict(given)
         self.options = take_options(members)
-        members.update(revision_members(members))
+        members.update(revision_members(members) | first_sent_members(members))
         self._request = request_of(request, members.get("fields"))
         key = bytes(key) if isinstance(key, BYTES) else str(key) if isinstance(key, uuid.UUID) else key
         self.claim: Answer = {"tenant": tenant, "operation": operation, "key": key, "request": self._request.form, **members}

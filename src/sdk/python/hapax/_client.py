@@ -23,6 +23,7 @@ from ._connections import Connections, NotConnected, Reply
 from ._diagnosis import WRONG_PORT, describe, is_silence
 from ._doubt import Doubt, is_due, of_row
 from ._failover import Failure, Preference, Rounds, numbers_by_address
+from ._first_sent import first_sent_members
 from ._forms import BYTES, result_json
 from ._http.rules import Rules, check_rules
 from ._lazy import Finish, Layer, finish, needs_loop
@@ -95,7 +96,8 @@ class Client:
         the mark release it. `encode` makes what is stored of a result, and `decode` what every caller gets of that.
         `recover` looks up a key that has been in doubt for `recover_after`, like the function of `reconcile`.
         `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`. With `revision` the key names
-        an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict)."""
+        an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict).
+        `first_sent` is the time of the first attempt, the same for every retry; `first_sent_from="key"` takes it from the key."""
 
         def drive(run: Run) -> tuple[Any, list[Layer]]:
             value = work(run)
@@ -160,7 +162,7 @@ class Client:
         if verb == "claim":
             if "nonce" not in body:
                 body["nonce"] = str(uuid.uuid4())
-            body.update(revision_members(body))
+            body.update(revision_members(body) | first_sent_members(body))
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
         if "request" in body:

@@ -20,7 +20,7 @@ from ._typing import Decorator
 #: The options that may be functions of the arguments.
 _PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms")
 #: The same, but None does not select a default.
-_REVISIONS: Final = ("revision", "expect")
+_PER_CALL_AS_IS: Final = ("revision", "expect", "first_sent")
 
 
 def idempotent(
@@ -28,9 +28,9 @@ def idempotent(
 ) -> Decorator:
     """Runs each call of a function, coroutine function or generator function once per key.
 
-    `key` and `request` are called with its arguments, and so are `revision`, `expect`, `tenant`, `value`, `trace`, `label` and
-    `first_sent_ms` if they are functions. `options` are those of `execute`. A parameter named `run` is filled in with the `Run`.
-    `recover` is called with its arguments too, and with the keyword argument `doubt`."""
+    `key` and `request` are called with its arguments, and so are `revision`, `expect`, `tenant`, `value`, `trace`, `label`,
+    `first_sent` and `first_sent_ms` if they are functions. `options` are those of `execute`. A parameter named `run` is filled in
+    with the `Run`. `recover` is called with its arguments too, and with the keyword argument `doubt`."""
 
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
         return _Decorated(function, operation, key, request, client, options).wrapper()
@@ -91,7 +91,7 @@ class _Decorated:
         for name in _PER_CALL:
             if callable(options.get(name)) and (chosen := options.pop(name)(*args, **kwargs)) is not None:
                 options[name] = chosen
-        options.update({name: options[name](*args, **kwargs) for name in _REVISIONS if callable(options.get(name))})
+        options.update({name: options[name](*args, **kwargs) for name in _PER_CALL_AS_IS if callable(options.get(name))})
         if callable(recover := options.get("recover")):
             if not accepts(recover, args, {**kwargs, "doubt": None}):
                 raise TypeError(f"recover must take the arguments of {self._function.__qualname__}, and then one named `doubt`")

@@ -66,6 +66,8 @@ class Case:
     def __init__(self, case: dict[str, Any], is_async: bool) -> None:
         self.name, self.steps, self.is_async = case["name"], case["steps"], is_async
         self.key, self.client, self.saved = uuid.uuid4().hex, hapax.Client(), {}
+        if "key_age_ms" in case:
+            self.key = f"{time.time_ns() // 10**6 - case['key_age_ms']:012x}7{self.key[13:]}"
 
     def run(self) -> None:
         for step in self.steps:

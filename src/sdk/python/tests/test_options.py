@@ -3,6 +3,7 @@
 import asyncio
 import time
 import typing
+from datetime import datetime, timedelta, timezone
 from unittest import mock
 
 import hapax
@@ -150,6 +151,17 @@ class Decorators(KeyedTest):
         with self.assertRaisesRegex(hapax.HapaxError, "too_old"):
             charge(1)
         self.assertEqual(charge(int(time.time() * 1000)), "charged")
+
+    def test_first_sent_is_a_time_or_an_error(self):
+        charge = self.decorate(first_sent=lambda sent: sent)(lambda sent: "charged")
+        now = datetime.now(timezone(timedelta(hours=9)))
+        for sent in (None, True, time.time(), now.replace(tzinfo=None)):
+            with self.subTest(sent), self.assertRaisesRegex(ValueError, "first_sent must be"):
+                charge(sent)
+        for sent, why in ((int(time.time()), "seconds"), (now + timedelta(1), "future"), (now - timedelta(99), "too_old")):
+            with self.subTest(sent), self.assertRaisesRegex(hapax.HapaxError, why):
+                charge(sent)
+        self.assertEqual([charge(sent) for sent in (now, now.isoformat(), int(time.time() * 1000))], ["charged"] * 3)
 
     def test_run_can_stand_anywhere(self):
         for function in (lambda run, a, b: [a, b, run.attempt], lambda a, run, b: [a, b, run.attempt],

@@ -31,7 +31,8 @@ class Routes(unittest.TestCase):
             ("key_from", "path:id"), ("key_from", lambda request: 1), ("only", ["amount"]), ("keep_headers", ["Set-Cookie"]),
             ("fingerprint_headers", ["Authorization"]), ("drop_headers", ["content-type"]), ("outcomes", {404: "fine"}),
             ("outcomes", {100: "release"}), ("shed_within_ms", 0.5), ("recover", max), ("value", "1EUR"), ("requierd", False),
-            ("webhook", "stripe"), ("client", "localhost"),
+            ("webhook", "stripe"), ("client", "localhost"), ("first_sent", 1), ("first_sent_from", "now"),
+            ("first_sent_from", "header:"), ("first_sent_from", "header:Cookie"),
         ]
         for name, value in invalid:
             with self.subTest(name, value=value), self.assertRaisesRegex(ValueError, name):
@@ -40,6 +41,7 @@ class Routes(unittest.TestCase):
     def test_an_invalid_table_is_refused(self):
         invalid = [{"/a": HOOK, "/b": HOOK}, {"/a": {**HOOK, "operation": "http"}}, {"/a": {**HOOK, "only": ["/id"]}},
                    {"/a": {**HOOK, "outcomes": {400: "rejected"}}},
+                   {"/a": {"first_sent_from": "header", "fingerprint_headers": ["Idempotency-First-Sent"]}},
                    {"/a": None}, {"/a/<id>": {}}, {"/a/{id:int}": {}}, {"/a/{id}": {"key_from": "path:key"}}]
         for routes in invalid:
             with self.subTest(routes), self.assertRaises(ValueError):
@@ -47,7 +49,8 @@ class Routes(unittest.TestCase):
 
     def test_a_webhook_inherits_nothing_that_judges_other_routes(self):
         options = {"recover": max, "recover_after": timedelta(0), "outcomes": {500: "release"}, "key_from": "json:/order"}
-        route, _ = PathTable({"/a": HOOK}, {"caller": str, **options}).match("/a")
+        route, _ = PathTable({"/a": HOOK}, {"caller": str, "first_sent": str, "first_sent_from": "key", **options}).match("/a")
+        self.assertEqual((route.details, route.rules.get("first_sent_from")), ({}, None))
         self.assertEqual((route.recovery, route.rules.get("outcomes"), route.key_name), (None, None, "/id"))
 
     def test_other_spellings_are_protected_but_never_exempt(self):

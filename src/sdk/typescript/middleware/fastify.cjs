@@ -24,7 +24,14 @@ const GUARD = Symbol("hapax.guard");
 /** Whether a route has its own error handler, in its `config`. */
 const HANDLES_ERRORS = Symbol("hapax.handlesErrors");
 /** What the plugin's options say about other requests would misjudge an event. */
-const NOT_FOR_WEBHOOKS = { recover: undefined, recover_after_ms: undefined, outcomes: undefined, key_from: undefined };
+const NOT_FOR_WEBHOOKS = {
+  recover: undefined,
+  recover_after_ms: undefined,
+  outcomes: undefined,
+  key_from: undefined,
+  first_sent: undefined,
+  first_sent_from: undefined,
+};
 
 /** @type {WeakMap<FastifyRequest, Body>} */
 const bodies = new WeakMap();

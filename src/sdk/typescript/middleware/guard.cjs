@@ -7,12 +7,14 @@
 const { types } = require("../builtins.cjs").util;
 const { sha256 } = require("../calls.cjs");
 const { defaultClient } = require("../client.cjs");
+const { firstSentText } = require("../first-sent.cjs");
 const { warn } = require("../log.cjs");
 const { demand } = require("../options.cjs");
 const { chooseTrace } = require("../trace.cjs");
 const { claim } = require("./claim.cjs");
 const { settingsOf } = require("./options.cjs");
 const { noCaller, noKey } = require("./refusals.cjs");
+const { firstSentHeaders } = require("./route.cjs");
 
 /** @import { Answer } from "../calls.cjs" */
 /** @import { Attempt } from "./attempt.cjs" */
@@ -58,6 +60,7 @@ class Guard {
     this.#settings = settingsOf(options);
     const { key, route } = this.#settings;
     const ofRoute = [...(key.place === "header" ? [key.name] : []), ...(route.fingerprint_headers ?? [])];
+    ofRoute.push(...firstSentHeaders(route.first_sent_from));
     this.#sentHeaders = [...new Set(["content-type", "content-encoding", ...OVERRIDE_HEADERS, ...ofRoute])];
   }
 
@@ -114,7 +117,7 @@ class Guard {
 
   /** For a request that it covers. @param {View} view @returns {Promise<Admission>} */
   async admit(view) {
-    const { client = defaultClient(), operation, route, key: source, value, label, recovery } = this.#settings;
+    const { client = defaultClient(), operation, route, key: source, value, label, first_sent, recovery } = this.#settings;
     if (this.lacksKey(view)) return this.#withoutKey();
     const tenant = await this.#tenantOf(view, this.#settings.tenant ?? client._tenant);
     if (tenant === undefined) return { answer: noCaller() };
@@ -134,6 +137,8 @@ class Guard {
       if (of) members[name] = (await of(view.request(), body.bytes)) ?? undefined;
       demand(members[name] === undefined || typeof members[name] === "string", `what ${name} returns`, "a string");
     }
+    const sent = await first_sent?.(strictRequest(), body.bytes);
+    if (!isAbsent(sent)) members.first_sent = firstSentText(sent);
     members.trace = chooseTrace({ trace: view.header("traceparent").join() }, undefined) ?? undefined;
     members.traceparent = client._traceOf(members);
     const http = () => this.#describe(view, body);

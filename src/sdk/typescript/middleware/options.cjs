@@ -30,6 +30,7 @@ const { WEBHOOK_KEYS, checkRoute, isToken, requestHeaders } = require("./route.c
  * @property {number} [recover_after_ms] How long a key is in doubt before `recover` is asked.
  * @property {(request: R, body: Buffer) => Maybe<string>} [value] What is at stake, such as `12.34EUR`.
  * @property {(request: R, body: Buffer) => Maybe<string>} [label] A note for operators.
+ * @property {(request: R, body: Buffer) => Maybe<import("../first-sent.cjs").Time>} [first_sent] The time of the first attempt.
  */
 /** @template R @typedef {OwnOptions<R> & import("./route.cjs").Route} Options */
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
@@ -39,7 +40,7 @@ function settingsOf(options) {
   const isOneCaller = options?.caller === "one";
   demand(isOneCaller || typeof options?.caller === "function", "caller", 'a function that returns who sent the request, or "one"');
   const { caller, client, tenant, operation = "http", methods = ["POST", "PATCH"], unavailable = "refuse", ...more } = options;
-  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, ...routeOptions } = more;
+  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, first_sent, ...routeOptions } = more;
   const route = checkRoute(routeOptions);
   // Not `instanceof`: a bundler may give each route its own copy of the class.
   demand(client === undefined || typeof client?._callHttp === "function", "client", "a Client");
@@ -49,7 +50,7 @@ function settingsOf(options) {
   demand(Array.isArray(methods) && methods.length > 0 && methods.every(isToken), "methods", 'an array such as ["POST", "PUT"]');
   demand(unavailable === "refuse" || unavailable === "pass", "unavailable", '"refuse" or "pass"');
   demand(typeof warn === "boolean", "warn", "true or false");
-  for (const [name, given] of Object.entries({ exempt, value, label })) {
+  for (const [name, given] of Object.entries({ exempt, value, label, first_sent })) {
     demand(given === undefined || typeof given === "function", name, "a function of the request");
   }
   const key = keySource(key_from ?? (route.webhook ? WEBHOOK_KEYS[route.webhook] : "header:idempotency-key"));
@@ -69,6 +70,7 @@ function settingsOf(options) {
     recovery,
     value,
     label,
+    first_sent,
   };
 }
 

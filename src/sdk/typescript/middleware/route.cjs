@@ -11,6 +11,7 @@ const { demand, refuseUnknown } = require("../options.cjs");
  * @property {boolean} [required] Whether a request without a key is refused; true. Otherwise it runs unprotected.
  * @property {"stripe" | "github" | "shopify" | "standard"} [webhook] The sender. Needs `on_failure` and its own `operation`.
  * @property {"retry" | "in_doubt"} [on_failure] Whether a webhook runs again after a failure.
+ * @property {"key" | "header" | `header:${string}`} [first_sent_from] Where a request says when it was first sent.
  * @property {readonly string[]} [only] JSON pointers to the members of the body that are compared.
  * @property {readonly string[]} [ignore] JSON pointers to members that are not.
  * @property {readonly string[]} [fingerprint_headers] Request headers that are compared, too.
@@ -44,7 +45,7 @@ const isToken = (name) => typeof name === "string" && /^[\w!#$%&'*+.^`|~-]+$/.te
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 function checkRoute(route) {
   const { only, ignore, fingerprint_headers, keep_headers, drop_headers, ...scalars } = route;
-  const { required, webhook, on_failure, outcomes, shed_within_ms, ...others } = scalars;
+  const { required, webhook, on_failure, outcomes, shed_within_ms, first_sent_from, ...others } = scalars;
   refuseUnknown(others);
   const lists = {
     only: pointers("only", only),
@@ -54,6 +55,7 @@ function checkRoute(route) {
     drop_headers: headerNames("drop_headers", drop_headers, NEVER_DROPPED, "is needed to read a replay"),
   };
   headerNames("drop_headers", drop_headers, lists.keep_headers ?? [], "is also in keep_headers");
+  headerNames("first_sent_from", firstSentHeaders(first_sent_from), lists.fingerprint_headers ?? [], "is in fingerprint_headers");
   demand(!only?.length || !ignore?.length, "ignore", "left out if only is given");
   demand(required === undefined || typeof required === "boolean", "required", "true or false");
   const shed = shed_within_ms ?? 0;
@@ -67,6 +69,15 @@ function checkRoute(route) {
     for (const [name, list] of Object.entries(lists)) demand(!list?.length, name, "left out for a webhook");
   }
   return { ...structuredClone(scalars), ...lists };
+}
+
+/** The header that `first_sent_from` names, or none. @param {unknown} source @returns {string[]} */
+function firstSentHeaders(source) {
+  if (source === undefined || source === "key") return [];
+  if (source === "header") return ["idempotency-first-sent"];
+  const name = typeof source === "string" && source.startsWith("header:") ? source.slice("header:".length) : "";
+  demand(isToken(name), "first_sent_from", "key, header or header:NAME");
+  return requestHeaders("first_sent_from", [name]) ?? [];
 }
 
 /** @param {object} outcomes @param {boolean} isWebhook @returns {void} */
@@ -104,4 +115,4 @@ function headerNames(option, list, refused, why) {
   return names;
 }
 
-module.exports = { SECRET_HEADERS, WEBHOOK_KEYS, checkRoute, isToken, requestHeaders };
+module.exports = { SECRET_HEADERS, WEBHOOK_KEYS, checkRoute, firstSentHeaders, isToken, requestHeaders };

@@ -42,7 +42,8 @@ class Case {
   client = new hapax.Client();
   saved = {};
 
-  async run(steps) {
+  async run({ steps, key_age_ms }) {
+    if (key_age_ms !== undefined) this.key = `${(Date.now() - key_age_ms).toString(16).padStart(12, "0")}7${this.key.slice(13)}`;
     for (const step of steps) {
       const meanwhile = step.meanwhile && sleep(step.meanwhile.after_ms).then(() => this.call(step.meanwhile));
       if (step.stopped) await this.stopAtWork(step.stopped);
@@ -130,5 +131,5 @@ class Case {
 }
 
 test("cases", { concurrency: CASES.length }, async (all) => {
-  await Promise.all(CASES.map(({ name, steps }) => all.test(name, () => new Case().run(steps))));
+  await Promise.all(CASES.map((it) => all.test(it.name, () => new Case().run(it))));
 });

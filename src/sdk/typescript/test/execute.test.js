@@ -141,6 +141,16 @@ test("each call says when it was first sent", async () => {
   await assert.rejects(charge(1), { reply: "too_old" });
 });
 
+test("first_sent is a time or an error", async () => {
+  const options = { client: new Client(), key: () => new Key().key, request: () => 1, first_sent: (sent) => sent };
+  const charge = idempotent(OPERATION, options, () => "charged");
+  for (const sent of [new Date(), Date.now(), new Date().toISOString()]) assert.equal(await charge(sent), "charged");
+  for (const sent of [undefined, null, NaN, 1.5, new Date(NaN)]) await assert.rejects(charge(sent), TypeError);
+  await assert.rejects(charge(Math.floor(Date.now() / 1000)), /not seconds/);
+  await assert.rejects(charge(new Date(2020, 0)), { reply: "too_old" });
+  await assert.rejects(client.call("claim", OPERATION, new Key().key, { request: 1, first_sent: NaN }), TypeError);
+});
+
 test("a lease that ended during a suspend is lost", async (context) => {
   const wallClock = Date.now;
   let jump = 0;

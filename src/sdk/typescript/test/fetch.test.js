@@ -58,6 +58,14 @@ test("the handler gets its request's class, properties and arguments, and its ru
   assert.equal(await order.state({ tenant: "default/42" }), "completed");
 });
 
+test("a function says when a request was first sent, ahead of first_sent_from", async () => {
+  const post = (sent, more) => withIdempotency({ ...ONE, first_sent: async () => sent, ...more }, paid)(new Order().request());
+  const byKey = { first_sent_from: "key" };
+  const posts = [post(new Date(), byKey), post(null), post(null, byKey), post(new Date(2020, 0)), post(Date.now() * 1000)];
+  assert.deepEqual((await Promise.all(posts)).map((it) => it.status), [200, 200, 400, 410, 400]);
+  await assert.rejects(post(new Date(NaN)), TypeError);
+});
+
 test("an id without a faithful text is an error", async () => {
   for (const id of [{}, ["m"], true, false, 1.5, 2 ** 53, NaN, "\ud800"]) {
     for (const options of [{ caller: () => id }, { ...ONE, key_from: () => id }]) {
@@ -130,6 +138,9 @@ test("a wrong option is named when the middleware is made", () => {
     ["required", ["false"]],
     ["unavailable", [true]],
     ["key_from", ["id", "json:id", "header:a b", "header:Authorization", "form:"]],
+    ["first_sent", [1]],
+    ["first_sent_from", ["now", "header:", "header:Cookie", null]],
+    ["first_sent_from", ["header"], { fingerprint_headers: ["Idempotency-First-Sent"] }],
     ["webhook", ["paypal", "toString"], hook],
     ["on_failure", [undefined], hook],
     ["on_failure", ["retry"]],

@@ -10,12 +10,15 @@
  * - `recover_after_ms`: how long a key is in doubt before `recover` is asked. Each of the two needs the other.
  * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
+ * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
  */
 export type Options<A extends any[] = any[]> = {
     recover?: (this: any, doubt: Doubt, ...args: A) => unknown;
     recover_after_ms?: number;
     revision?: Revision | ((this: any, ...args: A) => Revision);
     expect?: Revision | null | ((this: any, ...args: A) => Revision | null);
+    first_sent?: Time | ((this: any, ...args: A) => Time);
+    first_sent_from?: "key";
     wait_ms?: number;
     mark?: boolean;
     rejected?: Function[];
@@ -60,9 +63,9 @@ export function defaultClient(): Client;
 export function setDefaultClient(client: Client | undefined): void;
 /**
  * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label` and `first_sent_ms` may be functions of the arguments, too.
- * All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other options are
- * those of `execute`.
+ * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `first_sent` and `first_sent_ms` may be functions of the
+ * arguments, too. All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other
+ * options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
@@ -83,6 +86,7 @@ export function idempotent<A extends any[], T>(operation: string, { key, request
 }, work: (this: any, run: Run, ...args: A) => T | Promise<T>): (...args: A) => Promise<T>;
 import type { Doubt } from "./recover.cjs";
 import type { Revision } from "./revisions.cjs";
+import type { Time } from "./first-sent.cjs";
 import { Calls } from "./calls.cjs";
 import type { Key } from "./calls.cjs";
 import { Run } from "./run.cjs";

@@ -10,6 +10,7 @@ from typing import Any, Final
 from .. import _lazy
 from .._clock import now
 from .._doubt import is_due, key_of, of_answer
+from .._first_sent import first_sent_text
 from .._recover import Resolver
 from .._text import message
 from .._trace import choose
@@ -83,6 +84,8 @@ class Exchange:
         if members["tenant"] is None:
             return refusals.no_caller()
         members.update({name: finish(function(request))[0] for name, function in route.details.items()})
+        if (sent := members.pop("first_sent", None)) is not None:
+            members["first_sent"] = first_sent_text(sent)
         self._traceparent = choose({"trace": self._head.first("traceparent")}, route.client._trace_source)
 
         def recover(answer: Answer) -> bool:

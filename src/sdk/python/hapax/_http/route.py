@@ -14,7 +14,7 @@ from .._doubt import Doubt
 from .._options import ExceptionFilter, Exceptions, accepts, recovery_of
 from .head import OVERRIDE_HEADERS, UNSAFE_METHODS
 from .response import CREDENTIALS
-from .rules import HEADER_NAME, WEBHOOK_KEYS, Rules, check_rules, require, strings
+from .rules import HEADER_NAME, WEBHOOK_KEYS, Rules, check_rules, first_sent_header, require, strings
 
 _TENANT: Final = re.compile(r"[a-z0-9._-]{1,64}(/[a-z0-9._-]{1,64}){0,3}")
 _PLAIN_CALLER: Final = re.compile(rb"[a-z0-9._-]{1,63}")
@@ -51,6 +51,7 @@ class RouteOptions(Rules, total=False):
     retryable: Exceptions
     value: Callable[[Any], Any] | None
     label: Callable[[Any], Any] | None
+    first_sent: Callable[[Any], Any] | None
 
 
 class Route:
@@ -66,7 +67,7 @@ class Route:
         self.warn: bool = given.pop("warn", False)
         self.retryable = ExceptionFilter("retryable", given.pop("retryable", None))
         #: The functions that give members of the claim.
-        self.details = {name: given.pop(name) for name in ("value", "label") if name in given}
+        self.details = {name: given.pop(name) for name in ("value", "label", "first_sent") if name in given}
         lookup, after = given.pop("recover", None), given.pop("recover_after", None)
         self.recovery = None if lookup is None and after is None else recovery_of(lookup, after, ("the request", "the doubt"))
         client, key_from = given.pop("client", None), given.pop("key_from", None)
@@ -83,9 +84,9 @@ class Route:
         if not self.required:
             self.rules["required"] = False
         key_header = [self.key_name] if self.key_source == "header" else []
-        compared = self.rules.get("fingerprint_headers", ())
+        of_rules = filter(None, [first_sent_header(self.rules), *self.rules.get("fingerprint_headers", ())])
         #: The only headers of a request that a node sees.
-        self.headers = tuple(dict.fromkeys(["content-type", "content-encoding", *OVERRIDE_HEADERS, *key_header, *compared]))
+        self.headers = tuple(dict.fromkeys(["content-type", "content-encoding", *OVERRIDE_HEADERS, *key_header, *of_rules]))
 
     @property
     def client(self) -> Client:

@@ -33,6 +33,7 @@ class Rules(TypedDict, total=False):
 
     webhook: Literal["stripe", "github", "shopify", "standard"] | None
     on_failure: Literal["retry", "in_doubt"] | None
+    first_sent_from: str | None
     only: Collection[str] | None
     ignore: Collection[str] | None
     fingerprint_headers: Collection[str] | None
@@ -68,6 +69,8 @@ def check_rules(given: Mapping[str, Any]) -> dict[str, Any]:
         rules[name] = _headers(name, rules[name])
     for header in rules.get("drop_headers", ()):
         require(header not in rules.get("keep_headers", ()), f"drop_headers: {header} is also in keep_headers")
+    if header := first_sent_header(rules):
+        require(header not in rules.get("fingerprint_headers", ()), f"first_sent_from: {header} is also in fingerprint_headers")
     if "outcomes" in rules:
         rules["outcomes"] = _outcomes(rules["outcomes"])
     shed = rules.get("shed_within_ms", 0)
@@ -83,9 +86,18 @@ def check_rules(given: Mapping[str, Any]) -> dict[str, Any]:
     return rules
 
 
-def _headers(option: str, given: Any) -> list[str]:
+def first_sent_header(rules: Mapping[str, Any]) -> str | None:
+    """The header that `first_sent_from` names, if any. Raises BadValueError."""
+    source = rules.get("first_sent_from", "key")
+    if source in ("key", "header"):
+        return "idempotency-first-sent" if source == "header" else None
+    require(isinstance(source, str) and source.startswith("header:"), "first_sent_from must be key, header or header:NAME")
+    return _headers("first_sent_from", [source.removeprefix("header:")], like="fingerprint_headers")[0]
+
+
+def _headers(option: str, given: Any, like: str | None = None) -> list[str]:
     names = [name.lower() for name in strings(option, given)]
-    refused, why = _REFUSED_HEADERS[option]
+    refused, why = _REFUSED_HEADERS[like or option]
     for name in names:
         require(HEADER_NAME.fullmatch(name), f"{option}: {name!r} is not a header name")
         require(name.replace("_", "-") not in refused, f"{option}: {name} {why}")

@@ -15,7 +15,9 @@ Routes = Mapping[str, RouteOptions | Literal[Marker.EXEMPT]]
 
 _log = logging.getLogger("hapax")
 _PARAMETER: Final = re.compile(r"\{([A-Za-z_]\w*)(:path)?\}")
-_NOT_INHERITED_BY_WEBHOOKS: Final = (*NOT_FOR_WEBHOOKS, "key_from", "operation", "outcomes", "recover", "recover_after")
+_NOT_INHERITED_BY_WEBHOOKS: Final = (
+    *NOT_FOR_WEBHOOKS, "key_from", "first_sent", "first_sent_from", "operation", "outcomes", "recover", "recover_after",
+)
 
 
 class Table:

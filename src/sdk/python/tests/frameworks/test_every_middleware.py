@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from datetime import timedelta
+from datetime import datetime, timedelta, timezone
 from urllib.error import HTTPError
 
 import fastapi
@@ -112,6 +112,12 @@ def test_a_key_from_the_path_is_not_converted(serve, hapax_client):
 
 def test_an_empty_key_is_not_an_absent_one(serve):
     assert serve(list, key_from=lambda request, body: "", required=False)() == 400
+
+
+@pytest.mark.parametrize(("age_days", "status"), [(0, 200), (99, 410), (-1, 400), (None, 400)])
+def test_a_function_says_when_a_request_was_first_sent(serve, age_days, status):
+    sent = None if age_days is None else datetime.now(timezone.utc) - timedelta(age_days)
+    assert serve(list, first_sent=lambda request: sent, first_sent_from="key")() == status
 
 
 def test_an_ignored_key_is_reported_once(serve, caplog):

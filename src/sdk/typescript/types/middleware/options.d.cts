@@ -33,7 +33,7 @@ export type OwnOptions<R> = {
     /**
      * By default, `Idempotency-Key`.
      */
-    key_from?: `path:${string}` | `form:${string}` | `header:${string}` | `json:${string}` | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>) | undefined;
+    key_from?: `header:${string}` | `path:${string}` | `form:${string}` | `json:${string}` | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>) | undefined;
     /**
      * In observe mode, adds `Hapax-Would` to a response that `enforce` would have stopped.
      */
@@ -58,6 +58,10 @@ export type OwnOptions<R> = {
      * A note for operators.
      */
     label?: ((request: R, body: Buffer) => Maybe<string>) | undefined;
+    /**
+     * The time of the first attempt.
+     */
+    first_sent?: ((request: R, body: Buffer) => Maybe<import("../first-sent.cjs").Time>) | undefined;
 };
 export type Options<R> = OwnOptions<R> & import("./route.cjs").Route;
 export type Settings = ReturnType<typeof settingsOf>;
@@ -83,6 +87,7 @@ export type Settings = ReturnType<typeof settingsOf>;
  * @property {number} [recover_after_ms] How long a key is in doubt before `recover` is asked.
  * @property {(request: R, body: Buffer) => Maybe<string>} [value] What is at stake, such as `12.34EUR`.
  * @property {(request: R, body: Buffer) => Maybe<string>} [label] A note for operators.
+ * @property {(request: R, body: Buffer) => Maybe<import("../first-sent.cjs").Time>} [first_sent] The time of the first attempt.
  */
 /** @template R @typedef {OwnOptions<R> & import("./route.cjs").Route} Options */
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
@@ -114,6 +119,10 @@ export function settingsOf(options: Options<any>): {
          * Whether a webhook runs again after a failure.
          */
         on_failure?: "in_doubt" | "retry" | undefined;
+        /**
+         * Where a request says when it was first sent.
+         */
+        first_sent_from?: "key" | `header:${string}` | "header" | undefined;
         /**
          * JSON pointers to the members of the body that are compared.
          */
@@ -148,6 +157,7 @@ export function settingsOf(options: Options<any>): {
     recovery: import("../options.cjs").Recovery | undefined;
     value: ((request: any, body: Buffer) => Maybe<string>) | undefined;
     label: ((request: any, body: Buffer) => Maybe<string>) | undefined;
+    first_sent: ((request: any, body: Buffer) => Maybe<import("../first-sent.cjs").Time>) | undefined;
 };
 import { Client } from "../client.cjs";
 import type { Retryable } from "../client.cjs";

@@ -12,6 +12,10 @@ export type Route = {
      */
     on_failure?: "in_doubt" | "retry" | undefined;
     /**
+     * Where a request says when it was first sent.
+     */
+    first_sent_from?: "key" | `header:${string}` | "header" | undefined;
+    /**
      * JSON pointers to the members of the body that are compared.
      */
     only?: readonly string[] | undefined;
@@ -50,6 +54,8 @@ export namespace WEBHOOK_KEYS {
 }
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 export function checkRoute(route: Route): Route;
+/** The header that `first_sent_from` names, or none. @param {unknown} source @returns {string[]} */
+export function firstSentHeaders(source: unknown): string[];
 /** Whether it can name a header or a method. @param {unknown} name @returns {boolean} */
 export function isToken(name: unknown): boolean;
 /** @param {string} option @param {readonly string[] | undefined} list @returns {string[] | undefined} */

@@ -43,6 +43,8 @@ func option(route map[string]json.RawMessage, name string) hapaxhttp.Option {
 		return hapaxhttp.PassWhenUnavailable(as[string](value) == "pass")
 	case "key_from":
 		return hapaxhttp.KeyFrom(as[string](value))
+	case "first_sent_from":
+		return hapaxhttp.FirstSentFrom(as[string](value))
 	case "webhook", "on_failure":
 		return hapaxhttp.Webhook(as[hapaxhttp.Sender](route["webhook"]), as[hapaxhttp.OnFailure](route["on_failure"]))
 	case "only":

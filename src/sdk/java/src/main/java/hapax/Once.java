@@ -130,9 +130,17 @@ public final class Once<T> {
         return with("trace", trace);
     }
 
-    /** When the request was first sent. One that is older than the cluster's memory is refused. */
+    /**
+     * When the request was first sent, the same for every retry. One that is older than the cluster's memory, or over a minute in
+     * the future, is refused.
+     */
     public Once<T> firstSent(Instant time) {
-        return with("first_sent_ms", time.toEpochMilli());
+        return with("first_sent", time.toString());
+    }
+
+    /** Takes that time from the key, which must be a UUID of version 7 or a ULID. It excludes {@link #firstSent} and revisions. */
+    public Once<T> firstSentFromKey() {
+        return with("first_sent_from", "key");
     }
 
     /** Compares only these parts of the request: names, each with a JSON pointer. */

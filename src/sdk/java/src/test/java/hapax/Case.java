@@ -13,6 +13,7 @@ import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
@@ -47,11 +48,14 @@ final class Case implements Callable<Void> {
     }
 
     private final Reply description;
-    private final String key = UUID.randomUUID().toString().replace("-", "");
+    private final String key;
     private final Map<Object, Object> saved = new ConcurrentHashMap<>();
 
     Case(Reply description) {
         this.description = description;
+        String random = UUID.randomUUID().toString().replace("-", "");
+        key = description.number("key_age_ms").map(age -> "%012x7%s".formatted(System.currentTimeMillis() - age,
+                random.substring(13))).orElse(random);
     }
 
     /** The process that is stopped at its work. */
@@ -133,6 +137,8 @@ final class Case implements Callable<Void> {
         Once<Object> once = client.once(OPERATION, encoded, plain(options.members().get("request")), Object.class);
         options.number("wait_ms").map(Duration::ofMillis).ifPresent(once::waitUpTo);
         options.number("lease_ms").map(Duration::ofMillis).ifPresent(once::lease);
+        options.text("first_sent").map(Instant::parse).ifPresent(once::firstSent);
+        options.text("first_sent_from").ifPresent(source -> once.firstSentFromKey());
         options.revision("revision").ifPresent(once::revision);
         options.revision("expect").ifPresent(once::expect);
         if (options.flag("recover")) {

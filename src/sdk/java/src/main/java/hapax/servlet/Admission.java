@@ -118,6 +118,7 @@ final class Admission {
         var names = new LinkedHashSet<>(List.of("content-type", "content-encoding"));
         names.addAll(Routes.OVERRIDE_HEADERS);
         names.addAll(route.fingerprintHeaders);
+        route.firstSentHeader().ifPresent(names::add);
         if (source instanceof KeySource.Header header) {
             names.add(header.name());
         }
@@ -131,6 +132,7 @@ final class Admission {
         var members = new HashMap<String, Object>(Map.of("route", route.members(), "http", http, "lease_ms", LEASE_MS));
         members.put("value", route.value.apply(view()));
         Optional.ofNullable(route.label.apply(view())).ifPresent(label -> members.put("label", Text.clip(label, LABEL_BYTES_MAX)));
+        Optional.ofNullable(route.firstSent).map(it -> it.apply(view())).ifPresent(it -> members.put("first_sent", it.toString()));
         return members;
     }
 

@@ -7,6 +7,7 @@ import hapax.HapaxClient;
 import hapax.internal.Check;
 import jakarta.servlet.http.HttpServletRequest;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -95,6 +96,26 @@ public final class FilterBuilder {
     /** Finds the key in a request and its body, or returns null. */
     public FilterBuilder keyFrom(BiFunction<HttpServletRequest, byte[], String> finder) {
         route.keyFrom = new KeySource.Computed(requireNonNull(finder, "keyFrom"));
+        return this;
+    }
+
+    /**
+     * Where a request has the time at which it was first sent: in its {@code key}, which must then be a UUID of version 7 or a
+     * ULID, in {@code header:NAME}, or with {@code header} in Idempotency-First-Sent. A request with a bad time gets 400.
+     */
+    public FilterBuilder firstSentFrom(String source) {
+        if (source.startsWith("header:")) {
+            route.firstSentFrom = "header:" + HeaderNames.comparable("firstSentFrom", source.substring("header:".length()));
+        } else {
+            Check.that(source.equals("key") || source.equals("header"), "firstSentFrom is not key, header or header:NAME");
+            route.firstSentFrom = source.equals("key") ? source : "header:idempotency-first-sent";
+        }
+        return this;
+    }
+
+    /** Finds that time with a function, which may read the body. If it returns null, {@link #firstSentFrom} applies. */
+    public FilterBuilder firstSent(Function<HttpServletRequest, Instant> finder) {
+        route.firstSent = requireNonNull(finder, "firstSent");
         return this;
     }
 
@@ -217,13 +238,17 @@ public final class FilterBuilder {
         try {
             var builder = new FilterBuilder(fallback.clone());
             builder.route.keyFrom = null;
+            builder.route.firstSentFrom = null;
+            builder.route.firstSent = null;
             builder.route.outcomes = null;
             builder.route.recovery = null;
             declaration.changes.accept(builder);
             Check.that(builder.declared.isEmpty(), "a route cannot have routes");
             Route derived = builder.route.clone();
-            Route parent = derived.webhook == null ? fallback : new Route(); // A webhook does not inherit these three.
+            Route parent = derived.webhook == null ? fallback : new Route(); // A webhook does not inherit these five.
             derived.keyFrom = derived.keyFrom == null ? parent.keyFrom : derived.keyFrom;
+            derived.firstSentFrom = derived.firstSentFrom == null ? parent.firstSentFrom : derived.firstSentFrom;
+            derived.firstSent = derived.firstSent == null ? parent.firstSent : derived.firstSent;
             derived.outcomes = derived.outcomes == null ? parent.outcomes : derived.outcomes;
             derived.recovery = derived.recovery == null ? parent.recovery : derived.recovery;
             derived.check(declaration.path);

@@ -9,6 +9,7 @@ import hapax.internal.Check;
 import hapax.internal.Text;
 import jakarta.servlet.http.HttpServletRequest;
 import java.math.BigInteger;
+import java.time.Instant;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -38,6 +39,8 @@ final class Route implements Cloneable {
     boolean isRequired = true;
     WhenUnavailable unavailable = WhenUnavailable.REFUSE;
     KeySource keyFrom;
+    String firstSentFrom;
+    Function<HttpServletRequest, Instant> firstSent;
     Webhook webhook;
     OnFailure onFailure;
     List<String> only = List.of();
@@ -62,6 +65,8 @@ final class Route implements Cloneable {
                 "tenant has no room for the caller: 3 segments at most");
         Check.that(only.isEmpty() || ignore.isEmpty(), "ignore must not be combined with only");
         Check.that(Collections.disjoint(keepHeaders, dropHeaders), "a header of dropHeaders is also in keepHeaders");
+        Check.that(firstSentHeader().filter(fingerprintHeaders::contains).isEmpty(),
+                "the header of firstSentFrom is also in fingerprintHeaders");
         if (keyFrom instanceof KeySource.Variable variable) {
             Check.that(path.has(variable.name()), "keyFrom needs a route with {" + variable.name() + "} in its path");
         }
@@ -79,6 +84,11 @@ final class Route implements Cloneable {
             return keyFrom;
         }
         return webhook == null ? DEFAULT_KEY : KeySource.parse(webhook.keyFrom);
+    }
+
+    /** The header that {@code firstSentFrom} names, if any. */
+    Optional<String> firstSentHeader() {
+        return Optional.ofNullable(firstSentFrom).filter(it -> it.startsWith("header:")).map(it -> it.split(":")[1]);
     }
 
     /** Empty if the request has no caller. */
@@ -114,6 +124,9 @@ final class Route implements Cloneable {
             members.put("key_from", "header:" + header.name());
         } else if (keyFrom instanceof KeySource.Body body) {
             members.put("key_from", body.source());
+        }
+        if (firstSentFrom != null) {
+            members.put("first_sent_from", firstSentFrom);
         }
         if (webhook != null) {
             members.put("webhook", word(webhook));

@@ -60,6 +60,7 @@ public final class Subject {
                 case "shed_within_ms" -> route.shedWithin(Duration.ofMillis((Long) value));
                 case "warn" -> route.warn((Boolean) value);
                 case "key_from" -> route.keyFrom((String) value);
+                case "first_sent_from" -> route.firstSentFrom((String) value);
                 case "webhook", "on_failure" -> route.webhook(Webhook.valueOf(upper(options.members().get("webhook"))),
                         OnFailure.valueOf(upper(options.members().get("on_failure"))));
                 case "recover_after_ms" -> route.recover(Duration.ofMillis((Long) value), Subject::recover);

@@ -12,6 +12,7 @@ import hapax.internal.Json;
 import jakarta.servlet.Filter;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -44,6 +45,9 @@ class OptionsTest extends InTomcat {
         assertRefused("credential", it -> it.fingerprintHeaders("Cookie"));
         assertRefused("credential", it -> it.keyFrom("header:Authorization"));
         assertRefused("keyFrom", it -> it.keyFrom("json:id"));
+        assertRefused("firstSentFrom", it -> it.firstSentFrom("now"));
+        assertRefused("credential", it -> it.firstSentFrom("header:Cookie"));
+        assertRefused("also in", it -> it.firstSentFrom("header").fingerprintHeaders("Idempotency-First-Sent"));
         assertRefused("{id}", it -> it.route("/a", route -> route.keyFrom("path:id")));
         assertRefused("combined", it -> it.only("/a").ignore("/b"));
         assertRefused("also in", it -> it.keepHeaders("A").dropHeaders("a"));
@@ -62,6 +66,17 @@ class OptionsTest extends InTomcat {
             builder.build();
         }).getMessage();
         assertTrue(message.contains(words), message);
+    }
+
+    @Test
+    void aFunctionSaysWhenARequestWasFirstSent() throws Exception {
+        var times = Map.of("/now", Instant.now(), "/old", Instant.parse("2020-01-01T00:00:00Z"), "/ahead", Instant.MAX);
+        options.firstSentFrom("key").firstSent(request -> times.get(request.getRequestURI()))
+                .route("/hook", route -> route.webhook(Webhook.STRIPE, OnFailure.RETRY).operation("hook"));
+        serve((request, response) -> response.getWriter().print("done"));
+        for (var expected : Map.of("/now", 200, "/old", 410, "/ahead", 400, "/none", 400, "/hook", 200).entrySet()) {
+            assertEquals(expected.getValue(), post(expected.getKey(), "application/json", "{\"id\": 1}").statusCode());
+        }
     }
 
     @Test
