@@ -47,6 +47,12 @@ impl Token {
         self.0.to_be_bytes()[0]
     }
 
+    /// The index field.
+    #[must_use]
+    pub fn index(self) -> u64 {
+        (self.0 >> POSITION_BITS) & Self::INDEX_MAX
+    }
+
     /// Whether this is [`Token::NONE`].
     #[must_use]
     pub fn is_none(self) -> bool {

@@ -27,7 +27,8 @@ async fn read_while_old_answers_arrive(cluster: &Cluster) {
         cluster.hold(old, follower, false, true);
     }
     let last = |i: usize| cluster.replica(i, 0).unwrap().last_index;
-    let before = last(old);
+    // From the token, not from the leader's status: that may not show the entry yet whose answer has just come.
+    let before = token.index();
     let entry = Connection::new().send(cluster.node(old), vec![claim("entry", 2, 0)], 30_000).remove(0).1;
     cluster.wait("both followers have the entry", |_| last(first) > before && last(second) > before).await;
 
