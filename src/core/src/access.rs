@@ -255,6 +255,21 @@ impl Access {
         }
     }
 
+    /// Whether a client has a role for everything under a prefix.
+    ///
+    /// # Errors
+    /// As for [`Access::check`].
+    pub fn check_prefix(
+        &self,
+        principal: &Principal,
+        role: Role,
+        prefix: &crate::regions::Prefix,
+    ) -> Result<(), Refusal> {
+        let Some(clients) = &self.clients else { return Ok(()) };
+        let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;
+        client.needs(role, &AccessTarget { tenant: prefix.as_str().as_bytes(), operation: None })
+    }
+
     /// Whether a client may change the map of the cluster: it needs the role admin for the reserved tenant, as for all.
     ///
     /// # Errors

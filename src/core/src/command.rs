@@ -9,8 +9,9 @@ use crate::fingerprint::{Fields, Fingerprint};
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
-use crate::policy::Terms;
+use crate::policy::{OnGap, Terms};
 use crate::record::Record;
+use crate::regions::RegionVerb;
 use crate::revision::Revision;
 use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
@@ -24,7 +25,7 @@ use bincode::{Decode, Encode};
 /// |---|---|
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
-/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up |
+/// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -79,12 +80,14 @@ pub enum Verb {
     Import(Box<Import>),
     /// Release what the marking claim with this nonce was granted: its caller never saw the grant.
     GiveUp(Nonce),
+    /// A command of the cluster itself about its routes.
+    Region(RegionVerb),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
-    11 => GiveUp(Nonce),
-} extended { 10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision });
+    11 => GiveUp(Nonce), 12 => Region(RegionVerb),
+} extended { 13 => Claim(Claim).on_gap + mark + revision, 10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision });
 
 impl Verb {
     /// The stable name.
@@ -98,6 +101,7 @@ impl Verb {
             Self::Resolve(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Import(_) => "import",
+            Self::Region(_) => "region",
         }
     }
 
@@ -106,7 +110,10 @@ impl Verb {
     pub fn format(&self) -> u8 {
         match self {
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
-            Self::Import(_) | Self::GiveUp(_) => 3,
+            Self::Claim(Claim { on_gap: Some(_), .. })
+            | Self::Import(_)
+            | Self::GiveUp(_)
+            | Self::Region(_) => 3,
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
             Self::Complete(complete) => complete.outcome.format(),
             Self::Resolve(resolve) => match &resolve.verdict {
@@ -146,10 +153,12 @@ pub struct Claim {
     pub revision: Option<Revision>,
     /// Whether the grant of a first attempt sets the no-return mark.
     pub mark: bool,
+    /// What it gets if it may have run in a gap, if the policy says so.
+    pub on_gap: Option<OnGap>,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision, mark);
+} revision, mark, on_gap);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -121,11 +121,11 @@ impl Verdict {
     }
 }
 
-/// The content digest of one record at `now`; 0 if the record is absent by then. A shard's digest is the wrapping sum
+/// The content digest of one record at `now`; 0 if nothing is retained of it by then. A shard's digest is the wrapping sum
 /// over its records, in any order.
 #[must_use]
 pub fn content_digest(address: &Address, record: &Record, now: LogTime) -> u128 {
-    record.settle(now).map_or(0, |settled| {
+    record.retained(now).map_or(0, |settled| {
         let mut hasher = Hasher::new();
         hasher.add(address);
         hasher.add(&*settled);

@@ -8,7 +8,7 @@
 //! (answers), [`policy`] (parameters); then [`mod@transition`] (applies one command), [`shard_state`] (applies one
 //! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`],
 //! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after). [`revision`] orders the changes to an
-//! entity, and [`portable`] carries records into and out of a cluster.
+//! entity, and [`portable`] carries records into and out of a cluster. [`regions`] has what a route adds to all this.
 
 pub mod access;
 pub mod address;
@@ -31,6 +31,7 @@ pub mod protect;
 pub mod quota;
 pub mod read;
 pub mod record;
+pub mod regions;
 pub mod reply;
 pub mod request;
 mod resolution;
@@ -65,7 +66,7 @@ pub use record::{Record, Settled, State, ViewLevel};
 pub use reply::{Answer, Basis, Reply, Witness};
 pub use request::{Ask, Request};
 pub use revision::{Revision, Revisions};
-pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with};
+pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with, apply_routed};
 pub use text::{Label, Principal, Reason, Trace};
 pub use time::LogTime;
 pub use token::Token;

@@ -3,6 +3,7 @@
 //! The leader looks the policy up when a request arrives and puts its values into the command. Apply looks nothing up,
 //! so replicas cannot diverge through their configuration.
 
+pub mod released;
 mod table;
 
 pub use table::{DURATION_MAX_MS, Policies, PolicyError, RULES_MAX};
@@ -56,6 +57,31 @@ pub enum FingerprintRule {
 }
 tagged!(FingerprintRule { 1 => Required, 2 => Optional });
 
+/// What a claim gets that may have run in the gap of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnGap {
+    /// It is in doubt until the gap closes, or until it is resolved.
+    InDoubt,
+    /// It is refused as `unavailable` until the gap closes.
+    Refuse,
+    /// It is granted as the takeover of a marked attempt.
+    Grant,
+}
+tagged!(OnGap { 1 => InDoubt, 2 => Refuse, 3 => Grant });
+
+/// Whether a claim must say when it was first sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FirstSentRule {
+    /// A claim without it may run twice over a gap.
+    #[default]
+    Optional,
+    /// A claim without it is invalid.
+    Required,
+}
+tagged!(FirstSentRule { 1 => Optional, 2 => Required });
+
 /// The policy of a tenant's operation. Durations in ms.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -96,6 +122,11 @@ pub struct Policy {
     pub max_inflight: Option<u64>,
     /// The maximum number of records in the whole cluster, approximate.
     pub max_records: Option<u64>,
+    /// What a claim gets that may have run in the gap of a route. The default is `grant` under `always_takeover`,
+    /// otherwise `in_doubt`.
+    pub on_gap: Option<OnGap>,
+    /// Whether a claim must say when it was first sent.
+    pub first_sent: FirstSentRule,
 }
 
 impl Default for Policy {
@@ -119,6 +150,8 @@ impl Default for Policy {
             max_result_bytes: 256 * 1024,
             max_inflight: None,
             max_records: None,
+            on_gap: None,
+            first_sent: FirstSentRule::default(),
         }
     }
 }

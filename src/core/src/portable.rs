@@ -268,6 +268,7 @@ impl Portable {
             imported: Some(matching),
             may_give_up: false,
             state,
+            routed: None,
         };
         record.history = self.revisions.map(|revisions| Box::new(self.history(revisions, &record)));
         Ok(record)

@@ -11,7 +11,7 @@ use crate::error::{Invalid, Refusal};
 use crate::fingerprint::Fingerprint;
 use crate::limits;
 use crate::outcome::{Outcome, OutcomeClass};
-use crate::policy::{FingerprintRule, Mode, Policies, Policy};
+use crate::policy::{FingerprintRule, FirstSentRule, Mode, Policies, Policy};
 use crate::quota::QuotaLimits;
 use crate::reply::Reply;
 use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
@@ -73,8 +73,12 @@ pub fn prepare_request(
         }
         Ask::Claim(ask) => {
             let policy = policy(&ask.address);
-            match fingerprint_of(ask, policy) {
-                Ok(fingerprint) => Verb::Claim(claim(ask, fingerprint, policy)),
+            match check_first_sent(ask, policy).and_then(|()| fingerprint_of(ask, policy)) {
+                Ok(fingerprint) => Verb::Claim(Claim {
+                    // Before that format a cluster has no routes.
+                    on_gap: policy.on_gap.filter(|_| format >= crate::regions::FORMAT),
+                    ..claim(ask, fingerprint, policy)
+                }),
                 Err(invalid) if policy.mode == Mode::Observe => {
                     let claim = claim(ask, Fingerprint::EMPTY, policy);
                     return Ok(Prepared::Answer(shadow(&claim, Some(Reply::Error(invalid.into())))));
@@ -121,6 +125,16 @@ pub fn prepare_request(
     Ok(Prepared::Command { command, wait_ms, quota })
 }
 
+fn check_first_sent(ask: &ClaimAsk, policy: &Policy) -> Result<(), Invalid> {
+    if ask.first_sent.is_none() && policy.first_sent == FirstSentRule::Required && policy.mode != Mode::Off {
+        return Err(Invalid::new(
+            "first_sent",
+            "missing: the policy needs the time when the request was first sent",
+        ));
+    }
+    Ok(())
+}
+
 /// The fingerprint to compare, if it satisfies the policy. (Under `off` nothing is compared.)
 fn fingerprint_of(ask: &ClaimAsk, policy: &Policy) -> Result<Fingerprint, Invalid> {
     match (ask.fingerprint, policy.fingerprint) {
@@ -147,6 +161,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
         terms: policy.terms(),
         revision: ask.revision,
         mark: ask.mark,
+        on_gap: None,
     }
 }
 

@@ -94,7 +94,7 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
             claim_event(reply, prevented)
         }
         // Most claims that are given up were never granted, so `fenced` is no news.
-        Verb::Import(_) | Verb::GiveUp(_) => None,
+        Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) => None,
         Verb::Complete(complete) => complete_event(reply, record.filter(|it| it.token == complete.token)),
         Verb::Resolve(resolve) if is_correction(resolve, reply, record) => Some(Event::Corrected),
         Verb::Renew(_) | Verb::Release(_) | Verb::ReleaseUnknown(_) | Verb::Resolve(_) | Verb::Forget(_) => {

@@ -39,7 +39,8 @@ impl ReadAt {
 pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Option<Reply> {
     known_format(command).ok()?;
     // Its caller needs a log time after which no copy of its claim can be granted, and only an entry fixes one.
-    if matches!(command.verb, Verb::GiveUp(_)) {
+    // A command about routes depends on the table at its own position.
+    if matches!(command.verb, Verb::GiveUp(_) | Verb::Region(_)) {
         return None;
     }
     let stamp = at.latest();

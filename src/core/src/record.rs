@@ -19,6 +19,7 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::policy::Terms;
+use crate::regions::Ancestry;
 pub use crate::resolution::Resolution;
 use crate::tagged;
 use crate::text::{Label, Principal, Reason, Trace};
@@ -66,6 +67,8 @@ pub struct Record {
     /// Whether its claim may be given up: from a grant that set the mark, until it is renewed or changes its state. A lapse
     /// into doubt does not end this.
     pub may_give_up: bool,
+    /// Its changes in both regions, if it was changed under a route.
+    pub routed: Option<Box<Ancestry>>,
     /// The state.
     pub state: State,
 }

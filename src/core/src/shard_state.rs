@@ -1,15 +1,17 @@
 //! The applied state of a shard, and how a log entry changes it.
 //!
-//! A shard's state is its records and its [`ShardState`]. Only [`apply_batch`] changes both. Replicas that applied the
+//! A shard's state is its records, its [`ShardState`] and its [`ShardRoutes`]. Only apply changes them. Replicas that applied the
 //! same entries have the same state, including the rolling digest, whatever each of them has reclaimed.
 
 use crate::address::Address;
-use crate::command::{Batch, Command};
+use crate::command::{Batch, Command, Verb};
 use crate::digest::Hasher;
 use crate::record::Record;
+use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
 use crate::reply::Reply;
 use crate::time::LogTime;
-use crate::transition::{At, Change, UnknownFormat, known_format, transition};
+use crate::transition::{At, Change, Transition, UnknownFormat, decide, known_format};
+use crate::view::StateKind;
 use bincode::{Decode, Encode};
 use std::sync::Arc;
 
@@ -117,6 +119,20 @@ pub fn apply_batch_with<R: Records>(
     records: &mut R,
     mut observe: impl FnMut(Step<'_>),
 ) -> Result<Vec<Reply>, ApplyError<R::Error>> {
+    apply_routed((state, &mut ShardRoutes::default()), batch, index, records, |step, _| observe(step))
+}
+
+/// Like [`apply_batch_with`], in a shard that may have routes. `observe` also gets the table under which a step was applied.
+///
+/// # Errors
+/// As for [`apply_batch`].
+pub fn apply_routed<R: Records>(
+    (state, routes): (&mut ShardState, &mut ShardRoutes),
+    batch: &Batch,
+    index: u64,
+    records: &mut R,
+    mut observe: impl FnMut(Step<'_>, Option<&RouteTable>),
+) -> Result<Vec<Reply>, ApplyError<R::Error>> {
     if index <= state.index {
         return Err(ApplyError::OutOfOrder { index, applied: state.index });
     }
@@ -127,10 +143,24 @@ pub fn apply_batch_with<R: Records>(
     for (position, command) in (0u32..).zip(&batch.commands) {
         let at = At { shard: state.shard, epoch: state.epoch, index, position, time };
         let found = records.get(&command.address).map_err(ApplyError::Records)?;
-        let step = transition(found.as_deref(), command, at)?;
+        let step = match (&command.verb, &routes.table) {
+            (Verb::Region(RegionVerb::SetRoutes(table)), _) => {
+                let is_set = routes.set(table, at);
+                effects.0.add(&(3u8, position, &*routes));
+                Transition::keep(if is_set { Reply::Imported(StateKind::Absent) } else { Reply::Ignored })
+            }
+            (_, Some(table)) => regions::apply::apply(found.as_deref(), command, routes.lifted(at), table),
+            (Verb::Region(_), None) => {
+                regions::apply::apply(found.as_deref(), command, at, &RouteTable::default())
+            }
+            (_, None) => decide(found.as_deref(), command, at, time),
+        };
         effects.add(position, &command.address, &step.change);
         let (command_ref, change, reply) = (command, &step.change, &step.reply);
-        observe(Step { at, command: command_ref, found: found.as_deref(), reply, change });
+        observe(
+            Step { at, command: command_ref, found: found.as_deref(), reply, change },
+            routes.table.as_deref(),
+        );
         match step.change {
             Change::Keep => (),
             Change::Put(record) => {

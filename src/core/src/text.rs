@@ -94,7 +94,7 @@ impl Principal {
     }
 
     /// Whether it is that sender.
-    pub(crate) fn is_protection(&self) -> bool {
+    pub fn is_protection(&self) -> bool {
         self.0 == PROTECTION
     }
 

@@ -117,6 +117,8 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
         Verb::Import(import) => verbs::import::apply(import, &scene),
         Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &scene),
+        // These need the routes of the shard: see `apply_routed`.
+        Verb::Region(_) => Transition::keep(Reply::Ignored),
     }
 }
 

@@ -158,6 +158,7 @@ fn claim(key: u64) -> Command {
         terms,
         revision: None,
         mark: false,
+        on_gap: None,
     };
     command(key, Verb::Claim(claim))
 }

@@ -4,6 +4,7 @@ use crate::credentials::{Credentials, CredentialsError, digest, expires_s};
 use crate::directory::Files;
 use crate::expiry::is_expired;
 use crate::identity::{Identity, Kind};
+use crate::regions::RegionAuthorities;
 use crate::stream::{Stream, buffered};
 use crate::verifier::Verifier;
 use parking_lot::{Mutex, RwLock};
@@ -68,7 +69,7 @@ pub struct Peer {
     pub digest: [u8; 32],
     /// When its certificate expires, seconds since 1970.
     pub expires_s: u64,
-    chain: Arc<[CertificateDer<'static>]>,
+    pub(crate) chain: Arc<[CertificateDer<'static>]>,
     verified: Arc<Mutex<Verified>>,
 }
 
@@ -104,7 +105,8 @@ struct Configs {
 /// The TLS configuration of a node or client. Its credentials can be replaced while connections are open.
 pub struct Tls {
     configs: RwLock<Arc<Configs>>,
-    provider: Arc<CryptoProvider>,
+    pub(crate) regions: RwLock<Arc<RegionAuthorities>>,
+    pub(crate) provider: Arc<CryptoProvider>,
     time: Arc<dyn TimeProvider>,
 }
 
@@ -123,7 +125,7 @@ impl Tls {
             ..default_provider()
         });
         let configs = Configs::new(files, &provider, &time)?;
-        Ok(Self { configs: RwLock::new(Arc::new(configs)), provider, time })
+        Ok(Self { configs: RwLock::new(Arc::new(configs)), regions: RwLock::default(), provider, time })
     }
 
     /// Uses these files from the next handshake on.
@@ -320,7 +322,7 @@ pub fn is_expiry(error: &io::Error) -> bool {
 }
 
 /// The library has no specific error for a wrong name, and gives times as seconds since 1970.
-fn explain(error: io::Error) -> io::Error {
+pub(crate) fn explain(error: io::Error) -> io::Error {
     const WRONG_NAME: rustls::Error =
         rustls::Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure);
     let found = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());

@@ -142,3 +142,14 @@ pub const TELEMETRY_REPLY: u8 = 110;
 pub const HTTP_ASK: u8 = 111;
 /// Peers: that address.
 pub const HTTP_REPLY: u8 = 112;
+/// Peers: a request about the routes of the cluster.
+pub const ROUTES_ASK: u8 = 113;
+/// Peers: its result.
+pub const ROUTES_REPLY: u8 = 114;
+
+/// Regions: introduces a node, with its region and its supported versions.
+pub const REGION_HELLO: u8 = 200;
+/// Regions: a request.
+pub const REGION_REQUEST: u8 = 201;
+/// Regions: a reply.
+pub const REGION_RESPONSE: u8 = 202;

@@ -57,6 +57,7 @@ pub mod limits;
 pub mod map;
 pub mod message;
 pub mod peer;
+pub mod region;
 pub mod status;
 pub mod version;
 

@@ -8,7 +8,7 @@
 //! | 1 | everything not named below |
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
-//! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses |
+//! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -31,6 +31,8 @@ pub const VERSION_OF_TRACES: u16 = 4;
 pub const VERSION_OF_INSPECTION: u16 = 4;
 /// The first version whose nodes name their HTTP address to peers.
 pub const VERSION_OF_HTTP_HINTS: u16 = 4;
+/// The first version with routes between regions.
+pub const VERSION_OF_REGIONS: u16 = 4;
 /// The oldest version that this code speaks.
 pub const VERSION_OLDEST: u16 = 1;
 

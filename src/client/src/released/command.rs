@@ -107,4 +107,4 @@ pub struct Claim {
 }
 converts!(Claim <=> core::Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms
-} added { revision, mark });
+} added { revision, mark, on_gap });

@@ -121,6 +121,36 @@ impl Policies {
         Ok(policies)
     }
 
+    /// The longest time for which any policy remembers a success, ms.
+    #[must_use]
+    pub fn longest_memory_ms(&self) -> u64 {
+        let of_tenants = self.tenants.iter().filter(|(tenant, _)| *tenant != RESERVED_TENANT);
+        let rules = of_tenants.flat_map(|(_, it)| it.any_operation.iter().chain(it.operations.values()));
+        let memory_ms = |policy: &Policy| policy.retention_success_ms + policy.memory_ms;
+        rules.map(memory_ms).fold(memory_ms(&self.default), u64::max)
+    }
+
+    /// The policies under a prefix, as a table that says nothing about other tenants.
+    #[must_use]
+    pub fn under(&self, prefix: &crate::regions::Prefix) -> PolicyTable {
+        let root = prefix.as_str();
+        let mut scopes = std::collections::BTreeSet::new();
+        for (tenant, policies) in &self.tenants {
+            let is_above = Tenant::new(tenant.as_str()).is_ok_and(|tenant| tenant.covers(root));
+            let tenant = if is_above { root } else { tenant };
+            if prefix.covers_tenant(tenant) {
+                scopes.extend(policies.operations.keys().map(|operation| (tenant, Some(operation.as_str()))));
+                scopes.extend(policies.any_operation.as_ref().filter(|_| !is_above).map(|_| (tenant, None)));
+            }
+        }
+        let rule = |(tenant, operation): (&str, Option<&str>)| PolicyRule {
+            tenant: tenant.to_owned(),
+            operation: operation.map(str::to_owned),
+            policy: self.find(tenant, operation.unwrap_or_default()).clone(),
+        };
+        PolicyTable { default: self.find(root, "").clone(), rules: scopes.into_iter().map(rule).collect() }
+    }
+
     fn add(&mut self, i: usize, rule: &PolicyRule) -> Result<(), Invalid> {
         if i >= RULES_MAX {
             return Err(Invalid::new("tenant", "more than 100000 rules"));

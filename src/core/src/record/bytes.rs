@@ -18,8 +18,9 @@ const HAS_HISTORY: u8 = 16;
 const HAS_IMPORTED: u8 = 32;
 /// This field is the bit alone.
 const MAY_GIVE_UP: u8 = 64;
-const KNOWN: u8 =
-    HAS_RESOLUTION | HAS_EXACT | HAS_RELEASE_REASON | IS_PROTECTED | HAS_HISTORY | HAS_IMPORTED | MAY_GIVE_UP;
+/// A second byte follows the optional fields. Its bits say which further ones follow it.
+const HAS_MORE: u8 = 128;
+const MORE_IS_ROUTED: u8 = 1;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -42,6 +43,7 @@ impl Encode for Record {
             history,
             imported,
             may_give_up,
+            routed,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
@@ -52,13 +54,15 @@ impl Encode for Record {
             | (u8::from(*is_protected) * IS_PROTECTED)
             | (u8::from(history.is_some()) * HAS_HISTORY)
             | (u8::from(imported.is_some()) * HAS_IMPORTED)
-            | (u8::from(*may_give_up) * MAY_GIVE_UP);
+            | (u8::from(*may_give_up) * MAY_GIVE_UP)
+            | (u8::from(routed.is_some()) * HAS_MORE);
         present.encode(encoder)?;
         encode_present(resolution.as_ref(), encoder)?;
         encode_present(exact.as_ref(), encoder)?;
         encode_present(release_reason.as_ref(), encoder)?;
         encode_present(history.as_ref(), encoder)?;
         encode_present(imported.as_ref(), encoder)?;
+        encode_present(routed.as_ref().map(|routed| (MORE_IS_ROUTED, routed)).as_ref(), encoder)?;
         state.encode(encoder)
     }
 }
@@ -68,9 +72,6 @@ impl<C> Decode<C> for Record {
         let (fingerprint, fields, incarnation, token, nonce, attempt) = Decode::decode(decoder)?;
         let (principal, first_trace, value, label, terms) = Decode::decode(decoder)?;
         let present = u8::decode(decoder)?;
-        if present & !KNOWN != 0 {
-            return Err(DecodeError::Other("unknown field of Record"));
-        }
         Ok(Self {
             fingerprint,
             fields,
@@ -90,6 +91,11 @@ impl<C> Decode<C> for Record {
             history: decode_present(present & HAS_HISTORY, decoder)?,
             imported: decode_present(present & HAS_IMPORTED, decoder)?,
             may_give_up: present & MAY_GIVE_UP != 0,
+            routed: match decode_present(present & HAS_MORE, decoder)? {
+                None => None,
+                Some(MORE_IS_ROUTED) => Some(Decode::decode(decoder)?),
+                Some(_) => return Err(DecodeError::Other("unknown field of Record")),
+            },
             state: Decode::decode(decoder)?,
         })
     }

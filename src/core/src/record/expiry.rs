@@ -3,6 +3,8 @@
 //! A record is stored as of its last change. Deadlines that have passed since then take effect here, in order, however
 //! many there are. The result depends only on the stored record and τ, and [`Record::settle`] is idempotent, so it
 //! does not matter whether a replica has already reclaimed or shrunk what a deadline ended.
+//!
+//! A record with a [conflict](crate::regions::Conflicts) lapses, but does not expire.
 
 use super::{Claimed, Completed, InDoubt, Open, OpenCause, Record, Spent, State};
 use crate::bytes::Blob;
@@ -29,6 +31,7 @@ impl Record {
                 };
                 Some(Cow::Owned(later.unwrap_or(lapsed)))
             }
+            _ if self.conflicts().is_some() => Some(Cow::Borrowed(self)),
             State::Open(open) if self.open_ends_at(open).has_passed_at(now) => None,
             State::Open(open) if self.checkpoint_ends_at(open).is_some_and(|end| end.has_passed_at(now)) => {
                 let open = Open { checkpoint: Blob::default(), ..open.clone() };
@@ -55,6 +58,7 @@ impl Record {
         let settled = self.settle(now)?;
         match &settled.state {
             State::Claimed(claimed) => Some(claimed.deadline),
+            _ if settled.conflicts().is_some() => None,
             State::Open(open) => {
                 let end = settled.open_ends_at(open);
                 Some(settled.checkpoint_ends_at(open).map_or(end, |checkpoint| checkpoint.min(end)))
@@ -66,10 +70,11 @@ impl Record {
     }
 
     /// The log time from which this record is absent if no command changes it; `None` if it never is, because it is or
-    /// will be in doubt.
+    /// will be in doubt, or has a conflict.
     #[must_use]
     pub fn absent_at(&self) -> Option<LogTime> {
         match &self.state {
+            _ if self.conflicts().is_some() => None,
             State::Claimed(claimed) => match self.lapse(claimed) {
                 State::Open(open) => Some(self.open_ends_at(&open)),
                 _ => None,
@@ -103,6 +108,7 @@ impl Record {
             history: self.history.clone(),
             imported: self.imported,
             may_give_up: false,
+            routed: self.routed.clone(),
             state,
         }
     }

@@ -311,6 +311,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         history: claim.revision.map(|revision| history(revision.number(), last, scene)),
         imported: None,
         may_give_up: marked,
+        routed: None,
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)

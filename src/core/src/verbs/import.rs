@@ -123,7 +123,7 @@ fn replaces(new: &Record, found: &Record) -> bool {
 }
 
 /// `winner`, with the revisions of both records if both have some.
-fn joined(winner: &Record, loser: &Record) -> Record {
+pub(crate) fn joined(winner: &Record, loser: &Record) -> Record {
     let mut record = winner.clone();
     if let (Some(ours), Some(theirs)) = (&mut record.history, &loser.history) {
         join(ours, theirs, loser);

@@ -164,6 +164,7 @@ impl Script {
             terms: self.policy.terms(),
             revision: Revision::optional(number(args, "revision")?, number(args, "expect")?)?,
             mark: args.next_pos() == Some("mark"),
+            on_gap: None,
         })
     }
 

@@ -175,6 +175,7 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         terms: terms(),
         revision: None,
         mark: false,
+        on_gap: None,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

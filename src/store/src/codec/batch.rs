@@ -2,9 +2,10 @@
 //!
 //! It has no checksum of its own: the log and the wire protocol add theirs.
 
-use super::{CodecError, VERSION, decode_first, decode_plain, encode_plain, versioned};
+use super::{CodecError, VERSION, decode_first, decode_plain, encode_plain, encoded_bytes, versioned};
 use bytes::Bytes;
 use hapax_core::command::Import;
+use hapax_core::regions::RegionVerb;
 use hapax_core::{Batch, Blob, Command, LogTime, Outcome, State, Verb, limits};
 
 /// The maximum size of an entry, bytes. It is far below the decoding limit, because an entry that cannot be decoded
@@ -71,6 +72,10 @@ fn variable_bytes(command: &Command) -> usize {
         Verb::Forget(forget) => forget.reason.as_str().len(),
         Verb::Import(import) => import_bytes(import),
         Verb::GiveUp(_) => 0,
+        Verb::Region(RegionVerb::Merge(merge)) => encoded_bytes(&merge.record),
+        Verb::Region(RegionVerb::SetRoutes(table)) => encoded_bytes(table),
+        Verb::Region(RegionVerb::Store(store)) => store.value.len(),
+        Verb::Region(RegionVerb::Drop(_) | RegionVerb::Clear(_) | RegionVerb::Acknowledge(_)) => 0,
     };
     command.principal.as_str().len() + command.address.canonical().len() + of_verb
 }

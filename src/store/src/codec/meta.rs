@@ -1,9 +1,10 @@
-//! The applied position of a shard's records: `[version: u8][crc32c: u32][fields]`.
+//! The applied position of a shard's records: `[version: u8][crc32c: u32][fields]`, and then its routes if it ever had any.
 
 use super::{CodecError, decode_plain, encode_plain, seal, unseal, unsealed};
 use crate::log::LogPosition;
 use bincode::{Decode, Encode};
 use bytes::Bytes;
+use hapax_core::regions::ShardRoutes;
 use hapax_core::{Blob, LogTime};
 
 const WHAT: &str = "applied state";
@@ -24,6 +25,8 @@ pub struct AppliedMeta {
     pub membership: Bytes,
     /// The highest command format applied so far.
     pub format: u8,
+    /// Its routes.
+    pub routes: ShardRoutes,
 }
 
 /// The fields in encoding order. Frozen.
@@ -50,6 +53,9 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
         format: meta.format,
     };
     encode_plain(&fields, &mut out);
+    if meta.routes.table.is_some() {
+        encode_plain(&meta.routes, &mut out);
+    }
     seal(&mut out, key);
     out
 }
@@ -59,7 +65,9 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
 /// # Errors
 /// [`CodecError`] if any bit has changed, or if another version wrote it.
 pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> {
-    let fields: Fields = decode_plain(unseal(bytes, key, WHAT)?, WHAT)?;
+    let body = unseal(bytes, key, WHAT)?;
+    let without_routes = decode_plain(body, WHAT).map(|fields| (fields, ShardRoutes::default()));
+    let (fields, routes): (Fields, ShardRoutes) = without_routes.or_else(|_| decode_plain(body, WHAT))?;
     Ok(AppliedMeta {
         position: fields.position.map(|(term, index)| LogPosition { term, index }),
         time: fields.time,
@@ -67,5 +75,6 @@ pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> 
         epoch: fields.epoch,
         membership: fields.membership.into_bytes(),
         format: fields.format,
+        routes,
     })
 }

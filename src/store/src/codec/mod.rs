@@ -57,6 +57,14 @@ fn encode_plain<T: Encode>(value: &T, out: &mut Vec<u8>) {
         .expect("nothing that is encoded here has a fallible encoder");
 }
 
+/// The size of the plain encoding of `value`.
+fn encoded_bytes<T: Encode>(value: &T) -> usize {
+    let mut counter = bincode::enc::write::SizeWriter::default();
+    bincode::encode_into_writer(value, &mut counter, CONFIG.with_no_limit())
+        .expect("nothing that is encoded here has a fallible encoder");
+    counter.bytes_written
+}
+
 /// Decodes the whole of `bytes`.
 fn decode_plain<T: Decode<()>>(bytes: &[u8], what: &'static str) -> Result<T, CodecError> {
     let (value, used) =

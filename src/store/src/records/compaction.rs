@@ -12,7 +12,7 @@ use hapax_core::{LogTime, Record, State};
 pub(crate) enum Decision<Smaller = Vec<u8>> {
     /// It is still needed, or cannot be decoded: reads detect damage, and reclaiming must not hide it.
     Keep,
-    /// The record is absent.
+    /// The record is absent, and needs no tombstone.
     Drop,
     /// The record is spent: only this, its memory, is left.
     Shrink(Smaller),
@@ -39,7 +39,7 @@ pub(crate) fn decide(key: &[u8], value: &[u8], before: LogTime) -> Decision {
 /// Decides about a record at the log time `before`.
 pub(crate) fn decide_record(record: &Record, before: LogTime) -> Decision<Record> {
     let was_completed = matches!(record.state, State::Completed(_));
-    match record.settle(before) {
+    match record.retained(before) {
         None => Decision::Drop,
         Some(spent) if was_completed && matches!(spent.state, State::Spent(_)) => {
             Decision::Shrink(spent.into_owned())

@@ -3,7 +3,7 @@
 //! A marked claim becomes in doubt when its deadline passes, without any write. The index therefore has every record
 //! that is in doubt *or would be* after its lease lapses, with the time from which that applies; the records in doubt
 //! at a log time are all those up to it. Its rows are stored with the records, so that opening a shard need not read
-//! all records.
+//! all records. It also has the records with a conflict between regions.
 //!
 //! Contract: a count costs by the records whose time has come since the last one, and by the size of its answer.
 
@@ -25,6 +25,7 @@ pub(crate) struct DoubtIndex {
     counted_at: LogTime,
     /// The records in doubt at that time.
     counts: DoubtCounts,
+    conflicts: BTreeSet<Address>,
 }
 
 /// Records in doubt, in all and by [pair](Address::pair_bytes) of tenant and operation.
@@ -63,7 +64,7 @@ impl DoubtCounts {
 }
 
 /// The time from which the record is in doubt, if it is or will be without further commands.
-pub(crate) fn doubtful_since(record: &Record) -> Option<LogTime> {
+fn doubtful_since(record: &Record) -> Option<LogTime> {
     match &record.state {
         State::InDoubt(doubt) => Some(doubt.since),
         State::Claimed(claimed) if record.kind_at(claimed.deadline) == StateKind::InDoubt => {
@@ -82,14 +83,29 @@ impl DoubtIndex {
             let (key, value) = row?;
             let address = Address::from_canonical(&key[1..])
                 .map_err(|error| StoreError::damaged("a row of the in-doubt index", error))?;
-            index.set(&address, Some(decode(&key, &value)?));
+            index.update(&address, Some(Indexed::decode(&key, &value)?));
         }
         Ok(index)
     }
 
     /// All addresses of the index.
     pub(crate) fn addresses(&self) -> BTreeSet<Address> {
-        self.since.keys().cloned().collect()
+        self.since.keys().chain(&self.conflicts).cloned().collect()
+    }
+
+    /// Sets the row of an address, or removes it.
+    pub(crate) fn update(&mut self, address: &Address, row: Option<Indexed>) {
+        self.set(address, row.and_then(|row| row.since));
+        if row.is_some_and(|row| row.has_conflict) {
+            self.conflicts.insert(address.clone());
+        } else {
+            self.conflicts.remove(address);
+        }
+    }
+
+    /// The addresses in `ranges` that have a conflict, in canonical order.
+    pub(crate) fn conflicts_within<'a>(&'a self, ranges: &'a Ranges) -> impl Iterator<Item = &'a Address> {
+        ranges.bounds().flat_map(|bounds| self.conflicts.range::<[u8], _>(bounds))
     }
 
     /// Sets the time from which an address is in doubt, or removes it.
@@ -149,13 +165,36 @@ impl DoubtIndex {
     }
 }
 
-/// The value of a row.
-pub(crate) fn encode(key: &[u8], since: LogTime) -> Vec<u8> {
-    crate::codec::encode_number(since.0, key)
+/// A row of the index: the time alone, or with a conflict that time (the last there is for none) and a 1.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Indexed {
+    since: Option<LogTime>,
+    has_conflict: bool,
 }
 
-fn decode(key: &[u8], value: &[u8]) -> Result<LogTime, StoreError> {
-    Ok(LogTime(crate::codec::decode_number(value, key, "a row of the in-doubt index")?))
+impl Indexed {
+    /// The row of a record, if it has one.
+    pub(crate) fn of(record: &Record) -> Option<Self> {
+        let (since, has_conflict) = (doubtful_since(record), record.conflicts().is_some());
+        (since.is_some() || has_conflict).then_some(Self { since, has_conflict })
+    }
+
+    /// Its value.
+    pub(crate) fn encode(self, key: &[u8]) -> Vec<u8> {
+        let numbers = [self.since.map_or(u64::MAX, |since| since.0), 1];
+        crate::codec::encode_numbers(&numbers[..=usize::from(self.has_conflict)], key)
+    }
+
+    fn decode(key: &[u8], value: &[u8]) -> Result<Self, StoreError> {
+        const WHAT: &str = "a row of the in-doubt index";
+        match crate::codec::decode_all_numbers(value, key, WHAT)?[..] {
+            [since] => Ok(Self { since: Some(LogTime(since)), has_conflict: false }),
+            [since, 1] => {
+                Ok(Self { since: (since != u64::MAX).then_some(LogTime(since)), has_conflict: true })
+            }
+            _ => Err(crate::codec::CodecError::Undecodable(WHAT).into()),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -264,7 +264,9 @@ fn payload_bytes(record: &Record) -> usize {
         State::Spent(_) => 0,
     };
     let reason_bytes = record.release_reason.as_ref().map_or(0, |reason| reason.as_str().len());
-    state_bytes + reason_bytes + record.fields.entries().len() * 64
+    let routed_bytes =
+        record.routed.as_ref().map_or(0, |_| 96 + record.conflicts().map_or(0, |it| it.outcome_bytes()));
+    state_bytes + routed_bytes + reason_bytes + record.fields.entries().len() * 64
 }
 
 #[cfg(test)]
@@ -318,6 +320,7 @@ pub(super) mod tests {
             history: None,
             imported: None,
             may_give_up: false,
+            routed: None,
         })
     }
 

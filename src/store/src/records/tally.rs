@@ -168,9 +168,12 @@ fn steps(record: &Record) -> [Option<(LogTime, StateKind)>; 2] {
     let gone = record.absent_at();
     let first = match &record.state {
         State::Claimed(claimed) => {
-            let lapsed = if gone.is_some() { StateKind::Open } else { StateKind::InDoubt };
+            let is_open = gone.is_some()
+                || (record.conflicts().is_some() && record.kind_at(claimed.deadline) == StateKind::Open);
+            let lapsed = if is_open { StateKind::Open } else { StateKind::InDoubt };
             Some((claimed.claimed_at, claimed.deadline, lapsed))
         }
+        _ if record.conflicts().is_some() => None,
         State::Completed(completed) => Some((completed.completed_at, completed.expires_at, StateKind::Spent)),
         State::Open(_) | State::InDoubt(_) | State::Spent(_) => None,
     };
@@ -230,6 +233,7 @@ mod tests {
             history: None,
             imported: None,
             may_give_up: false,
+            routed: None,
         }
     }
 

@@ -62,6 +62,7 @@ fn record(state: State) -> Record {
         history: None,
         imported: None,
         may_give_up: false,
+        routed: None,
     }
 }
 
@@ -164,6 +165,7 @@ fn meta() -> AppliedMeta {
         epoch: 2,
         membership: vec![1, 2, 3].into(),
         format: 1,
+        routes: Default::default(),
     }
 }
 
@@ -311,6 +313,7 @@ fn imported(claim: &hapax_core::command::Claim, outcome: &Outcome, principal: &s
         imported: Some(Matching::Fingerprint),
         state: State::Completed(completed),
         may_give_up: false,
+        routed: None,
     }
 }
 
@@ -345,6 +348,7 @@ fn filled(length: usize) -> Vec<Command> {
         },
         revision: None,
         mark: false,
+        on_gap: None,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

@@ -2,6 +2,7 @@
 
 use super::content::{ContentAsk, ContentReply};
 use super::http::{HttpAsk, HttpReply};
+use super::routes::{RoutesAsk, RoutesReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::{
     Append, AppendReply, BeatReplies, Beats, BootReportAsk, BootReportReply, Clock, ClockReply, Digests,
@@ -249,6 +250,10 @@ bodies! {
     HttpAsk,
     /// That address.
     HttpReply,
+    /// A request about the routes of the cluster.
+    RoutesAsk,
+    /// Its result.
+    RoutesReply,
     /// The request cannot be served.
     Refused,
 }

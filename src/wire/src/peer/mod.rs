@@ -26,6 +26,7 @@ mod map;
 mod meet;
 mod refused;
 mod roster;
+pub mod routes;
 mod sites;
 mod snapshot;
 mod status;

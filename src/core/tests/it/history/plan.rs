@@ -380,5 +380,6 @@ fn claim(
         },
         revision: None,
         mark: false,
+        on_gap: None,
     }
 }

@@ -7,6 +7,7 @@ use crate::codec::meta::AppliedMeta;
 use crate::codec::record::decode_record;
 use crate::records::error::StoreError;
 use crate::records::scan::{Ranges, ScanPage};
+use hapax_core::regions::{Duty, Prefix};
 use hapax_core::{Address, LogTime, limits};
 use std::sync::Arc;
 
@@ -52,15 +53,46 @@ impl ShardRecords {
         Ok((ScanPage { rows, next }, applied))
     }
 
-    /// The number of addresses in doubt at a log time, and since when the oldest has been.
+    /// The first addresses under a prefix, after `after`, whose records have a conflict.
+    #[must_use]
+    pub fn conflicts(&self, prefix: &Prefix, after: Option<&Address>, limit: usize) -> Vec<Address> {
+        let ranges = Ranges::new(&prefix.ranges(), after.map(Address::canonical));
+        self.state.lock().doubt.conflicts_within(&ranges).take(limit).cloned().collect()
+    }
+
+    /// The numbers of records under a prefix that are in doubt at a log time, and that have a conflict.
+    #[must_use]
+    pub fn doubts_and_conflicts(&self, prefix: &Prefix, now: LogTime) -> (usize, usize) {
+        let (ranges, doubt) = (Ranges::new(&prefix.ranges(), None), &mut self.state.lock().doubt);
+        let doubts =
+            doubt.pairs(now).filter(|(pair, ..)| ranges.contains(pair)).map(|(_, count, _)| count).sum();
+        (doubts, doubt.conflicts_within(&ranges).count())
+    }
+
+    /// The number of addresses in doubt at a log time, and since when the oldest has been. Those of a route whose home is
+    /// elsewhere do not count: here every running claim seems to lapse while the feed lags.
     #[must_use]
     pub fn in_doubt(&self, now: LogTime) -> (usize, Option<LogTime>) {
-        self.state.lock().doubt.summary(now)
+        if self.state.lock().applied.routes.table.is_none() {
+            return self.state.lock().doubt.summary(now);
+        }
+        let (mut all, mut oldest) = (0, None);
+        self.doubts_by_pair(now, |_, count, since| {
+            all += count;
+            oldest = Some(oldest.map_or(since, |oldest: LogTime| oldest.min(since)));
+        });
+        (all, oldest)
     }
 
     /// Visits the same for each [pair](Address::pair_bytes) of tenant and operation that has any. Apply waits meanwhile, so
     /// `visit` must be quick and must not use the shard.
     pub fn doubts_by_pair(&self, now: LogTime, mut visit: impl FnMut(&[u8], usize, LogTime)) {
-        self.state.lock().doubt.pairs(now).for_each(|(pair, count, since)| visit(pair, count, since));
+        let state = &mut *self.state.lock();
+        let route_of = |pair| state.applied.routes.table.as_ref()?.of_tenant(Address::pair_of(pair)?.0);
+        for (pair, count, since) in state.doubt.pairs(now) {
+            if route_of(pair).is_none_or(|route| matches!(route.duty, Duty::Home(_))) {
+                visit(pair, count, since);
+            }
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::ShardRecords;
 use crate::codec::meta::encode_meta;
 use crate::codec::record::encode_record_into;
 use crate::log::LogPosition;
-use crate::records::doubt::{self, doubtful_since};
+use crate::records::doubt::Indexed;
 use crate::records::engine::{BatchRow, EngineSpace, row_bytes};
 use crate::records::error::StoreError;
 use crate::records::keys;
@@ -225,10 +225,10 @@ fn rows<'a>(records: &'a Sorted<'a>) -> impl Iterator<Item = BatchRow> + 'a {
 fn doubt_rows(changed: &Changed, doubtful: &mut BTreeSet<Address>) -> Vec<BatchRow> {
     let mut rows = Vec::new();
     for (address, record) in changed {
-        match record.as_deref().and_then(doubtful_since) {
-            Some(since) => {
+        match record.as_deref().and_then(Indexed::of) {
+            Some(indexed) => {
                 let key = keys::doubt(address);
-                let value = doubt::encode(&key, since).into();
+                let value = indexed.encode(&key).into();
                 rows.push((key, Some(value)));
                 doubtful.insert(address.clone());
             }

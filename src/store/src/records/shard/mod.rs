@@ -22,7 +22,7 @@ pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
 pub use snapshot_sink::SnapshotSink;
 
-use super::doubt::{DoubtIndex, doubtful_since};
+use super::doubt::{DoubtIndex, Indexed};
 use super::engine::{EngineSpace, EngineView};
 use super::error::StoreError;
 use super::filter::{Filter, Wait};
@@ -257,7 +257,7 @@ impl ShardRecords {
             if let Some(watch) = &mut state.watch {
                 watch.note_change(&address);
             }
-            state.doubt.set(&address, record.as_deref().and_then(doubtful_since));
+            state.doubt.update(&address, record.as_deref().and_then(Indexed::of));
             if let Some(record) = &record {
                 state.tally.add(record);
                 state.filter.add(address.canonical());
@@ -367,6 +367,19 @@ impl ShardRecords {
         limit: usize,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
         self.page(Ranges::new(prefixes, after), PageSize { rows: limit, bytes: usize::MAX })
+    }
+
+    /// Like [`ShardRecords::scan_at`], with a bound on the bytes of a page too.
+    ///
+    /// # Errors
+    /// As for [`ShardRecords::scan`].
+    pub fn scan_page(
+        &self,
+        prefixes: &[Vec<u8>],
+        after: Option<&[u8]>,
+        size: PageSize,
+    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
+        self.page(Ranges::new(prefixes, after), size)
     }
 
     fn page(&self, ranges: Ranges, size: PageSize) -> Result<(ScanPage, AppliedMeta), StoreError> {
@@ -514,7 +527,7 @@ impl State {
     /// Checks in debug builds that an address reported absent by the filter is absent or has ended.
     fn assert_absent(&self, address: &Address) {
         let has_ended = |value: &Bytes| {
-            decode_record(address.canonical(), value).is_ok_and(|it| it.settle(self.applied.time).is_none())
+            decode_record(address.canonical(), value).is_ok_and(|it| it.retained(self.applied.time).is_none())
         };
         debug_assert!(
             !matches!(self.space.get(address.canonical()), Ok(Some(value)) if !has_ended(&value)),

@@ -84,9 +84,9 @@ impl SnapshotSink {
         for (address, record) in &records {
             observe(address, record);
             self.tally.add(record);
-            if let Some(since) = doubt::doubtful_since(record) {
+            if let Some(indexed) = doubt::Indexed::of(record) {
                 let key = keys::doubt(address);
-                let value = doubt::encode(&key, since).into();
+                let value = indexed.encode(&key).into();
                 self.doubtful.push(key, value);
             }
             self.records

@@ -141,13 +141,13 @@ impl SnapshotChunks {
         Ok(())
     }
 
-    /// The next record that is not absent, with expiry applied.
+    /// The next record or tombstone, with expiry applied.
     fn next_row(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         loop {
             let Some(row) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(None) };
             let (key, value) = row?;
             let (address, record) = decode_row(&key, &value)?;
-            let Some(settled) = record.settle(self.time) else { continue };
+            let Some(settled) = record.retained(self.time) else { continue };
             self.totals.rows += 1;
             self.totals.content =
                 self.totals.content.wrapping_add(content_digest(&address, &settled, self.time));

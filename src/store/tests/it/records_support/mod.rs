@@ -184,6 +184,7 @@ pub(crate) fn meta_of(state: &ShardState) -> AppliedMeta {
         epoch: state.epoch,
         membership: vec![1, 2, 3].into(),
         format: FORMAT,
+        routes: Default::default(),
     }
 }
 
@@ -238,6 +239,7 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             terms: terms(),
             revision: None,
             mark: false,
+            on_gap: None,
         }),
     )
 }

@@ -1,0 +1,29 @@
+//! The rules of regions: what a shard does with the records of a route.
+//!
+//! Contract: apply decides from the shard's own [`RouteTable`], which changes only by a log command. So a leader with old
+//! knowledge can neither grant after a seal, nor change a routed record without moving its version vector. Without a table,
+//! every record keeps its bytes and every command its effect.
+//!
+//! Reading order: [`route`] (what an operator configures), [`table`] (what a shard knows of it), [`ancestry`] (what a record
+//! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `merge` (records of the other
+//! region). [`votes`] has the rules by which a home is chosen, and [`orders`] what operators ask.
+
+pub mod ancestry;
+pub(crate) mod apply;
+mod gap;
+mod merge;
+pub mod orders;
+pub mod route;
+pub mod table;
+pub mod verb;
+pub mod votes;
+
+pub use ancestry::{Ancestry, Conflicts, Dot, Run, Suspect, Vector};
+pub use gap::{GapReply, gap_reply};
+pub use route::{Prefix, Route, RouteSettings, Side};
+pub use table::{Admission, Duty, Gap, RouteTable, ShardRoute, ShardRoutes};
+pub use verb::RegionVerb;
+pub use votes::{Extension, Vote};
+
+/// The first command format that has routes.
+pub const FORMAT: u8 = 3;

@@ -1,0 +1,283 @@
+//! What a routed record keeps about its changes in both regions.
+//!
+//! Contract: it lasts across incarnations, and for at least the route's grace after the last change: a record that is absent
+//! by then stays as a tombstone, which callers cannot tell from no record.
+
+use super::route::Side;
+use crate::bytes::Blob;
+use crate::fingerprint::{Fields, Fingerprint};
+use crate::limits;
+use crate::outcome::{Outcome, OutcomeClass};
+use crate::record::{Record, Settled, Spent, State};
+use crate::text::Principal;
+use crate::time::LogTime;
+use crate::token::Token;
+use crate::view::StateKind;
+use bincode::{Decode, Encode};
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+/// The runs that a conflict stores beside the kept one; further ones are only counted.
+pub const LOSERS_MAX: usize = 4;
+/// The bytes of their outcomes together. With the kept outcome, a record then fits a log entry and a chunk of a snapshot.
+const LOSER_BYTES_MAX: usize = 2 * (limits::RESULT_BYTES + limits::METADATA_BYTES);
+/// The most that [`Record::payload_bytes`] can be.
+pub const PAYLOAD_BYTES_MAX: usize = LOSER_BYTES_MAX + limits::RESULT_BYTES + limits::METADATA_BYTES;
+
+/// One change: where it was made, and its position there in the form of a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Dot {
+    /// The region.
+    pub side: Side,
+    /// The position.
+    pub at: Token,
+}
+
+/// The position of a record's last change in each region, by [`Side`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Vector(pub [Token; 2]);
+
+impl Vector {
+    /// The last change in a region.
+    #[must_use]
+    pub fn of(self, side: Side) -> Token {
+        self.0[side.index()]
+    }
+
+    /// Whether it includes a change.
+    #[must_use]
+    pub fn has_seen(self, dot: Dot) -> bool {
+        self.of(dot.side) >= dot.at
+    }
+
+    pub(super) fn join(self, other: Self) -> Self {
+        Self([self.0[0].max(other.0[0]), self.0[1].max(other.0[1])])
+    }
+
+    /// Adds a change at `position`, and returns it.
+    pub(super) fn advance(&mut self, side: Side, position: Token) -> Dot {
+        let own = &mut self.0[side.index()];
+        *own = position.max(Token::from(own.as_u64().saturating_add(1)));
+        Dot { side, at: *own }
+    }
+}
+
+/// Concurrent vectors have no order.
+impl PartialOrd for Vector {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        match (self.0[0].cmp(&other.0[0]), self.0[1].cmp(&other.0[1])) {
+            (first, Ordering::Equal) => Some(first),
+            (Ordering::Equal, second) => Some(second),
+            (first, second) => (first == second).then_some(first),
+        }
+    }
+}
+
+/// What a routed record keeps about its changes.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Ancestry {
+    /// Its version vector.
+    pub vector: Vector,
+    /// It is not reclaimed before this time.
+    pub kept_until: LogTime,
+    /// The change that gave it its token.
+    pub granted: Dot,
+    /// The change that last moved its `current` revision.
+    pub current: Option<Dot>,
+    /// The token of its last forget.
+    pub forgotten: Token,
+    /// Set if a gap has put its token in doubt.
+    pub suspect: Option<Suspect>,
+    /// Runs that may have happened beside its own.
+    pub conflicts: Option<Box<Conflicts>>,
+}
+
+/// A doubt that a gap has made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Suspect {
+    /// Whether its token was never granted. Otherwise it is that of a lapsed claim.
+    pub is_placeholder: bool,
+    /// Whether there was no earlier attempt, or only such for which their holders vouched.
+    pub is_vouched: bool,
+    /// The route whose drained feed ends the doubt; 0 if only a resolve does.
+    pub route: u64,
+}
+
+/// The runs that lost a merge, until an operator has acknowledged them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Conflicts {
+    /// At least one, at most [`LOSERS_MAX`].
+    pub losers: Vec<Run>,
+    /// How many more there were.
+    pub unlisted: u32,
+}
+
+/// One side of a conflict.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Run {
+    /// Its token.
+    pub token: Token,
+    /// The region that granted it.
+    pub side: Side,
+    /// Its state at the merge.
+    pub state: StateKind,
+    /// When that state began.
+    pub since: LogTime,
+    /// Its revision, and the highest one that had succeeded there.
+    pub revisions: Option<(u64, Option<u64>)>,
+    /// How it ended, and the digest of its outcome.
+    pub ending: Option<(OutcomeClass, [u8; 16])>,
+    /// Its outcome, unless that has expired, was forgotten or does not fit.
+    pub outcome: Option<Outcome>,
+}
+
+impl Conflicts {
+    /// Adds a run, or what is newer about a known one.
+    pub(super) fn add(&mut self, mut run: Run) {
+        let is_same = |known: &Run| {
+            known.token == run.token && known.ending.zip(run.ending).is_none_or(|(a, b)| a == b)
+        };
+        if let Some(known) = self.losers.iter().position(is_same) {
+            if self.losers[known].ending.is_some() {
+                return;
+            }
+            self.losers.remove(known);
+        }
+        if self.losers.len() >= LOSERS_MAX {
+            self.unlisted = self.unlisted.saturating_add(1);
+            return;
+        }
+        let room = LOSER_BYTES_MAX.saturating_sub(self.outcome_bytes());
+        run.outcome.take_if(|outcome| outcome.size_bytes() > room);
+        self.losers.push(run);
+    }
+
+    /// The size of the stored outcomes.
+    #[must_use]
+    pub fn outcome_bytes(&self) -> usize {
+        self.losers.iter().filter_map(|run| run.outcome.as_ref()).map(Outcome::size_bytes).sum()
+    }
+
+    /// Drops the stored outcomes.
+    pub fn erase(&mut self) {
+        self.losers.iter_mut().for_each(|run| run.outcome = None);
+    }
+}
+
+impl Record {
+    /// Its ancestry. A record from before its route was made in the first home, and starts with its token.
+    #[must_use]
+    pub fn ancestry(&self) -> Cow<'_, Ancestry> {
+        let first = || {
+            let granted = Dot { side: Side::First, at: self.token };
+            Cow::Owned(Ancestry {
+                vector: Vector([self.token, Token::NONE]),
+                kept_until: LogTime::ZERO,
+                granted,
+                current: None,
+                forgotten: Token::NONE,
+                suspect: None,
+                conflicts: None,
+            })
+        };
+        self.routed.as_deref().map_or_else(first, Cow::Borrowed)
+    }
+
+    /// The runs that may have happened beside its own.
+    #[must_use]
+    pub fn conflicts(&self) -> Option<&Conflicts> {
+        self.routed.as_ref()?.conflicts.as_deref()
+    }
+
+    /// Set while it is in doubt only because of a gap.
+    #[must_use]
+    pub fn gap_doubt(&self) -> Option<Suspect> {
+        self.routed.as_ref()?.suspect.filter(|_| matches!(self.state, State::InDoubt(_)))
+    }
+
+    /// What must be stored of it at `now`: the record, its tombstone, or nothing.
+    #[must_use]
+    pub fn retained(&self, now: LogTime) -> Settled<'_> {
+        let is_in_grace = || self.routed.as_ref().is_some_and(|it| !it.kept_until.has_passed_at(now));
+        self.settle(now).or_else(|| is_in_grace().then(|| Cow::Owned(self.tombstone())))
+    }
+
+    /// The record without all that callers could see. It is the same whether or not the record was shrunk before.
+    pub(super) fn tombstone(&self) -> Self {
+        let (completed_at, forgotten_at) = (LogTime::ZERO, LogTime::ZERO);
+        Self {
+            fingerprint: Fingerprint::EMPTY,
+            fields: Fields::default(),
+            principal: Principal::default(),
+            first_trace: None,
+            value: None,
+            label: None,
+            resolution: None,
+            exact: None,
+            is_protected: false,
+            history: None,
+            imported: None,
+            ..self.with_state(State::Spent(Spent {
+                class: None,
+                digest: [0; 16],
+                completed_at,
+                forgotten_at,
+            }))
+        }
+    }
+
+    /// How it ended, and the digest of its outcome.
+    pub(super) fn ending(&self) -> Option<(OutcomeClass, [u8; 16])> {
+        match &self.state {
+            State::Completed(completed) => Some((completed.outcome.class, completed.digest)),
+            State::Spent(spent) => spent.class.map(|class| (class, spent.digest)),
+            State::Claimed(_) | State::Open(_) | State::InDoubt(_) => None,
+        }
+    }
+
+    /// Its last request as one side of a conflict. Expiry must have been applied.
+    #[must_use]
+    pub fn run(&self) -> Run {
+        Run {
+            token: self.token,
+            side: self.ancestry().granted.side,
+            state: self.state.kind(),
+            since: self.state.since(),
+            revisions: self.revisions().map(|it| (it.last, it.current)),
+            ending: self.ending(),
+            outcome: if let State::Completed(it) = &self.state { Some(it.outcome.clone()) } else { None },
+        }
+    }
+
+    /// The size of its large parts: outcomes and checkpoint.
+    #[must_use]
+    pub fn payload_bytes(&self) -> usize {
+        let own = match &self.state {
+            State::Completed(completed) => completed.outcome.size_bytes(),
+            state => state.checkpoint().map_or(0, Blob::len),
+        };
+        own + self.conflicts().map_or(0, Conflicts::outcome_bytes)
+    }
+}
+
+impl State {
+    /// The recovery point of an attempt that has not ended.
+    pub(super) fn checkpoint(&self) -> Option<&Blob> {
+        match self {
+            Self::Claimed(claimed) => Some(&claimed.checkpoint),
+            Self::Open(open) => Some(&open.checkpoint),
+            Self::InDoubt(doubt) => Some(&doubt.checkpoint),
+            Self::Completed(_) | Self::Spent(_) => None,
+        }
+    }
+
+    /// Whether an attempt that has not ended is marked.
+    pub(super) fn is_marked(&self) -> bool {
+        match self {
+            Self::Claimed(claimed) => claimed.marked,
+            Self::Open(open) => open.marked,
+            Self::InDoubt(doubt) => doubt.marked,
+            Self::Completed(_) | Self::Spent(_) => false,
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! Applies one command in a shard that has a table of routes.
+//!
+//! The verbs know nothing of regions. This module admits a command, lets its verb decide, checks a grant against conflicts and
+//! gaps, and records the change in the record's ancestry.
+
+use super::ancestry::{Ancestry, Vector};
+use super::table::{Admission, Duty, RouteTable, ShardRoute};
+use super::verb::{RegionVerb, Store};
+use super::{gap, merge};
+use crate::command::{Command, Forget, ForgetMode, Verb};
+use crate::error::{ErrorCode, Refusal};
+use crate::fingerprint::{Fields, Fingerprint};
+use crate::nonce::Nonce;
+use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload};
+use crate::policy::Policy;
+use crate::protect;
+use crate::record::{Record, State};
+use crate::reply::Reply;
+use crate::time::LogTime;
+use crate::token::Token;
+use crate::transition::{At, Change, Transition, decide};
+use crate::verbs::complete::completed;
+use crate::view::StateKind;
+use std::sync::Arc;
+
+/// Where a command is applied.
+#[derive(Clone, Copy)]
+pub(super) struct Site<'a> {
+    pub(super) table: &'a RouteTable,
+    /// The route of its address.
+    pub(super) route: Option<&'a ShardRoute>,
+    /// Its position, with the shard's lift.
+    pub(super) at: At,
+}
+
+/// Applies any command but [`RegionVerb::SetRoutes`] to the record as stored.
+pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &RouteTable) -> Transition {
+    let site = Site { table, route: table.find(&command.address), at };
+    match &command.verb {
+        Verb::Region(RegionVerb::Store(store)) => write_register(stored, store, at),
+        Verb::Region(RegionVerb::Merge(merge)) => merge::apply(stored, merge, site),
+        Verb::Region(RegionVerb::Drop(route)) => match site.route {
+            Some(it) if it.route.id == *route && matches!(it.duty, Duty::Emptying | Duty::Retired) => {
+                Transition::remove(Reply::Forgotten)
+            }
+            _ => unavailable("this region does not drop its copy of the route"),
+        },
+        // A note is no change that the other region must have.
+        _ if protect::is_note(command) => decide(stored, command, at, at.time),
+        _ => match table.admission(&command.address, at.time) {
+            Admission::All => serve(stored, command, site),
+            Admission::OnlyComplete(refusal) if matches!(command.verb, Verb::Complete(_)) => {
+                let saved = serve(stored, command, site);
+                // Any other reply may be wrong: the token may be one of a later home.
+                let is_saved = matches!(saved.reply, Reply::Completed(_) | Reply::AlreadyCompleted);
+                if is_saved { saved } else { Transition::keep(Reply::Error(refusal)) }
+            }
+            Admission::OnlyComplete(refusal) | Admission::Nothing(refusal) => {
+                Transition::keep(Reply::Error(refusal))
+            }
+        },
+    }
+}
+
+pub(super) fn unavailable(text: &str) -> Transition {
+    Transition::keep(Reply::Error(Refusal::definite(ErrorCode::Unavailable, text)))
+}
+
+fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transition {
+    let now = site.at.time;
+    let before = stored.and_then(|record| record.retained(now));
+    let before = before.as_deref();
+    let found = before.filter(|record| record.settle(now).is_some());
+    let decided = || decide(found, command, site.at, now);
+    let transition = match &command.verb {
+        Verb::Claim(_) | Verb::Import(_) if is_at_ceiling(site) => {
+            return unavailable("the shard's tokens have reached the ceiling of the route");
+        }
+        Verb::Claim(claim) => match (decided(), found.and_then(Record::conflicts)) {
+            (Transition { reply: Reply::Granted(_), change: Change::Put(_) }, Some(_)) => {
+                let text = "the key may have run in two regions: see `hapax region conflicts`";
+                gap::unless_observed(claim, unavailable(text))
+            }
+            (decided, _) => gap::check(decided, (claim, &command.address), found, site),
+        },
+        Verb::Forget(forget) => forgotten(decided(), forget, found, site),
+        Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
+        Verb::Complete(complete) => gap::confirm(decided(), complete.token, found),
+        Verb::Region(RegionVerb::Clear(token)) => gap::clear(*token, found, site),
+        Verb::Region(RegionVerb::Acknowledge(token)) => acknowledge(*token, found),
+        _ => decided(),
+    };
+    let Change::Put(mut record) = transition.change else { return transition };
+    if site.route.is_some() || before.is_some_and(|before| before.routed.is_some()) {
+        note_change(Arc::make_mut(&mut record), before, site);
+    }
+    Transition { reply: transition.reply, change: Change::Put(record) }
+}
+
+fn is_at_ceiling(site: Site<'_>) -> bool {
+    let Some(ShardRoute { duty: Duty::Home(extension), .. }) = site.route else { return false };
+    site.at.token().is_none_or(|token| token >= extension.ceiling)
+}
+
+/// Gives a changed record the ancestry of the one `before` it, and adds this change.
+fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
+    let is_new_token = before.is_none_or(|before| before.token != record.token);
+    let mut ancestry = match (record.routed.take(), before) {
+        (Some(own), _) => own,
+        (None, Some(before)) => {
+            let suspect = before.ancestry().suspect.filter(|_| !is_new_token);
+            Box::new(Ancestry { suspect, ..before.ancestry().into_owned() })
+        }
+        (None, None) => Box::new(Ancestry { vector: Vector::default(), ..record.ancestry().into_owned() }),
+    };
+    // A lapsed claim that has left the gap's doubt can only get into one of its own.
+    ancestry.suspect.take_if(|it| !it.is_placeholder && !matches!(record.state, State::InDoubt(_)));
+    if let Some(before) = before.map(Record::ancestry) {
+        ancestry.vector = ancestry.vector.join(before.vector);
+        ancestry.forgotten = ancestry.forgotten.max(before.forgotten);
+    }
+    if let Some(route) = site.route {
+        let dot = advance(&mut ancestry, route, site.at);
+        if is_new_token {
+            ancestry.granted = dot;
+        }
+        let current = |record: &Record| record.revisions().and_then(|it| it.current);
+        if current(record) != before.and_then(current) {
+            ancestry.current = Some(dot);
+        }
+    }
+    record.routed = Some(ancestry);
+}
+
+/// Adds a change of this region at `at`.
+pub(super) fn advance(ancestry: &mut Ancestry, route: &ShardRoute, at: At) -> super::Dot {
+    ancestry.kept_until = ancestry.kept_until.max(at.time.after(route.route.settings.grace_ms));
+    ancestry.vector.advance(route.side, at.token().unwrap_or_default())
+}
+
+/// Makes a forget last against what the other region still has.
+fn forgotten(decided: Transition, forget: &Forget, found: Option<&Record>, site: Site<'_>) -> Transition {
+    if decided.reply != Reply::Forgotten {
+        return decided;
+    }
+    let Some(found) = found else {
+        let is_open = site.route.is_some_and(|route| route.gap.is_some());
+        return if is_open { unavailable("the record may be in the gap of its route") } else { decided };
+    };
+    if site.route.is_none() && (found.routed.is_none() || forget.mode == ForgetMode::Reset) {
+        return decided;
+    }
+    let mut ancestry = found.ancestry().into_owned();
+    ancestry.forgotten = found.token;
+    let mut record = match &decided.change {
+        Change::Remove => {
+            (ancestry.conflicts, ancestry.suspect) = (None, None);
+            found.tombstone()
+        }
+        Change::Put(erased) => Record::clone(erased),
+        Change::Keep => found.clone(),
+    };
+    ancestry.conflicts.iter_mut().for_each(|conflicts| conflicts.erase());
+    record.routed = Some(Box::new(ancestry));
+    if record == *found { decided } else { Transition::put(Reply::Forgotten, record) }
+}
+
+fn acknowledge(token: Token, found: Option<&Record>) -> Transition {
+    let is_listed = |record: &&Record| {
+        record.conflicts().is_some_and(|it| it.losers.iter().any(|run| run.token == token))
+    };
+    let Some(mut record) = found.filter(is_listed).cloned() else {
+        return Transition::keep(Reply::NotInDoubt);
+    };
+    if let Some(ancestry) = &mut record.routed {
+        ancestry.conflicts.iter_mut().for_each(|it| it.losers.retain(|run| run.token != token));
+        ancestry.conflicts.take_if(|it| it.losers.is_empty());
+    }
+    Transition::put(Reply::Resolved, record)
+}
+
+fn write_register(stored: Option<&Record>, store: &Store, at: At) -> Transition {
+    if stored.map_or(0, |record| record.attempt) != store.replaces {
+        return Transition::keep(Reply::Changed);
+    }
+    let reply = Reply::Imported(StateKind::Completed);
+    let (Some(token), Ok(nonce), false) =
+        (at.token(), Nonce::try_from([u8::MAX; 16]), store.value.is_empty())
+    else {
+        return Transition::remove(reply);
+    };
+    let (result, metadata) = (Payload::Kept(store.value.clone()), Metadata::default());
+    let outcome = Outcome { class: OutcomeClass::Success, result, metadata };
+    let for_ever_ms = LogTime(u64::MAX / 2).left_at(at.time);
+    let record = Record {
+        fingerprint: Fingerprint::EMPTY,
+        fields: Fields::default(),
+        incarnation: token,
+        token,
+        nonce,
+        attempt: store.next_number(),
+        principal: crate::Principal::of_cluster(),
+        first_trace: None,
+        value: None,
+        label: None,
+        terms: Policy::of_cluster().terms(),
+        resolution: None,
+        exact: None,
+        release_reason: None,
+        is_protected: false,
+        history: None,
+        imported: None,
+        may_give_up: false,
+        routed: None,
+        state: State::Completed(completed(&outcome, for_ever_ms, at.time)),
+    };
+    Transition::put(reply, record)
+}

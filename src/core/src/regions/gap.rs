@@ -1,0 +1,205 @@
+//! Claims that may have run in a gap.
+//!
+//! A claim that would be granted is suspect if it was first sent before the gap's end, however long before, or if it finds an
+//! open record of its key or revision. A record clears it only if it was granted or resolved after the gap: a release by an old
+//! holder does not, since a later attempt may have run in the gap.
+
+use super::ancestry::{Ancestry, Suspect};
+use super::apply::{Site, unavailable};
+use super::table::{Gap, RouteTable};
+use crate::address::Address;
+use crate::command::{Claim, Verb};
+use crate::policy::{Mode, OnGap, OnLapse};
+use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
+use crate::reply::{Granted, InDoubtReply, Reply};
+use crate::shard_state::Step;
+use crate::text::Reason;
+use crate::time::LogTime;
+use crate::token::Token;
+use crate::transition::{Change, Transition};
+use crate::verbs::claim::shadow;
+
+/// A `first_sent` that is further in the future is wrong, perhaps in its unit, and clears no claim; ms.
+const AHEAD_MAX_MS: u64 = 60_000;
+const REFUSAL: &str = "the request may have run in a region that has failed: see `hapax region status`";
+const DOUBT_REASON: &str = "it may have run in another region";
+
+/// Whether a claim that would be granted may have run in this gap. Expiry must have been applied to `found`.
+fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime) -> bool {
+    if is_forgotten(claim, gap, now) {
+        return false;
+    }
+    let is_own = |record: &&Record| {
+        matches!(record.state, State::Open(_))
+            && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
+    };
+    match found.filter(is_own) {
+        Some(record) => {
+            let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
+            record.token < gap.floor && resolved.is_none_or(|it| it.at < gap.end)
+        }
+        None => claim.first_sent.is_some_and(|sent| sent < gap.end || sent > now.after(AHEAD_MAX_MS)),
+    }
+}
+
+/// Whether nothing that ran in the gap would be remembered by now.
+fn is_forgotten(claim: &Claim, gap: Gap, now: LogTime) -> bool {
+    gap.end.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms).has_passed_at(now)
+}
+
+/// The gaps over an address, each with the route that can close it, or 0.
+fn gaps<'a>(table: &'a RouteTable, address: &'a Address) -> impl Iterator<Item = (u64, Gap)> + 'a {
+    let lasting = table.lasting_gaps.iter().filter(|(prefix, _)| prefix.covers(address));
+    let open = table.find(address).and_then(|it| Some((it.route.id, it.gap?)));
+    lasting.map(|(_, gap)| (0, *gap)).chain(open)
+}
+
+/// What a claim gets, given what it would get without gaps.
+pub(super) fn check(
+    decided: Transition,
+    (claim, address): (&Claim, &Address),
+    found: Option<&Record>,
+    site: Site<'_>,
+) -> Transition {
+    let (Reply::Granted(granted), Change::Put(record)) = (&decided.reply, &decided.change) else {
+        return decided;
+    };
+    let now = site.at.time;
+    let Some((route, _)) = gaps(site.table, address).find(|(_, gap)| is_suspect(claim, found, *gap, now))
+    else {
+        return decided;
+    };
+    let by_lapse =
+        if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
+    match claim.on_gap.unwrap_or(by_lapse) {
+        OnGap::Grant => take_over(granted, record),
+        OnGap::Refuse => unless_observed(claim, unavailable(REFUSAL)),
+        OnGap::InDoubt => unless_observed(claim, doubt(record, found, route, now)),
+    }
+}
+
+/// Under `observe`, a claim that is stopped gets a shadow grant, and changes nothing.
+pub(super) fn unless_observed(claim: &Claim, stopped: Transition) -> Transition {
+    if claim.terms.mode == Mode::Observe {
+        Transition::keep(shadow(claim, Some(stopped.reply)))
+    } else {
+        stopped
+    }
+}
+
+/// The grant as one that follows a marked attempt.
+fn take_over(granted: &Granted, record: &Record) -> Transition {
+    let mut record = Record { attempt: record.attempt.max(2), may_give_up: false, ..record.clone() };
+    if let State::Claimed(claimed) = &mut record.state {
+        (claimed.prior, claimed.marked) = (Prior::Marked, false);
+    }
+    if let Some(history) = &mut record.history {
+        history.is_uncertain = true;
+    }
+    let granted = Granted {
+        attempt: record.attempt,
+        takeover: true,
+        prior_mark: true,
+        marked: false,
+        ..granted.clone()
+    };
+    Transition::put(Reply::Granted(granted), record)
+}
+
+/// Puts a lapsed claim in doubt under its own token, so that its holder can still complete; or else the record that the claim
+/// would be granted, as a placeholder.
+fn doubt(granted: &Record, found: Option<&Record>, route: u64, now: LogTime) -> Transition {
+    let last = found.filter(|found| found.incarnation == granted.incarnation);
+    let open = last.and_then(|last| if let State::Open(open) = &last.state { Some(open) } else { None });
+    let lapse = open.filter(|open| open.cause == OpenCause::Lapsed).map(|open| open.since);
+    let base = last.filter(|_| lapse.is_some()).unwrap_or(granted);
+    let since = lapse.unwrap_or(now);
+    let checkpoint = open.map(|open| open.checkpoint.clone()).unwrap_or_default();
+    let marked = open.is_some_and(|open| open.marked);
+    let mut record = base.with_state(State::InDoubt(InDoubt {
+        claimed_at: since,
+        since,
+        checkpoint: checkpoint.clone(),
+        marked,
+    }));
+    let is_vouched = open.is_none_or(|open| open.cause == OpenCause::Vouched);
+    let suspect = Some(Suspect { is_placeholder: lapse.is_none(), is_vouched, route });
+    let ancestry = match found {
+        Some(found) => found.ancestry().into_owned(),
+        None => Ancestry { vector: super::Vector::default(), ..record.ancestry().into_owned() },
+    };
+    record.routed = Some(Box::new(Ancestry { suspect, ..ancestry }));
+    record.release_reason = Reason::new(DOUBT_REASON).ok();
+    let (token, attempt, revision) = (record.token, record.attempt, record.revisions().map(|it| it.last));
+    Transition::put(Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision }), record)
+}
+
+/// A holder that reports an unknown outcome, or the error of a revision, finds its claim in doubt already. From then on the
+/// doubt is its own, and outlasts the gap.
+pub(super) fn confirm(decided: Transition, token: Token, found: Option<&Record>) -> Transition {
+    let is_taken =
+        matches!(decided, Transition { reply: Reply::Released | Reply::Completed(_), change: Change::Keep });
+    let Some(found) = found.filter(|it| is_taken && it.token == token && it.gap_doubt().is_some()) else {
+        return decided;
+    };
+    let mut record = found.clone();
+    if let (State::InDoubt(doubt), Some(ancestry)) = (&mut record.state, &mut record.routed) {
+        (doubt.marked, ancestry.suspect) = (true, None);
+    }
+    Transition::put(decided.reply, record)
+}
+
+/// Ends a doubt whose gap has closed: a placeholder is released, and a claim has lapsed again.
+pub(super) fn clear(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
+    let Some(route) = site.route.filter(|route| route.gap.is_none()) else {
+        return unavailable("the gap of the route is open");
+    };
+    let doubtful = found.filter(|record| record.token == token).and_then(|it| Some((it, it.gap_doubt()?)));
+    let Some((record, suspect)) = doubtful.filter(|(_, suspect)| suspect.route == route.route.id) else {
+        return Transition::keep(Reply::Ignored);
+    };
+    let (cause, since) = match (suspect.is_placeholder, suspect.is_vouched) {
+        (false, _) => (OpenCause::Lapsed, record.state.since()),
+        (true, false) => (OpenCause::Released, site.at.time),
+        (true, true) => (OpenCause::Vouched, site.at.time),
+    };
+    let checkpoint = record.state.checkpoint().cloned().unwrap_or_default();
+    let open = Open { cause, since, checkpoint, marked: record.state.is_marked() };
+    Transition::put(Reply::Released, record.with_state(State::Open(open)))
+}
+
+/// What a gap has meant for a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GapReply {
+    /// It was suspect, and put in doubt.
+    InDoubt,
+    /// It was suspect, and refused.
+    Refused,
+    /// It was suspect, and granted as a takeover.
+    Granted,
+    /// It had no `first_sent`, found no record, and was granted.
+    Undated,
+}
+
+/// What a gap has meant for an applied command, with the prefix of that gap.
+#[must_use]
+pub fn gap_reply<'a>(step: &Step<'_>, table: &'a RouteTable) -> Option<(&'a super::Prefix, GapReply)> {
+    let (Verb::Claim(claim), address, now) = (&step.command.verb, &step.command.address, step.at.time) else {
+        return None;
+    };
+    gaps(table, address).find(|(_, gap)| !is_forgotten(claim, *gap, now))?;
+    let found = step.found.and_then(|record| record.settle(now));
+    let was_suspect = || gaps(table, address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now));
+    let reply = match (step.reply, step.change) {
+        (Reply::InDoubt(_), Change::Put(_)) => GapReply::InDoubt,
+        (Reply::Error(refusal), _) if refusal.text == REFUSAL => GapReply::Refused,
+        (Reply::Granted(_), Change::Put(_)) if was_suspect() => GapReply::Granted,
+        (Reply::Granted(granted), Change::Put(_)) if claim.first_sent.is_none() && !granted.takeover => {
+            GapReply::Undated
+        }
+        _ => return None,
+    };
+    let lasting =
+        || table.lasting_gaps.iter().map(|(prefix, _)| prefix).find(|prefix| prefix.covers(address));
+    Some((table.find(address).map(|it| &it.route.prefix).or_else(lasting)?, reply))
+}

@@ -1,0 +1,196 @@
+//! Takes a record of the other region.
+//!
+//! A newer record replaces the local one, and an older one changes nothing. Concurrent ones are merged only by the home or a
+//! candidate, as a new change of its own: so the standby finds the result newer than what it has, and both agree.
+
+use super::ancestry::{Ancestry, Conflicts};
+use super::apply::{Site, advance, unavailable};
+use super::table::Duty;
+use super::verb::Merge;
+use crate::policy::OnLapse;
+use crate::record::{InDoubt, OpenCause, Record, State};
+use crate::reply::Reply;
+use crate::time::LogTime;
+use crate::transition::Transition;
+use crate::verbs::import::joined;
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+pub(super) fn apply(stored: Option<&Record>, merge: &Merge, site: Site<'_>) -> Transition {
+    let takes = |duty| matches!(duty, Duty::Home(_) | Duty::Candidate | Duty::Standby(_));
+    let Some(route) = site.route.filter(|it| it.route.id == merge.route && takes(it.duty)) else {
+        return unavailable("this region takes no records of the route");
+    };
+    let now = site.at.time;
+    let mut incoming = Record::clone(&merge.record);
+    if let State::Claimed(claimed) = &mut incoming.state {
+        claimed.deadline = claimed.deadline.after(route.route.settings.max_skew_ms);
+    }
+    let local = stored.and_then(|record| record.retained(now));
+    let order = local.as_ref().map(|local| incoming.ancestry().vector.partial_cmp(&local.ancestry().vector));
+    let record = match (order, local) {
+        (Some(Some(Ordering::Less | Ordering::Equal)), _) => return Transition::keep(Reply::Ignored),
+        (Some(None), Some(_)) if !route.merges() => return Transition::keep(Reply::Changed),
+        (Some(None), Some(local)) => {
+            let incoming = incoming.settle(now).map_or_else(|| incoming.tombstone(), Cow::into_owned);
+            let (mut record, mut ancestry) = merged(&Version::of(&local, now), &Version::of(&incoming, now));
+            advance(&mut ancestry, route, site.at);
+            record.routed = Some(Box::new(ancestry));
+            record
+        }
+        _ => incoming,
+    };
+    Transition::put(Reply::Imported(record.kind_at(now)), record)
+}
+
+/// One of two concurrent records, with expiry applied.
+struct Version<'a> {
+    record: &'a Record,
+    ancestry: Cow<'a, Ancestry>,
+    is_absent: bool,
+}
+
+impl<'a> Version<'a> {
+    fn of(record: &'a Record, now: LogTime) -> Self {
+        Self { record, ancestry: record.ancestry(), is_absent: record.settle(now).is_none() }
+    }
+
+    fn has_forgotten(&self, other: &Self) -> bool {
+        self.ancestry.forgotten == other.record.token
+    }
+
+    /// Whether its token was never granted. An outcome that it has is then a statement about a run in the gap.
+    fn is_placeholder(&self) -> bool {
+        self.ancestry.suspect.is_some_and(|suspect| suspect.is_placeholder)
+    }
+
+    /// Whether it only doubts a lapsed claim that the other side knows, and has carried on from.
+    fn only_doubts(&self, other: &Self) -> bool {
+        self.record.gap_doubt().is_some_and(|suspect| !suspect.is_placeholder)
+            && other.ancestry.vector.has_seen(self.ancestry.granted)
+            && other.record.token >= self.record.token
+    }
+
+    fn may_have_run(&self, other: &Self) -> bool {
+        match &self.record.state {
+            _ if self.is_absent || self.only_doubts(other) => false,
+            State::Open(open) => open.cause == OpenCause::Lapsed,
+            State::InDoubt(_) => !self.is_placeholder(),
+            State::Claimed(_) | State::Completed(_) | State::Spent(_) => true,
+        }
+    }
+
+    /// The same, or a revision has succeeded here of which the other side does not know.
+    fn may_have_run_any(&self, other: &Self) -> bool {
+        let has_current = self.record.revisions().is_some_and(|it| it.current.is_some());
+        let is_unknown = self.ancestry.current.is_some_and(|dot| !other.ancestry.vector.has_seen(dot));
+        self.may_have_run(other) || (has_current && is_unknown)
+    }
+}
+
+/// Whether the local record wins: the rows after the first, in order.
+fn local_wins(local: &Version<'_>, incoming: &Version<'_>) -> bool {
+    if local.is_absent || incoming.is_absent {
+        return incoming.is_absent;
+    }
+    let (runs_here, runs_there) = (local.may_have_run(incoming), incoming.may_have_run(local));
+    if let Some((ours, theirs)) = local.record.revisions().zip(incoming.record.revisions())
+        && ours.last != theirs.last
+    {
+        let is_higher = ours.last > theirs.last;
+        let (low, high, high_runs) =
+            if is_higher { (theirs, ours, runs_here) } else { (ours, theirs, runs_there) };
+        if Some(high.last) <= low.current && Some(low.last) > high.current {
+            return !is_higher;
+        }
+        if Some(low.last) <= high.current || high_runs {
+            return is_higher;
+        }
+    }
+    match (local.record.ending(), incoming.record.ending()) {
+        (Some(_), _) => true,
+        (None, Some(_)) => false,
+        (None, None) if local.only_doubts(incoming) => false,
+        (None, None) if local.record.token == incoming.record.token => true,
+        (None, None) => runs_here || !runs_there,
+    }
+}
+
+fn is_conflict(a: &Version<'_>, b: &Version<'_>) -> bool {
+    let is_same_revision = a.record.revisions().map(|it| it.last) == b.record.revisions().map(|it| it.last);
+    // A placeholder with an outcome says how the other side's attempt ended.
+    let is_resolved =
+        |it: &Version<'_>| it.is_placeholder() && it.record.ending().is_some() && is_same_revision;
+    if a.record.token == b.record.token || is_resolved(a) || is_resolved(b) {
+        return a.record.ending().zip(b.record.ending()).is_some_and(|(a, b)| a != b);
+    }
+    a.may_have_run_any(b) && b.may_have_run_any(a)
+}
+
+/// The record that replaces two concurrent ones, and its ancestry before this change.
+fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
+    let is_forgotten = local.has_forgotten(incoming) || incoming.has_forgotten(local);
+    let keeps_local = if is_forgotten { local.has_forgotten(incoming) } else { local_wins(local, incoming) };
+    let (winner, loser) = if keeps_local { (local, incoming) } else { (incoming, local) };
+    let mut ancestry = Ancestry {
+        vector: winner.ancestry.vector.join(loser.ancestry.vector),
+        kept_until: winner.ancestry.kept_until.max(loser.ancestry.kept_until),
+        forgotten: winner.ancestry.forgotten.max(loser.ancestry.forgotten),
+        ..Ancestry::clone(&winner.ancestry)
+    };
+    if is_forgotten {
+        return (winner.record.clone(), ancestry);
+    }
+    let mut record = joined(winner.record, &as_loser(loser, winner));
+    if record.revisions().and_then(|it| it.current) != winner.record.revisions().and_then(|it| it.current) {
+        ancestry.current = loser.ancestry.current;
+    }
+    if loser.record.token == record.token {
+        record.may_give_up &= loser.record.may_give_up;
+        if loser.record.state.is_marked() && !record.state.is_marked() {
+            mark(&mut record);
+            ancestry.suspect = None;
+        }
+    }
+    let mut conflicts: Conflicts = ancestry.conflicts.take().map(|it| *it).unwrap_or_default();
+    if let Some(theirs) = &loser.ancestry.conflicts {
+        conflicts.unlisted = conflicts.unlisted.max(theirs.unlisted);
+        theirs.losers.iter().for_each(|run| conflicts.add(run.clone()));
+    }
+    if is_conflict(winner, loser) {
+        conflicts.add(loser.record.run());
+        // The end of a gap answers no doubt that has a conflict.
+        ancestry.suspect.iter_mut().for_each(|suspect| suspect.route = 0);
+    }
+    if ancestry.forgotten == record.token {
+        conflicts.erase();
+    }
+    ancestry.conflicts = (!conflicts.losers.is_empty()).then(|| Box::new(conflicts));
+    (record, ancestry)
+}
+
+/// The loser as far as the winner's revisions are concerned: a doubt of the gap that never ran raises no floor.
+fn as_loser<'a>(loser: &Version<'a>, winner: &Version<'_>) -> Cow<'a, Record> {
+    let State::InDoubt(doubt) = &loser.record.state else { return Cow::Borrowed(loser.record) };
+    if loser.may_have_run(winner) {
+        return Cow::Borrowed(loser.record);
+    }
+    let (since, checkpoint) = (doubt.since, doubt.checkpoint.clone());
+    let open = crate::record::Open { cause: OpenCause::Released, since, checkpoint, marked: false };
+    Cow::Owned(loser.record.with_state(State::Open(open)))
+}
+
+/// Sets the mark that the holder has set in the other region. A claim that has lapsed without it is in doubt after all.
+fn mark(record: &mut Record) {
+    let takes_over = record.terms.on_lapse == OnLapse::AlwaysTakeover;
+    match &mut record.state {
+        State::Open(open) if open.cause == OpenCause::Lapsed && !takes_over => {
+            let (since, checkpoint) = (open.since, open.checkpoint.clone());
+            record.state = State::InDoubt(InDoubt { claimed_at: since, since, checkpoint, marked: true });
+        }
+        State::Claimed(claimed) => claimed.marked = true,
+        State::Open(open) => open.marked = true,
+        State::InDoubt(doubt) => doubt.marked = true,
+        State::Completed(_) | State::Spent(_) => {}
+    }
+}

@@ -1,0 +1,208 @@
+//! What a shard knows of the routes: part of its applied state.
+//!
+//! Contract: a table is replaced whole, and only by one with a higher version. One command therefore seals a generation, raises
+//! the tokens, opens or closes a gap, or moves a horizon, and a repeated or late one changes nothing.
+
+use super::route::{Prefix, Route, Side};
+use super::votes::Extension;
+use crate::address::Address;
+use crate::error::{ErrorCode, Refusal};
+use crate::tagged;
+use crate::time::LogTime;
+use crate::token::Token;
+use crate::transition::At;
+use bincode::{Decode, Encode};
+use std::sync::Arc;
+
+/// The writes of an earlier home that this region may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Gap {
+    /// All of them were requested before this time.
+    pub end: LogTime,
+    /// All their tokens are below this one.
+    pub floor: Token,
+}
+
+/// What a region does for a route. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// It serves, within this extension.
+    Home(Extension),
+    /// It merges, but does not serve yet.
+    Candidate,
+    /// It follows, and replays results itself until this time.
+    Standby(LogTime),
+    /// It drops its copy, to get a new one.
+    Emptying,
+    /// The route was removed: it drops its copy, and refuses the prefix.
+    Retired,
+    /// It waits for the end of a lost home, and then serves without the route.
+    Inheriting,
+}
+tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(LogTime), 4 => Emptying, 5 => Retired, 6 => Inheriting });
+
+/// One route in a shard.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ShardRoute {
+    /// The route.
+    pub route: Route,
+    /// This region's side.
+    pub side: Side,
+    /// The highest generation that this region has seen.
+    pub generation: u64,
+    /// What it does.
+    pub duty: Duty,
+    /// The gap that closes when the other region has shipped its records.
+    pub gap: Option<Gap>,
+    /// The highest ceiling that it knows of either region.
+    pub ceiling: Token,
+}
+
+impl ShardRoute {
+    /// The highest generation in which this shard changes nothing any more.
+    #[must_use]
+    pub fn sealed(&self) -> u64 {
+        self.generation.saturating_sub(u64::from(self.merges()))
+    }
+
+    /// Whether it merges concurrent records.
+    #[must_use]
+    pub fn merges(&self) -> bool {
+        matches!(self.duty, Duty::Home(_) | Duty::Candidate)
+    }
+
+    /// The region to which its calls go, if that is the other one.
+    #[must_use]
+    pub fn remote_home(&self) -> Option<&str> {
+        matches!(self.duty, Duty::Standby(_) | Duty::Emptying).then(|| self.route.region(self.side.other()))
+    }
+
+    /// Which calls it serves at `now`.
+    #[must_use]
+    pub fn admission(&self, now: LogTime) -> Admission {
+        match self.duty {
+            Duty::Home(extension) if now < extension.horizon => Admission::All,
+            Duty::Home(_) => Admission::OnlyComplete(self.refusal()),
+            _ => Admission::Nothing(self.refusal()),
+        }
+    }
+
+    /// Its answer to a call that it does not serve.
+    #[must_use]
+    pub fn refusal(&self) -> Refusal {
+        let (prefix, other) = (&self.route.prefix, self.route.region(self.side.other()));
+        let text = match self.duty {
+            Duty::Home(_) => {
+                format!("route {prefix}: no other region has confirmed that this one is still home")
+            }
+            Duty::Candidate | Duty::Inheriting => format!("route {prefix}: this region is becoming its home"),
+            Duty::Standby(_) | Duty::Emptying => format!("route {prefix}: its home is the region {other}"),
+            Duty::Retired => format!("route {prefix} was removed: its records are in the region {other}"),
+        };
+        Refusal::definite(ErrorCode::Unavailable, text)
+    }
+}
+
+/// Which calls a shard serves for an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Admission {
+    /// All of them.
+    All,
+    /// Only a `complete`, and only through the log: the horizon has passed.
+    OnlyComplete(Refusal),
+    /// None.
+    Nothing(Refusal),
+}
+
+/// The routes of a cluster, as its shards apply them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct RouteTable {
+    /// Identifies the ledger that it comes from. Another one means that the meta shard has lost its votes.
+    pub origin: u64,
+    /// Rises with each change.
+    pub version: u64,
+    /// No token of the shard is below this one.
+    pub floor: Token,
+    /// The routes, which do not overlap.
+    pub routes: Vec<ShardRoute>,
+    /// Gaps that no region can close: they end when nothing of their time is remembered.
+    pub lasting_gaps: Vec<(Prefix, Gap)>,
+    /// The shard has lost its table, and serves nothing until it gets one.
+    pub is_unknown: bool,
+}
+
+impl RouteTable {
+    /// The route of an address.
+    #[must_use]
+    pub fn find(&self, address: &Address) -> Option<&ShardRoute> {
+        self.of_tenant(address.tenant())
+    }
+
+    /// The route of a tenant.
+    #[must_use]
+    pub fn of_tenant(&self, tenant: &str) -> Option<&ShardRoute> {
+        self.routes.iter().find(|it| it.route.prefix.covers_tenant(tenant))
+    }
+
+    /// The route with this id.
+    #[must_use]
+    pub fn by_id(&self, id: u64) -> Option<&ShardRoute> {
+        self.routes.iter().find(|it| it.route.id == id)
+    }
+
+    /// Which calls the shard serves for an address at `now`.
+    #[must_use]
+    pub fn admission(&self, address: &Address, now: LogTime) -> Admission {
+        if self.is_unknown {
+            let text = "the shard was recovered, and does not know its routes yet";
+            return Admission::Nothing(Refusal::definite(ErrorCode::Unavailable, text));
+        }
+        self.find(address).map_or(Admission::All, |route| route.admission(now))
+    }
+
+    /// Whether both say the same, whatever their versions.
+    #[must_use]
+    pub fn says_the_same(&self, other: &Self) -> bool {
+        let is_empty = |it: &Self| *it == Self { origin: it.origin, version: it.version, ..Self::default() };
+        *self == Self { version: self.version, ..other.clone() } || (is_empty(self) && is_empty(other))
+    }
+}
+
+/// A shard's table, and what it has done to its tokens. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct ShardRoutes {
+    /// Added to every token; a whole number of log entries.
+    pub lift: u64,
+    /// `None` before the first.
+    pub table: Option<Arc<RouteTable>>,
+}
+
+impl ShardRoutes {
+    /// The position whose token a command at `at` gets. Past the last token, it has none.
+    #[must_use]
+    pub fn lifted(&self, at: At) -> At {
+        let Some(token) = at.token().filter(|_| self.lift > 0) else { return at };
+        let token = Token::from(token.as_u64().saturating_add(self.lift));
+        At { epoch: token.epoch(), index: token.index(), ..at }
+    }
+
+    /// The token of the first command of the entry after `index`.
+    #[must_use]
+    pub fn token_after(&self, epoch: u8, index: u64) -> Token {
+        let token = Token::of_grant(epoch, index.saturating_add(1), 0).map_or(u64::MAX, Token::as_u64);
+        Token::from(token.saturating_add(self.lift))
+    }
+
+    /// Takes a table if it is newer, and lifts the tokens after `at` to its floor. Returns whether it was taken.
+    pub(crate) fn set(&mut self, table: &Arc<RouteTable>, at: At) -> bool {
+        if self.table.as_ref().is_some_and(|own| own.version >= table.version) {
+            return false;
+        }
+        let here = at.token().map_or(u64::MAX, Token::as_u64);
+        let entry = u64::from(Token::POSITION_MAX) + 1;
+        let missing = table.floor.as_u64().saturating_sub(here);
+        self.lift = self.lift.max(missing.div_ceil(entry).saturating_mul(entry));
+        self.table = Some(Arc::clone(table));
+        true
+    }
+}

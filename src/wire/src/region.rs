@@ -1,0 +1,221 @@
+//! Messages between regions.
+//!
+//! Both sides begin with a [`RegionHello`]; then the side that dialled sends requests, and the other one responses. Every
+//! request about a route, and every reply that acts on one, carries the sender's generation. The tags are frozen.
+
+use crate::cluster::ClusterId;
+use crate::codec::fields;
+use crate::limits::NAME_BYTES;
+use crate::message::message;
+use crate::version::Versions;
+use bincode::{Decode, Encode};
+use hapax_core::regions::{Extension, Gap, Prefix, Route, Vote};
+use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, tagged};
+
+/// The first message of both sides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegionHello {
+    /// The versions that the node speaks with regions.
+    pub versions: Versions,
+    /// Its region.
+    pub region: String,
+    /// Its cluster.
+    pub cluster: ClusterId,
+}
+fields!(RegionHello { versions, region: NAME_BYTES, cluster });
+message!(RegionHello, REGION_HELLO, HANDSHAKE_BYTES);
+
+/// A request with its id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegionRequest {
+    /// Unique on its connection.
+    pub id: u64,
+    /// The request.
+    pub body: RequestBody,
+}
+message!(RegionRequest, REGION_REQUEST, PEER_FRAME_BYTES, id, body);
+
+/// A reply with the id of its request. Calls get as many as it takes to answer each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegionResponse {
+    /// The id of the request.
+    pub id: u64,
+    /// The reply.
+    pub reply: RegionReply,
+}
+message!(RegionResponse, REGION_RESPONSE, PEER_FRAME_BYTES, id, reply);
+
+/// What a request is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RequestBody {
+    /// Whether the connection is alive: `Done`.
+    Ping,
+    /// The callers of these calls, by their positions in the request with this id, have gone. It has no reply.
+    Cancel(Vec<u32>),
+    /// A route.
+    Route(Box<RouteRequest>),
+}
+tagged!(RequestBody { 1 => Ping, 2 => Cancel(Vec<u32>), 3 => Route(Box<RouteRequest>) });
+
+/// A request about one route.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RouteRequest {
+    /// The route's id.
+    pub route: u64,
+    /// Its prefix.
+    pub prefix: Prefix,
+    /// The highest generation that the sender has seen.
+    pub generation: u64,
+    /// The request.
+    pub ask: RegionAsk,
+}
+
+/// What one region asks of another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RegionAsk {
+    /// To become a member of a new route: `Voted`.
+    Join(Join),
+    /// To leave the route, which its home removes: `Done`.
+    Leave,
+    /// To promise the generation, and to accept the extension if there is one: `Voted`.
+    Vote(Ballot),
+    /// To become home by a handover: `Done` once it is.
+    TakeOver,
+    /// For the next batch of a feed: `Batch`.
+    Pull(Pull),
+    /// To serve calls: `Answers`.
+    Calls(Vec<RegionCall>),
+}
+tagged!(RegionAsk {
+    1 => Join(Join), 2 => Leave, 3 => Vote(Ballot), 4 => TakeOver, 5 => Pull(Pull), 6 => Calls(Vec<RegionCall>),
+});
+
+/// What another region replies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RegionReply {
+    /// It is done.
+    Done,
+    /// Its report, after it has stored what was asked.
+    Voted(Report),
+    /// The next batch.
+    Batch(FeedBatch),
+    /// Answers to calls, by position.
+    Answers(Vec<(u32, Answer)>),
+    /// It refuses.
+    Refused(Refusal),
+}
+tagged!(RegionReply {
+    1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
+});
+
+/// A new route.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Join {
+    /// The route.
+    pub route: Route,
+    /// Its first extension.
+    pub extension: Extension,
+    /// The lasting gaps over its tenants; none for the witness.
+    pub lasting_gaps: Vec<(Prefix, Gap)>,
+}
+
+/// A request for a vote.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Ballot {
+    /// The extension to accept.
+    pub extension: Option<Extension>,
+    /// The sender's report.
+    pub report: Report,
+}
+
+/// What a member says about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Report {
+    /// Its stored vote.
+    pub vote: Vote,
+    /// Its wall clock.
+    pub time: LogTime,
+    /// Whether it is home in the generation that it has promised.
+    pub is_home: bool,
+    /// The number of its data shards.
+    pub shards: u32,
+    /// The highest generation of the other region of which it has every change.
+    pub drained: u64,
+    /// How far its copy is behind, ms; `None` while it has no whole copy.
+    pub lag_ms: Option<u64>,
+    /// A checksum of its policies under the prefix.
+    pub policies: u32,
+}
+
+/// A request for the changes of one shard.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Pull {
+    /// The shard, in the region that is asked.
+    pub shard: u32,
+    /// Where the last batch ended.
+    pub cursor: Cursor,
+    /// The seal that the sender knows. A later one is sent without delay.
+    pub sealed: u64,
+    /// Whether the batch may be a page of a scan. Otherwise only the cursor of that scan comes back.
+    pub may_scan: bool,
+}
+
+/// How far a feed has come. The default is its beginning.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Cursor {
+    /// When the source shard was last recovered or restored; its indexes mean nothing across that.
+    pub seeded: LogTime,
+    /// The log continues after this entry; 0 at the beginning.
+    pub index: u64,
+    /// And after this many commands of the next one.
+    pub skip: u32,
+    /// No change that is still missing has a position below this one.
+    pub position: Token,
+    /// Set while a scan comes before that log.
+    pub scan: Option<Scan>,
+}
+
+/// How far a scan has come.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Scan {
+    /// It continues after this address.
+    pub after: Option<Address>,
+    /// The cursor's position once it has ended.
+    pub position: Token,
+}
+
+/// The next part of a feed.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct FeedBatch {
+    /// The highest generation that the source has seen.
+    pub generation: u64,
+    /// Current records and tombstones.
+    pub records: Vec<(Address, Record)>,
+    /// Where the next batch begins.
+    pub next: Cursor,
+    /// Set if nothing is left to send.
+    pub end: Option<FeedEnd>,
+}
+
+/// What the receiver has once it has committed a batch after which nothing was left.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct FeedEnd {
+    /// Everything that was acknowledged before the request had waited this long at the source, ms. The receiver
+    /// counts from when it asked, so its lag does not depend on the other region's clock.
+    pub held_ms: u64,
+    /// Every change of this generation and the earlier ones.
+    pub sealed: u64,
+}
+
+/// A client's call, forwarded by the standby.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RegionCall {
+    /// The client, as the standby has authenticated it.
+    pub principal: Principal,
+    /// How long it still waits, ms.
+    pub deadline_ms: u32,
+    /// The request.
+    pub request: Request,
+    /// Its trace parent, as text.
+    pub trace: Option<String>,
+}
