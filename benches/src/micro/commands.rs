@@ -84,6 +84,7 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         terms,
         revision: None,
         mark: false,
+        on_gap: None,
     }
 }
 

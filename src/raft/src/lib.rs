@@ -13,6 +13,7 @@
 //! | [`router`] | which node answers a call, and forwarding |
 //! | [`cluster`] | formation, changes of the map, moves, status |
 //! | [`backup`] | export, recovery without a quorum, checks of stored data |
+//! | [`regions`] | votes and feeds between clusters |
 //! | [`inbound`] | the peer port: serves the requests of peers |
 //! | [`node`] | starts and stops all of it |
 //!
@@ -26,6 +27,7 @@ pub mod founding_record;
 pub mod inbound;
 pub mod log_time;
 pub mod node;
+pub mod regions;
 pub mod router;
 pub mod shard;
 pub mod transport;

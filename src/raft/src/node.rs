@@ -11,6 +11,7 @@ use crate::cluster::map_edit::{EditError, edit, read_newest};
 use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
+use crate::regions::Regions;
 use crate::router::{Router, http_hint};
 use crate::shard::consensus::halts::Halts;
 use crate::shard::context::Context;
@@ -71,6 +72,7 @@ pub struct Stored<'a> {
 pub struct Node {
     router: Arc<Router>,
     acceptor: Arc<PeerAcceptor>,
+    regions: Arc<Regions>,
     stop: StopFlag,
 }
 
@@ -107,6 +109,7 @@ impl Node {
             group_commit: Arc::new(Mutex::new(GroupCommit::new(map.now().shards()))),
             waves: watch::Sender::new(()),
             uncounted: Arc::default(),
+            routes: Arc::default(),
             hints: Arc::new(|_| None),
             leader_changes: watch::Sender::new(0),
             shards: map.now().shards(),
@@ -124,7 +127,9 @@ impl Node {
             context.hints = Arc::new(move |shard| weak.upgrade()?.leader_hint(shard));
             Router::new(Arc::new(Replicas::new(Arc::new(context))))
         });
-        let node = Arc::new(Self { router, acceptor, stop: StopFlag::new() });
+        let stop = StopFlag::new();
+        let regions = Regions::start(&router, stop.clone());
+        let node = Arc::new(Self { router, acceptor, regions, stop });
         // Before a peer asks: a node that starts on a full disk must not get leadership.
         health_watch::look_at_disk(node.context(), Instant::now());
         node.acceptor.peer_state().attach(&node.router);
@@ -189,6 +194,12 @@ impl Node {
     #[must_use]
     pub fn router(&self) -> &Arc<Router> {
         &self.router
+    }
+
+    /// Its part in the routes between regions.
+    #[must_use]
+    pub fn regions(&self) -> &Arc<Regions> {
+        &self.regions
     }
 
     /// The replicas of this node.

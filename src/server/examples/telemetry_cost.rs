@@ -118,6 +118,7 @@ fn claim(random: u64) -> Result<Claim> {
         },
         revision: None,
         mark: false,
+        on_gap: None,
     })
 }
 

@@ -23,6 +23,7 @@ pub mod gateway;
 pub mod ingress;
 pub mod node;
 pub mod process;
+mod regions;
 pub mod security;
 pub mod service;
 pub mod telemetry;

@@ -146,6 +146,7 @@ impl Plan {
             tracing: TracingSection::default(),
             anomaly: AnomalySection::default(),
             policies: PolicyTable::default(),
+            region: None,
         }
     }
 

@@ -54,6 +54,8 @@ pub struct Caller {
     sink: Box<dyn ReplySink>,
     /// Whether the sink receives answers even after the connection is gone.
     outlives_connection: bool,
+    /// Whether another region has forwarded its calls: they are not forwarded to a region again.
+    is_of_region: bool,
     open: Arc<AtomicBool>,
     given_up: Arc<parking_lot::Mutex<GivenUp>>,
 }
@@ -88,15 +90,34 @@ impl Caller {
         sink: Box<dyn ReplySink>,
         open: Arc<AtomicBool>,
     ) -> Arc<Self> {
-        Arc::new(Self {
-            principal,
-            origin,
-            usage,
-            sink,
-            outlives_connection: false,
-            open,
-            given_up: Arc::default(),
-        })
+        Arc::new(Self::of(principal, (origin, usage), sink, open))
+    }
+
+    /// The same for a client whose calls another region has forwarded.
+    #[must_use]
+    pub fn of_region(
+        principal: Principal,
+        from: (Origin, Option<Arc<Usage>>),
+        sink: Box<dyn ReplySink>,
+        open: Arc<AtomicBool>,
+    ) -> Arc<Self> {
+        Arc::new(Self { is_of_region: true, ..Self::of(principal, from, sink, open) })
+    }
+
+    fn of(
+        principal: Principal,
+        (origin, usage): (Origin, Option<Arc<Usage>>),
+        sink: Box<dyn ReplySink>,
+        open: Arc<AtomicBool>,
+    ) -> Self {
+        let (outlives_connection, is_of_region, given_up) = (false, false, Arc::default());
+        Self { principal, origin, usage, sink, outlives_connection, is_of_region, open, given_up }
+    }
+
+    /// Whether another region has forwarded its calls.
+    #[must_use]
+    pub fn is_of_region(&self) -> bool {
+        self.is_of_region
     }
 
     /// The same caller with another sink, which receives answers even after the connection is gone. Calls that are
@@ -109,6 +130,7 @@ impl Caller {
             usage: self.usage.clone(),
             sink,
             outlives_connection: true,
+            is_of_region: self.is_of_region,
             open: Arc::clone(&self.open),
             given_up: Arc::clone(&self.given_up),
         })

@@ -73,6 +73,8 @@ pub struct NodeConfig {
     pub security: Arc<Security>,
     /// Timings of the consensus.
     pub timing: Timing,
+    /// This cluster as a region.
+    pub region: Option<crate::base::routes::RegionConfig>,
     /// Bounds of queues.
     pub limits: NodeLimits,
 }

@@ -11,6 +11,7 @@ pub mod observe;
 pub mod own_replicas;
 pub mod policies;
 pub mod read_permits;
+pub mod routes;
 pub mod security;
 pub mod served;
 pub mod types;

@@ -14,11 +14,13 @@ pub struct ActivePolicies {
     pub index: Policies,
     /// Whether any policy has a quota.
     pub has_quotas: bool,
+    /// The longest time for which any policy remembers a success, ms.
+    pub longest_memory_ms: u64,
 }
 
 impl ActivePolicies {
     pub(super) fn of(map: &Map, configured: &PolicyTable) -> Result<Self, MapError> {
-        let set = map.policy_table()?;
+        let set = map.whole_policy_table()?;
         let table = set.as_ref().unwrap_or(configured);
         let mut all = table.rules.iter().map(|rule| &rule.policy).chain([&table.default]);
         let index = Policies::new(table).map_err(|error| MapError::Rule(format!("policies.{error}")))?;
@@ -28,6 +30,10 @@ impl ActivePolicies {
                 "the cluster's policies apply instead of the configured ones"
             );
         }
-        Ok(Self { index, has_quotas: all.any(|policy| !QuotaLimits::of(policy).is_none()) })
+        Ok(Self {
+            longest_memory_ms: index.longest_memory_ms(),
+            index,
+            has_quotas: all.any(|policy| !QuotaLimits::of(policy).is_none()),
+        })
     }
 }

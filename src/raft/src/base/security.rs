@@ -212,6 +212,21 @@ impl Security {
         }
     }
 
+    /// Whether a node of another region is accepted now; without TLS every one is.
+    pub(crate) fn accepts_region(&self, peer: Option<&Peer>) -> bool {
+        let is_trusted =
+            |tls: &Tls, peer: &Peer| tls.still_trusts_region(peer) && !self.access().is_revoked(&peer.digest);
+        self.tls.as_ref().is_none_or(|tls| peer.is_some_and(|peer| is_trusted(tls, peer)))
+    }
+
+    /// Ends when a node of another region would no longer be accepted.
+    pub(crate) async fn until_region_refused(&self, peer: Option<Peer>) {
+        let mut changes = self.changes();
+        while self.accepts_region(peer.as_ref()) {
+            let _changed = timeout(CERTIFICATE_CHECK_INTERVAL, changes.changed()).await;
+        }
+    }
+
     /// Ends when the node at the other end would no longer be accepted; never without TLS.
     pub(crate) async fn until_refused(&self, peer: Option<Peer>) {
         let (Some(tls), Some(peer)) = (&self.tls, peer) else { return std::future::pending().await };

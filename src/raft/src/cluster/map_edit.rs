@@ -13,6 +13,7 @@ use hapax_core::{
     Principal, RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
 };
 use hapax_wire::map::{Change, Map, MapError};
+use hapax_wire::version::{VERSION_OF_MAPS, format_of};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -118,6 +119,12 @@ pub(super) async fn edit_by(
     loop {
         let map = context.map.now();
         let why = match map.with(&changes(&map)) {
+            Ok(Some(next))
+                if next.level > map.level
+                    && format_of(next.level) > context.links.format().max(format_of(VERSION_OF_MAPS)) =>
+            {
+                return Err(EditError::OldNode);
+            }
             Ok(Some(next)) => match publish(router, &next).await {
                 Ok(newer) => {
                     let is_ours = newer == next;

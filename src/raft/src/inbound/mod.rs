@@ -5,5 +5,6 @@ pub mod append_worker;
 mod heartbeats;
 pub mod questions;
 pub mod replies;
+mod routes;
 pub mod service;
 pub mod snapshot_in;

@@ -269,6 +269,7 @@ async fn take_request(
             replies.send(rpc, newer_map(peer_state, Some(&map.now()), guest.node, &ask));
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
+        PeerBody::RoutesAsk(ask) => super::routes::take(&router, guest.node, rpc, ask, replies),
         PeerBody::TelemetryAsk(ask) => questions.take(replicas.context(), guest.node, rpc, ask, replies),
         other => {
             tracing::debug!(peer = %guest.node, kind = other.kind(), "a peer sent an unexpected message");

@@ -1,7 +1,7 @@
 //! Routing: finds the node that answers a call, and takes the call there.
 //!
 //! A call goes to the local leader of its shard; if another node leads, it is forwarded once (`forward`). Every call is
-//! answered exactly once, through its connection's sink.
+//! answered exactly once, through its connection's sink. A call for a route whose home is another region goes [`Abroad`].
 
 pub(crate) mod forward;
 pub mod http_hint;
@@ -16,17 +16,19 @@ use crate::shard::serve::scheduler::refusals;
 use crate::shard::serve::stale::{self, Stale};
 use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
+use futures_util::future::BoxFuture;
 use hapax_core::{
     Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply, Trace,
     Verb, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::peer::routes::{RoutesAsk, RoutesReply};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -36,6 +38,14 @@ const CONCURRENT_EXPORTS_MAX: usize = 16;
 /// The refusal of a cluster that has stopped for another one: see [`crate::founding_record`].
 const SECOND_CLUSTER: &str =
     "this is a second cluster with this cluster.id, and has stopped: see `hapax status`";
+
+/// What deals with other regions.
+pub trait Abroad: Send + Sync + 'static {
+    /// Takes calls, allowed by `access`, for routes whose home is another region; never blocks.
+    fn submit(self: Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>, access: Arc<Access>);
+    /// Answers a peer's request about routes.
+    fn answer(self: Arc<Self>, ask: RoutesAsk) -> BoxFuture<'static, RoutesReply>;
+}
 
 /// Finds the node that answers a call.
 pub struct Router {
@@ -49,6 +59,7 @@ pub struct Router {
     pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
     pub(crate) exports: Arc<Semaphore>,
+    abroad: OnceLock<Weak<dyn Abroad>>,
 }
 
 /// The rules for the calls of one frame.
@@ -71,7 +82,16 @@ impl Router {
             forwarding: forward::Queues::default(),
             http_hint: http_hint::HttpHint::default(),
             exports,
+            abroad: OnceLock::new(),
         }
+    }
+
+    pub(crate) fn set_abroad(&self, abroad: Weak<dyn Abroad>) {
+        self.abroad.get_or_init(|| abroad);
+    }
+
+    pub(crate) fn abroad(&self) -> Option<Arc<dyn Abroad>> {
+        self.abroad.get()?.upgrade()
     }
 
     /// The replicas of this node.
@@ -109,6 +129,10 @@ impl Router {
         // Once for all calls, so that none of them takes a lock for it.
         let policies = self.context().map.policies();
         let is_stopped = self.context().founding.is_stopped();
+        // A call that has come from a peer or a region is refused by its shard instead.
+        let routes =
+            self.context().routes.applied.table().filter(|_| rules.may_forward && !caller.is_of_region());
+        let (abroad, mut leaving) = (routes.as_ref().and_then(|_| self.abroad()), Vec::new());
         for call in calls {
             let shard = call.request.ask.shard(self.context().shards);
             // Before any lookup, so that a refusal reveals nothing about what is stored.
@@ -129,6 +153,11 @@ impl Router {
             if shard >= self.context().shards && shard != META_SHARD {
                 let invalid = hapax_core::Invalid::new("shard", "there is no such shard");
                 self.answer_now(caller, shard, &call, Reply::Error(invalid.into()));
+                continue;
+            }
+            let route = routes.as_ref().and_then(|routes| routes.find(call.request.ask.address()?));
+            if abroad.is_some() && route.is_some_and(|route| route.remote_home().is_some()) {
+                leaving.push(call);
                 continue;
             }
             let may_wait = call.request.ask.address().is_none_or(|address| !commanded.contains(address));
@@ -153,6 +182,9 @@ impl Router {
         }
         for (node, calls) in remote {
             forward::forward(self, node, calls, caller);
+        }
+        if let Some(abroad) = abroad.filter(|_| !leaving.is_empty()) {
+            abroad.submit(leaving, caller, Arc::clone(&rules.access));
         }
     }
 

@@ -68,6 +68,8 @@ pub struct Context {
     pub observer: Arc<dyn Observer>,
     /// The newest map of the cluster that this node has.
     pub map: CurrentMap,
+    /// The routes, as the replicas of this node have applied them.
+    pub routes: Arc<crate::base::routes::NodeRoutes>,
     /// How many data shards the cluster has.
     pub shards: u32,
 }

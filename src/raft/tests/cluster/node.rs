@@ -184,6 +184,7 @@ async fn open(
         security: hapax_raft::base::security::Security::open(),
         timing: plan.timing,
         limits: plan.limits,
+        region: None,
     };
     let env = clock.env();
     let log_config = LogConfig {

@@ -125,8 +125,11 @@ fn shard(records: &RecordStore) -> ReplicaState {
         is_retired: false,
         digests: Default::default(),
         quotas: None,
+        routes: Default::default(),
     };
     ReplicaState {
+        routes: Default::default(),
+        node_routes: Default::default(),
         shard: 0,
         replica,
         env: Env::real(),

@@ -35,6 +35,8 @@ pub(crate) enum Event {
     SecurityChanged,
     /// This node has added another one to the cluster.
     Joined,
+    /// The region has become something else for a route.
+    RouteChanged,
 }
 
 /// A line without its chain. Fields that do not apply are omitted.

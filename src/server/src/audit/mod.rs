@@ -13,6 +13,7 @@ mod init;
 mod inspection;
 mod line_format;
 mod rate_limit;
+mod regions;
 #[cfg(test)]
 mod tests;
 mod witness;

@@ -194,7 +194,7 @@ impl Backup {
         let bytes = read_file(&RealDisk, &self.0.join(MAP), MAP_BYTES_MAX).context(MAP)?;
         ensure!(sha256(&bytes) == manifest.map_sha256, "the file {MAP} does not match {MANIFEST}");
         let map = Map::from_bytes(&bytes)?;
-        map.policy_table()?;
+        map.whole_policy_table()?;
         ensure!(
             manifest.shards.iter().map(|file| file.shard).eq(0..map.shards()),
             "{MANIFEST} does not list every shard"

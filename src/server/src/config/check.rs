@@ -61,6 +61,7 @@ impl Config {
         self.check_security(&mut errors);
         self.check_cluster(&mut errors);
         self.check_peers(&mut errors);
+        self.region.iter().for_each(|region| region.check(self.cluster_id(), &mut errors));
         self.check_timing(&mut errors);
         self.check_bounds(&mut errors);
         self.check_policies(&mut errors);
@@ -68,13 +69,14 @@ impl Config {
     }
 
     /// The addresses that the node listens on, each with its field.
-    pub(crate) fn listeners(&self) -> [(&'static str, &String); 4] {
-        [
+    pub(crate) fn listeners(&self) -> Vec<(&'static str, &String)> {
+        let own = [
             ("node.client_listen", &self.node.client_listen),
             ("node.peer_listen", &self.node.peer_listen),
             ("http.listen", &self.http.listen),
             ("api.listen", &self.api.listen),
-        ]
+        ];
+        own.into_iter().chain(self.region.iter().map(|region| ("region.listen", &region.listen))).collect()
     }
 
     fn check_node(&self, errors: &mut Errors) {
@@ -271,15 +273,15 @@ impl Config {
     }
 }
 
-const NAME_RULE: &str = "is not 1 to 64 of a-z 0-9 . _ -";
+pub(super) const NAME_RULE: &str = "is not 1 to 64 of a-z 0-9 . _ -";
 
-fn is_name(text: &str) -> bool {
+pub(super) fn is_name(text: &str) -> bool {
     (1..=64).contains(&text.len())
         && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-'))
 }
 
 /// Whether this is a `host:port` that can be connected to.
-fn is_host_port(text: &str) -> bool {
+pub(super) fn is_host_port(text: &str) -> bool {
     text.rsplit_once(':').is_some_and(|(host, port)| {
         let bracketed = host.starts_with('[') && host.ends_with(']');
         !host.is_empty()

@@ -194,6 +194,11 @@ pub(super) fn template() -> Table {
             spread_leaders: true,
             protocol_version: Some(0),
         },
+        region: Some(super::RegionSection {
+            name: String::new(),
+            listen: String::new(),
+            peers: Default::default(),
+        }),
         storage: StorageSection::default(),
         timing: TimingSection::default(),
         limits: LimitsSection::default(),

@@ -12,6 +12,7 @@ mod inherit;
 mod layers;
 mod log_level;
 pub mod policies;
+mod region;
 mod schema;
 mod settings_digest;
 mod telemetry;
@@ -28,6 +29,7 @@ pub use layers::cluster_of;
 pub(crate) use layers::field_error;
 pub use layers::read;
 pub use layers::{Flag, Layers, load, load_text, load_with_warnings};
+pub use region::{RegionPeerSection, RegionSection};
 pub use schema::{
     ApiSection, AuditSection, ClusterSection, Config, Engine, Founding, HttpSection, LimitsSection,
     LogFormat, LogSection, NodeSection, PeerSection, SecuritySection, StorageSection, TimingSection,

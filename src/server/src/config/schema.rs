@@ -13,6 +13,9 @@ pub struct Config {
     pub node: NodeSection,
     /// This section describes the cluster that the node founds or joins.
     pub cluster: ClusterSection,
+    /// This section makes the cluster a region, which can share routes with others. It is optional.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<super::RegionSection>,
     /// This section configures the log and the record store on disk.
     #[serde(default)]
     pub storage: StorageSection,

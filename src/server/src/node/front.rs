@@ -183,6 +183,9 @@ impl Service for Front {
     ) -> Result<Blob, Refusal> {
         let (node, inspection) = self.health.inspection().ok_or_else(|| self.not_yet())?;
         let audit = self.health.audit().map(Arc::as_ref);
+        if let Question::Region(question) = question {
+            return crate::regions::answer(&node, audit, question, caller).await;
+        }
         questions::answer((&node, &inspection, audit), question, watches, caller).await
     }
 

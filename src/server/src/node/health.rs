@@ -201,6 +201,7 @@ impl Health for NodeHealth {
         let node = self.node();
         let mut families =
             node.as_ref().map(|node| crate::telemetry::metrics::of_node(node)).unwrap_or_default();
+        node.iter().for_each(|node| crate::telemetry::metrics::regions::add(node, &mut families));
         families.single(
             Kind::Gauge,
             "hapax_security_open",

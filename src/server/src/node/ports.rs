@@ -1,4 +1,4 @@
-//! The four ports, bound before anything else.
+//! The ports, bound before anything else.
 
 use crate::config::Config;
 use anyhow::Context as _;
@@ -14,6 +14,8 @@ pub struct Ports {
     pub http: TcpListener,
     /// For the HTTP API.
     pub api: TcpListener,
+    /// For other regions.
+    pub region: Option<TcpListener>,
 }
 
 impl std::fmt::Debug for Ports {
@@ -39,6 +41,10 @@ impl Ports {
             peer: bind("node.peer_listen", &config.node.peer_listen).await?,
             http: bind("http.listen", &config.http.listen).await?,
             api: bind("api.listen", &config.api.listen).await?,
+            region: match &config.region {
+                Some(region) => Some(bind("region.listen", &region.listen).await?),
+                None => None,
+            },
         })
     }
 }

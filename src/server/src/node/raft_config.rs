@@ -45,6 +45,7 @@ pub(super) fn node_config(
             Engine::Fjall => "fjall",
             Engine::Sled => "sled",
         },
+        region: config.region.as_ref().map(crate::config::RegionSection::to_config),
         policies: config.policies.clone(),
         settings: config.shared_settings(),
         security: Arc::clone(security),

@@ -11,6 +11,7 @@ use crate::config::Config;
 use crate::ingress::http;
 use crate::ingress::monitor::{self, HttpLimits};
 use crate::ingress::native::{Port, Settings};
+use crate::regions::RegionFront;
 use crate::security::SecurityDir;
 use crate::telemetry::anomaly::{Finding, Settings as AnomalySettings, Watch};
 use crate::telemetry::hub::{self, Hub};
@@ -114,6 +115,8 @@ impl Running {
         health.set_inspection(&inspection);
         health.running(Arc::clone(&node));
         service.open(Arc::clone(&node));
+        node.regions()
+            .open(Arc::new(RegionFront { node: Arc::downgrade(&node), audit: audit.clone() }), ports.region);
         let watch = hapax_host::task::spawn(watch_anomalies(config.anomaly.clone(), metrics));
         let replacing = hapax_host::task::spawn(super::records::remove_set_aside(
             storage.records.clone(),

@@ -57,6 +57,7 @@ async fn node(dir: &Path) -> (Config, Ports) {
         log: LogSection::default(),
         anomaly: AnomalySection::default(),
         policies: PolicyTable::default(),
+        region: None,
     };
     let ports = Ports::bind(&config).await.unwrap();
     config.cluster.nodes.push(PeerSection {
@@ -225,6 +226,7 @@ async fn again(config: &Config) -> (Config, Ports) {
         peer: bind_again(&peer.peer).await,
         http: tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(),
         api: tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(),
+        region: None,
     };
     (config.clone(), ports)
 }

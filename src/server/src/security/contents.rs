@@ -4,27 +4,44 @@ use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::Context as _;
 use hapax_core::{Access, AccessTable};
-use hapax_tls::{Directory, Files, Tls};
+use hapax_tls::{Directory, Files, RegionAuthorities, Tls};
 use std::path::Path;
 
 /// The access table.
 pub(super) const ACCESS_FILE: &str = "access.toml";
 
-/// The contents of all four files.
+/// The contents of all files.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Contents {
     pub(super) files: Files,
     access: String,
+    /// The authority of each other region, with the name of its file and the id of its cluster.
+    regions: Vec<(String, [u8; 16], Vec<u8>)>,
 }
 
 impl Contents {
-    /// Reads the files.
-    pub(super) fn read(dir: &Path) -> anyhow::Result<Self> {
+    /// Reads the files, including those of these regions.
+    pub(super) fn read(dir: &Path, regions: &[(String, [u8; 16])]) -> anyhow::Result<Self> {
         let files = Directory::new(dir).read()?;
         let path = dir.join(ACCESS_FILE);
         let access =
             std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        Ok(Self { files, access })
+        let authority = |(name, cluster): &(String, [u8; 16])| {
+            let file = format!("regions/{name}.crt");
+            let pem = std::fs::read(dir.join(&file))
+                .with_context(|| format!("cannot read {file}: copy ca.crt of the region {name} there"))?;
+            anyhow::Ok((file, *cluster, pem))
+        };
+        Ok(Self { files, access, regions: regions.iter().map(authority).collect::<Result<_, _>>()? })
+    }
+
+    /// Parses the authorities of the other regions.
+    pub(super) fn regions(&self) -> anyhow::Result<RegionAuthorities> {
+        let mut authorities = RegionAuthorities::default();
+        for (file, cluster, pem) in &self.regions {
+            authorities.add(*cluster, pem).with_context(|| file.clone())?;
+        }
+        Ok(authorities)
     }
 
     /// Parses the access table.
@@ -37,11 +54,14 @@ impl Contents {
 
     /// The SHA-256 of the current files, by name.
     pub(super) fn digests(&self, tls: &Tls) -> Vec<(&'static str, String)> {
-        vec![
+        let regions: Vec<u8> = self.regions.iter().flat_map(|(.., pem)| pem).copied().collect();
+        let regions = (!regions.is_empty()).then(|| ("regions_sha256", sha256(&regions)));
+        let own = [
             ("access_sha256", sha256(self.access.as_bytes())),
             ("ca_sha256", sha256(&self.files.ca)),
             ("certificate", show_hex(&tls.credentials().digest)),
-        ]
+        ];
+        own.into_iter().chain(regions).collect()
     }
 }
 

@@ -1,4 +1,4 @@
-//! A node's security directory: `ca.crt`, `own.crt`, `own.key` and `access.toml`.
+//! A node's security directory: `ca.crt`, `own.crt`, `own.key` and `access.toml`; and `regions/NAME.crt` for each other region.
 //!
 //! Contract: the directory is read every 5 s. If two consecutive readings are identical and valid, they replace the
 //! current state; otherwise the old state is kept, and a metric shows that. After a change, all open connections are
@@ -36,6 +36,8 @@ pub(crate) struct SecurityDir {
     path: PathBuf,
     node: String,
     cluster: [u8; 16],
+    /// The names and cluster ids of the other regions.
+    regions: Vec<(String, [u8; 16])>,
     security: Arc<Security>,
     tls: Arc<Tls>,
     audit: Arc<Late>,
@@ -83,16 +85,30 @@ impl SecurityDir {
         let by =
             if std::env::var_os("HAPAX_SECURITY_DIR").is_some() { " (of HAPAX_SECURITY_DIR)" } else { "" };
         let within = || format!("security.dir: {}{by}{}", path.display(), other_names(path));
-        let contents = Contents::read(path).with_context(within)?;
+        let peers = config.region.iter().flat_map(|region| region.to_config().peers);
+        let regions: Vec<_> = peers.map(|(name, peer)| (name, peer.cluster.0)).collect();
+        let contents = Contents::read(path, &regions).with_context(within)?;
         let access = contents.access().with_context(within)?;
         let tls = Arc::new(Tls::new(&contents.files, wall_clock(env)).with_context(within)?);
+        tls.set_regions(contents.regions().with_context(within)?);
         let (node, cluster) = (config.node.name.clone(), config.cluster_id());
         check_identity(&tls, &node, cluster).with_context(within)?;
         let audit = Arc::new(Late::default());
         let security = Security::new(Arc::clone(&tls), access, Arc::<Late>::clone(&audit));
         let (in_force, failure) = (Mutex::new(contents), Mutex::default());
         let (path, reported) = (path.clone(), Mutex::default());
-        Ok(Some(Arc::new(Self { path, node, cluster, security, tls, audit, in_force, failure, reported })))
+        Ok(Some(Arc::new(Self {
+            path,
+            node,
+            cluster,
+            regions,
+            security,
+            tls,
+            audit,
+            in_force,
+            failure,
+            reported,
+        })))
     }
 
     /// The state used by the node's ports.
@@ -112,8 +128,8 @@ impl SecurityDir {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
             self.log_expiry();
-            let path = self.path.clone();
-            let read = env::aside(move || Contents::read(&path)).await;
+            let (path, regions) = (self.path.clone(), self.regions.clone());
+            let read = env::aside(move || Contents::read(&path, &regions)).await;
             let Some(Ok(read)) = read else {
                 self.fail(&read.map_or_else(String::new, |read| read.err().map_or_else(String::new, chain)));
                 last = None;
@@ -153,11 +169,12 @@ impl SecurityDir {
     }
 
     fn replace(&self, contents: &Contents) -> anyhow::Result<()> {
-        let access = contents.access()?;
+        let (access, regions) = (contents.access()?, contents.regions()?);
         // If the node used another node's certificate, all others would refuse it.
         let trial = Tls::new(&contents.files, self.tls.time())?;
         check_identity(&trial, &self.node, self.cluster)?;
         self.tls.replace(&contents.files)?;
+        self.tls.set_regions(regions);
         self.security.set_access(access);
         *self.in_force.lock() = contents.clone();
         Ok(())

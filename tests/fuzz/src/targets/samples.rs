@@ -50,6 +50,7 @@ impl Store {
                 epoch: state.epoch,
                 membership: vec![1, 2, 3].into(),
                 format: FORMAT,
+                routes: Default::default(),
             });
         }
         for now_ms in [20_000, 40_000, 60_000] {
@@ -106,6 +107,7 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             terms: terms(),
             revision: None,
             mark: false,
+            on_gap: None,
         }),
     )
 }

@@ -1,4 +1,4 @@
-//! Log entries kept for followers that are being sent a snapshot.
+//! Log entries kept for followers that are being sent a snapshot, and for the feeds of routes.
 //!
 //! A follower continues from where its snapshot ends. If the log were purged past that index while a large snapshot is
 //! on its way, the follower would need another snapshot as soon as it has this one, and so on for ever. So the log is
@@ -16,6 +16,8 @@ use tokio::time::Instant;
 const RETAINED_FACTOR_MAX: u64 = 20;
 /// How long a follower that has its snapshot may make no progress.
 const FOLLOWER_PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the log is kept for a feed that is not pulled. Without it, the feed needs a scan.
+const FEED_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The log kept for one follower.
 #[derive(Clone, Copy, Debug)]
@@ -27,9 +29,9 @@ struct Retention {
     since: Instant,
 }
 
-/// The log kept, by follower.
+/// The log kept: by follower; and by route, the cursor of its feed and when that was last pulled.
 #[derive(Debug, Default)]
-pub struct RetainedLog(Mutex<BTreeMap<u64, Retention>>);
+pub struct RetainedLog(Mutex<BTreeMap<u64, Retention>>, Mutex<BTreeMap<u64, (u64, Instant)>>);
 
 /// A snapshot being sent. If this is dropped before the follower has installed it, no log is kept for the follower any
 /// more: its next snapshot will end at a later index.
@@ -63,6 +65,19 @@ impl RetainedLog {
     pub fn sending(self: &Arc<Self>, follower: u64, index: u64) -> Sending {
         self.0.lock().insert(follower, Retention { has: index, is_sending: true, since: Instant::now() });
         Sending { retained: Arc::clone(self), follower }
+    }
+
+    /// Registers that the feed of a route continues after `index`.
+    pub fn feed(&self, route: u64, index: u64) {
+        self.1.lock().insert(route, (index, Instant::now()));
+    }
+
+    /// The index up to which a log that ends at `last` may be purged for the feeds' sake, if `kept` entries are kept in any case.
+    pub fn purgeable_for_feeds(&self, last: u64, kept: u64) -> u64 {
+        let mut feeds = self.1.lock();
+        feeds.retain(|_, (_, pulled_at)| pulled_at.elapsed() < FEED_TIMEOUT);
+        let retained = feeds.values().map(|(index, _)| *index).min().unwrap_or(u64::MAX);
+        retained.max(last.saturating_sub(kept.saturating_mul(RETAINED_FACTOR_MAX)))
     }
 
     /// The index up to which a log that ends at `last` may be purged for the followers' sake, if `kept` entries are

@@ -100,6 +100,8 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
         applied.position = installed.position;
         applied.membership = codec::decode_membership(&installed.membership)?;
         applied.format = installed.format;
+        applied.routes = installed.routes.clone();
+        shard.show_routes(&applied.routes);
         applied.digests.clear();
         if let Some(quotas) = &mut applied.quotas {
             quotas.begin_again(installed.time);

@@ -4,6 +4,7 @@
 
 use crate::base::observe::Observer;
 use crate::base::read_permits::ShardReadPermits;
+use crate::base::routes::{AppliedRoutes, NodeRoutes};
 use crate::base::types::StoredMembership;
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
@@ -14,6 +15,7 @@ use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
+use hapax_core::regions::ShardRoutes;
 use hapax_core::{
     Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect,
 };
@@ -33,6 +35,8 @@ use tokio::time::Instant;
 pub struct AppliedState {
     /// Log time, index and digest.
     pub state: ShardState,
+    /// Its routes.
+    pub routes: ShardRoutes,
     /// The last applied entry.
     pub position: Option<LogPosition>,
     /// The membership as of that entry.
@@ -97,6 +101,10 @@ pub struct ReplicaState {
     pub disk_reads: ShardReadPermits,
     /// Notified when the records of a replica of this node must be counted for quotas.
     pub uncounted: Arc<Notify>,
+    /// The table of the applied state, for readers that do not take its lock.
+    pub routes: AppliedRoutes,
+    /// The same over all replicas of this node.
+    pub node_routes: Arc<NodeRoutes>,
     /// Metrics.
     pub observer: Arc<dyn Observer>,
 }
@@ -132,6 +140,15 @@ impl ReplicaState {
         };
         if is_first {
             tracing::info!(shard = self.shard, "the replica knows the log time");
+        }
+    }
+
+    /// Shows the routes of the applied state to the scheduler and the router. Called under its lock, so before any record
+    /// of a later entry is visible.
+    pub fn show_routes(&self, routes: &ShardRoutes) {
+        if let Some(table) = &routes.table {
+            self.routes.offer(table);
+            self.node_routes.applied.offer(table);
         }
     }
 

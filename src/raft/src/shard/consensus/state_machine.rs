@@ -10,6 +10,7 @@
 //! which openraft stops this replica rather than let it differ from its peers.
 
 use crate::base::codec;
+use crate::base::routes::RouteCount;
 use crate::base::types::{
     Applied, Entry, Payload, Proposal, SnapshotMeta, StoredMembership, Types, log_id, position,
 };
@@ -120,16 +121,26 @@ impl StateMachine {
         // reported at most once, even if leadership has moved on since it was proposed.
         let is_own = self.shard.led_term.load(Ordering::Relaxed) == at.term;
         let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
-        let AppliedState { state, quotas, format, .. } = applied;
-        let replies = hapax_core::apply_batch_with(state, &batch, at.index, &mut view, |step| {
-            if let Some(quotas) = quotas {
-                quotas.apply(&step);
-            }
-            if is_own {
-                facts.push(self.shard.report(&step));
-            }
-        })
-        .map_err(|error| io::Error::other(error.to_string()))?;
+        let AppliedState { state, quotas, format, routes, .. } = applied;
+        let version = routes.table.as_ref().map(|table| table.version);
+        let replies =
+            hapax_core::apply_routed((state, routes), &batch, at.index, &mut view, |step, table| {
+                if let Some(quotas) = quotas {
+                    quotas.apply(&step);
+                }
+                if is_own {
+                    facts.push(self.shard.report(&step));
+                    if let Some((route, reply)) =
+                        table.and_then(|table| hapax_core::regions::gap_reply(&step, table))
+                    {
+                        self.shard.node_routes.count(route, RouteCount::Gap(reply), 1);
+                    }
+                }
+            })
+            .map_err(|error| io::Error::other(error.to_string()))?;
+        if routes.table.as_ref().map(|table| table.version) != version {
+            self.shard.show_routes(routes);
+        }
         *format = batch.commands.iter().map(|command| command.format).fold(*format, u8::max);
         Ok((Applied { replies, time: state.time, facts, took: Duration::ZERO }, view.into_changes()))
     }
@@ -145,6 +156,7 @@ pub fn meta_of(applied: &AppliedState) -> AppliedMeta {
         epoch: applied.state.epoch,
         membership: codec::encode_membership(&applied.membership).into(),
         format: applied.format,
+        routes: applied.routes.clone(),
     }
 }
 

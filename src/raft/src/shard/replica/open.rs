@@ -48,7 +48,14 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
     let log = context.log.group(id);
     let seed = context.map.row(id.shard).and_then(|row| row.lineage.seed);
     if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
-        crate::shard::replica::seed::recover(&context.log, &context.records, id.shard, seed).await?;
+        let may_have_routes = context.config.region.is_some() && id.shard != META_SHARD;
+        crate::shard::replica::seed::recover(
+            &context.log,
+            &context.records,
+            (id.shard, may_have_routes),
+            seed,
+        )
+        .await?;
     }
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
@@ -113,6 +120,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
     });
     let applied = AppliedState {
         state,
+        routes: meta.routes.clone(),
         position: meta.position,
         membership,
         format: meta.format,
@@ -130,7 +138,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
     clock.lock().open(opened.newest);
     let shards = usize::try_from(context.shards).unwrap_or(usize::MAX).max(1);
     let counted = COUNTED_CALLS_PER_SHARD_MAX.min(COUNTED_CALLS_PER_NODE_MAX / shards);
-    ReplicaState {
+    let state = ReplicaState {
         shard: placement.shard,
         replica: placement.replica,
         env: context.env.clone(),
@@ -151,6 +159,10 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         counted: parking_lot::Mutex::new(CountedCalls::new(counted)),
         disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),
+        routes: Default::default(),
+        node_routes: Arc::clone(&context.routes),
         observer: Arc::clone(&context.observer),
-    }
+    };
+    state.show_routes(&meta.routes);
+    state
 }

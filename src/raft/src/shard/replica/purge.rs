@@ -47,6 +47,7 @@ impl Purge {
         let purgeable_upto =
             purgeable(replica, if is_short { context.config.limits.log_kept_entries / 20 } else { kept });
         let mut upto = snapshot.min(durable).saturating_sub(kept).min(purgeable_upto);
+        upto = upto.min(replica.state().retained_log.purgeable_for_feeds(applied, kept));
         if is_short {
             upto = upto.min(applied).min(before_newest_stamp(context, replica));
         }

@@ -9,6 +9,7 @@
 
 use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
+use hapax_core::regions::{RegionVerb, RouteTable};
 use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
@@ -119,12 +120,18 @@ impl SeedWriter {
                 digest: meta.digest,
                 ..ShardState::new(self.log.id().shard, meta.epoch)
             };
-            hapax_core::apply_batch(&mut state, &batch, entry.index, &mut changes)
-                .map_err(|error| io::Error::other(error.to_string()))?;
+            hapax_core::apply_routed(
+                (&mut state, &mut meta.routes),
+                &batch,
+                entry.index,
+                &mut changes,
+                |_, _| (),
+            )
+            .map_err(|error| io::Error::other(error.to_string()))?;
             (meta.time, meta.digest) = (state.time, state.digest);
             for command in batch.commands {
                 meta.format = meta.format.max(command.format);
-                if matches!(command.verb, Verb::Claim(_)) {
+                if matches!(command.verb, Verb::Claim(_) | Verb::Region(RegionVerb::Merge(_))) {
                     self.claimed.insert(command.address);
                 }
             }
@@ -209,11 +216,17 @@ pub fn source(
     }
 }
 
-/// Writes the seed of a recovery, unless it is complete already. Its source must be stopped.
+/// Writes the seed of a recovery, unless it is complete already. Its source must be stopped. If its shard may have
+/// routes, it serves nothing until it has got them again: its source may lack the newest.
 ///
 /// # Errors
 /// [`SeedError`].
-pub async fn recover(log: &Log, store: &RecordStore, shard: u32, seed: Seed) -> Result<(), SeedError> {
+pub async fn recover(
+    log: &Log,
+    store: &RecordStore,
+    (shard, may_have_routes): (u32, bool),
+    seed: Seed,
+) -> Result<(), SeedError> {
     let Some(mut writer) = SeedWriter::begin(log, store, shard, seed)? else { return Ok(()) };
     tracing::warn!(shard, replica = %seed.replica, "recovering the shard: writing its first replica");
     if let Some(from) = seed.from {
@@ -223,6 +236,12 @@ pub async fn recover(log: &Log, store: &RecordStore, shard: u32, seed: Seed) -> 
         if let Some(old) = old {
             writer.replay(&old).await?;
         }
+    }
+    if may_have_routes {
+        let mut meta = writer.records.applied();
+        let table = meta.routes.table.as_deref().cloned().unwrap_or_default();
+        meta.routes.table = Some(Arc::new(RouteTable { is_unknown: true, version: 0, ..table }));
+        writer.records.begin().commit(meta);
     }
     let running = writer.finish(None).await?;
     tracing::warn!(shard, epoch = seed.epoch, running, "recovered the shard");

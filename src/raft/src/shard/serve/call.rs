@@ -4,6 +4,7 @@ use crate::base::call::Caller;
 use crate::shard::serve::payload_memory::Share;
 use crate::shard::serve::stopwatch::Stopwatch;
 use hapax_core::quota::QuotaLimits;
+use hapax_core::regions::RegionVerb;
 use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::{Address, Command, Fingerprint, ReadRights, Revision, TraceParent, Verb, protect};
 use hapax_store::log::Purpose;
@@ -124,6 +125,18 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if protect::is_note(command))
     }
 
+    /// Whether it is a note or a command about routes, and not a client's call.
+    #[must_use]
+    pub fn is_of_cluster(&self) -> bool {
+        matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Region(_)) || protect::is_note(command))
+    }
+
+    /// Whether it completes a claim.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Complete(_)))
+    }
+
     /// The class that decides whether it is refused when the disk or a queue is short of space. Reads are refused like
     /// claims.
     #[must_use]
@@ -140,7 +153,13 @@ impl QueuedCall {
             | Verb::ReleaseUnknown(_)
             | Verb::GiveUp(_)
             | Verb::Resolve(_) => Purpose::End,
-            Verb::Forget(_) => Purpose::Free,
+            // Votes and seals must not wait for space.
+            Verb::Forget(_)
+            | Verb::Region(RegionVerb::SetRoutes(_) | RegionVerb::Store(_) | RegionVerb::Drop(_)) => {
+                Purpose::Free
+            }
+            Verb::Region(RegionVerb::Merge(_)) => Purpose::Begin,
+            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_)) => Purpose::End,
         }
     }
 

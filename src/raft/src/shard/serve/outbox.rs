@@ -58,7 +58,7 @@ impl<'a> Outbox<'a> {
     /// Reports the answers to clients. It comes first, so that a caller with an answer finds it counted.
     fn observe(&self) {
         let now = Instant::now();
-        let of_clients = self.answers.iter().filter(|it| !it.call.is_note());
+        let of_clients = self.answers.iter().filter(|it| !it.call.is_of_cluster());
         let mut served = Vec::with_capacity(self.answers.len());
         served.extend(of_clients.map(|it| it.served(self.shard, now)));
         if !served.is_empty() {
@@ -78,7 +78,7 @@ impl Outgoing {
             Some(Verb::Release(it) | Verb::ReleaseUnknown(it)) => (None, Some(it.token)),
             Some(Verb::Resolve(it)) => (None, Some(it.token)),
             Some(Verb::Forget(it)) => (None, Some(it.token)),
-            Some(Verb::Import(_) | Verb::GiveUp(_)) | None => (None, None),
+            Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_)) | None => (None, None),
         };
         let mut stopwatch = call.stopwatch;
         stopwatch.lap(Stage::Reply, now);

@@ -15,6 +15,7 @@ use crate::shard::serve::queue::CallQueue;
 use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::{Action, AppliedEntry, EntryError, Event, Now, ReplicaView, Scheduler};
 use hapax_core::quota::QuotaLimits;
+use hapax_core::regions::Admission;
 use hapax_core::{Address, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
 use hapax_host::stop::Stopping;
 use hapax_store::log::{Log, Purpose};
@@ -65,6 +66,11 @@ impl ReplicaView for LiveReplica {
     fn applied(&self) -> (u64, LogTime) {
         let applied = self.shard.applied.lock();
         (applied.state.index, applied.state.time)
+    }
+
+    fn admission(&self, address: &Address, stamp: LogTime) -> Admission {
+        let Some(table) = self.shard.routes.table() else { return Admission::All };
+        table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
     }
 
     fn refuse_by_quota(

@@ -9,7 +9,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use question::{Target, check, parse, target};
+pub use question::{Target, check, parse, region_address, target};
 
 use crate::telemetry::hub::parts::{Ask, StatePart};
 use crate::telemetry::hub::peers::{self, Absence};
@@ -74,6 +74,9 @@ impl Inspection {
                 reports::explanation_json(self.ask_all(&node, &ask).await, me)
             }
             Question::Watch(filter) => self.watch(&node, watch, filter).await,
+            Question::Region(_) => {
+                Err(Refusal::definite(hapax_core::ErrorCode::Invalid, "this is no question for telemetry"))
+            }
         }
     }
 

@@ -1,8 +1,8 @@
 //! Reads a client's question, and decides whether the client may ask it. Pure.
 
 use crate::telemetry::hub::parts;
-use crate::telemetry::report::Question;
-use hapax_core::{Access, Key, Operation, Principal, Refusal, Tenant};
+use crate::telemetry::report::{Pair, Question, RegionQuestion};
+use hapax_core::{Access, Address, Ask, Key, Operation, Principal, Refusal, Role, Tenant, ViewLevel};
 
 /// The records that an operator's question is about; `None` stands for all.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,9 @@ pub fn parse(json: &[u8]) -> Result<Question, Refusal> {
 /// `invalid`, with the field.
 pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
     let (verb, tenant, operation, key_hex) = match question {
-        Question::State | Question::Top | Question::Anomalies { .. } => return Ok(None),
+        Question::State | Question::Top | Question::Anomalies { .. } | Question::Region(_) => {
+            return Ok(None);
+        }
         Question::Explain { pair, key_hex } => {
             ("explain", Some(&pair.tenant), Some(&pair.operation), Some(key_hex))
         }
@@ -52,6 +54,9 @@ pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
 /// # Errors
 /// `forbidden` or `unauthenticated`.
 pub fn check(access: &Access, client: &Principal, question: &Question) -> Result<(), Refusal> {
+    if let Question::Region(question) = question {
+        return check_region(access, client, question);
+    }
     let Some(Target { tenant, operation, .. }) = target(question)? else {
         return access.check_monitor(client);
     };
@@ -60,4 +65,38 @@ pub fn check(access: &Access, client: &Principal, question: &Question) -> Result
         tenant.as_ref().map(Tenant::as_str),
         operation.as_ref().map(Operation::as_str),
     )
+}
+
+fn check_region(access: &Access, client: &Principal, question: &RegionQuestion) -> Result<(), Refusal> {
+    match question {
+        RegionQuestion::Status => access.check_monitor(client),
+        RegionQuestion::Change { .. } => access.check_cluster(client),
+        RegionQuestion::Conflicts { under, .. } => access.check_prefix(client, Role::Operator, under),
+        RegionQuestion::Conflict { pair, key_hex, .. } => {
+            let address = region_address(pair, key_hex)?;
+            let get = Ask::Get(hapax_core::request::GetAsk {
+                address,
+                fingerprint: None,
+                wait_ms: 0,
+                stale: false,
+            });
+            let is_reader = access.check(client, &get)?.reads.always == ViewLevel::Full;
+            is_reader.then_some(()).ok_or_else(|| {
+                Refusal::definite(hapax_core::ErrorCode::Forbidden, "this needs the role reader")
+            })
+        }
+        RegionQuestion::Ack { pair, key_hex, .. } => {
+            region_address(pair, key_hex)?;
+            access.check_operator(client, Some(&pair.tenant), Some(&pair.operation))
+        }
+    }
+}
+
+/// The address that a question about a conflict names.
+///
+/// # Errors
+/// `invalid`, with the field.
+pub fn region_address(pair: &Pair, key_hex: &str) -> Result<Address, Refusal> {
+    let (tenant, operation) = (Tenant::new(pair.tenant.as_str())?, Operation::new(pair.operation.as_str())?);
+    Ok(Address::new(&tenant, &operation, &parts::key(key_hex)?))
 }

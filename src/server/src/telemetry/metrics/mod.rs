@@ -9,6 +9,7 @@ mod events;
 mod family_builder;
 mod gauges;
 mod operations;
+pub mod regions;
 mod runtime;
 #[cfg(test)]
 mod tests;

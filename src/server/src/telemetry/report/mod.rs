@@ -7,11 +7,13 @@
 
 mod alarms;
 mod answers;
+mod regions;
 mod state;
 mod traffic;
 
 pub use alarms::{Alarm, AlarmKind, Anomalies, ClientCount, Example, Heavy, HeavyKey, HeavyPair, Unit};
 pub use answers::{AnswerLine, Explanation, Lines, Reach, WatchFilter, Watched};
+pub use regions::{ConflictPage, ConflictRow, RegionQuestion, RunRow};
 pub use state::{ClusterState, Condition, NodeRow, NodeState, ReplicaRow, ShardRow};
 pub use traffic::{Amount, Day, Doubts, OperationRow, PairRow, Top};
 
@@ -95,4 +97,6 @@ pub enum Question {
     },
     /// Answered with [`Watched`]: the answers since this connection last asked with the same filter. Role operator.
     Watch(WatchFilter),
+    /// About routes.
+    Region(RegionQuestion),
 }

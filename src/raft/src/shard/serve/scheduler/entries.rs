@@ -6,6 +6,7 @@ use crate::base::types::Proposal;
 use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::group_commit::Backlog;
 use hapax_core::facts::Facts;
+use hapax_core::regions::Admission;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LogTime, Record, Refusal, Reply, Witness, limits,
 };
@@ -157,6 +158,11 @@ impl Scheduler {
             if call.deadline <= now.at || (call.is_claim() && !call.is_wanted()) {
                 self.ready.pop();
                 freed.extend(self.take_command(id, &refusals::too_late(&Stage::Queued)));
+                continue;
+            }
+            if let Admission::Nothing(refusal) = now.admission(call) {
+                self.ready.pop();
+                freed.extend(self.take_command(id, &refusal));
                 continue;
             }
             let size = command_of(call).map_or(0, command_bytes_max) + self.notes.rewritten_bytes(call);

@@ -36,6 +36,7 @@ use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
 use hapax_core::facts::Facts;
 use hapax_core::quota::QuotaLimits;
+use hapax_core::regions::Admission;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply, Witness,
 };
@@ -126,6 +127,10 @@ pub trait ReplicaView {
     fn seeded(&self) -> Option<LogTime> {
         None
     }
+    /// Which calls the shard's routes let it serve for an address, by this stamp and by the wall clock.
+    fn admission(&self, _: &Address, _stamp: LogTime) -> Admission {
+        Admission::All
+    }
     /// The reply to a claim that a quota refuses; `None` if it is within its quota.
     fn refuse_by_quota(&self, command: &Command, found: Option<&Record>, quota: QuotaLimits)
     -> Option<Reply>;
@@ -156,6 +161,16 @@ pub struct Now<'a> {
 impl Now<'_> {
     fn stamp(&self) -> LogTime {
         self.leads.map(|(_, stamp)| stamp).unwrap_or_default()
+    }
+
+    /// Whether the routes let a call be served. Apply checks a command again, but has no wall clock.
+    fn admission(&self, call: &QueuedCall) -> Admission {
+        match call.address().map(|address| self.replica.admission(address, self.stamp())) {
+            None | Some(Admission::All) => Admission::All,
+            Some(_) if call.is_of_cluster() => Admission::All,
+            Some(Admission::OnlyComplete(refusal)) if !call.is_complete() => Admission::Nothing(refusal),
+            Some(admission) => admission,
+        }
     }
 }
 
@@ -354,6 +369,11 @@ impl Scheduler {
     /// Looks up a call's record and decides. No command on its address is queued or in flight.
     fn look(&mut self, id: CallId, loaded: Option<&Loaded>, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
+        match now.admission(&waiting.call) {
+            Admission::All => {}
+            Admission::OnlyComplete(_) => return self.enqueue(id, None, now),
+            Admission::Nothing(refusal) => return self.refuse(id, refusal),
+        }
         let seen = match waiting.call.address() {
             None => {
                 let (index, time) = now.replica.applied();

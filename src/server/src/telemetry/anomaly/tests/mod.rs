@@ -237,6 +237,7 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         terms,
         revision: None,
         mark: false,
+        on_gap: None,
     }
 }
 

@@ -21,6 +21,7 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         terms: Policy::default().terms(),
         revision: Some(Revision::new(number, expect).unwrap()),
         mark: false,
+        on_gap: None,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }

@@ -136,6 +136,7 @@ impl Answered {
             terms,
             revision: None,
             mark: false,
+            on_gap: None,
         };
         Self { claim: Some(claim), ..self }
     }

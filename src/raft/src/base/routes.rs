@@ -1,0 +1,105 @@
+//! What all parts of a node know of regions: the configuration, the applied routes, and counts.
+
+use hapax_core::regions::{GapReply, Prefix, RouteTable};
+use hapax_wire::ClusterId;
+use parking_lot::{Mutex, RwLock};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// This cluster as a region.
+#[derive(Clone, Debug)]
+pub struct RegionConfig {
+    /// Its name.
+    pub name: String,
+    /// The other regions, by name.
+    pub peers: BTreeMap<String, RegionPeer>,
+}
+
+/// Another region.
+#[derive(Clone, Debug)]
+pub struct RegionPeer {
+    /// The id of its cluster.
+    pub cluster: ClusterId,
+    /// Its region ports, `host:port`.
+    pub addresses: Vec<String>,
+    /// The routes that it may share lie under these.
+    pub tenants: Vec<Prefix>,
+}
+
+impl RegionPeer {
+    /// Whether it may share a route with this prefix.
+    #[must_use]
+    pub fn may_share(&self, prefix: &Prefix) -> bool {
+        self.tenants.iter().any(|own| own.contains(prefix))
+    }
+}
+
+/// The newest table of routes that a replica, or any replica of a node, has applied. Without one, reading it takes no lock.
+#[derive(Debug, Default)]
+pub struct AppliedRoutes {
+    is_set: AtomicBool,
+    table: RwLock<Option<Arc<RouteTable>>>,
+}
+
+impl AppliedRoutes {
+    /// Takes a table, unless it has a newer one.
+    pub fn offer(&self, table: &Arc<RouteTable>) {
+        let mut own = self.table.write();
+        if own.as_ref().is_none_or(|own| own.version < table.version) {
+            *own = Some(Arc::clone(table));
+            self.is_set.store(true, Ordering::Release);
+        }
+    }
+
+    /// The table.
+    #[must_use]
+    pub fn table(&self) -> Option<Arc<RouteTable>> {
+        self.is_set.load(Ordering::Acquire).then(|| self.table.read().clone()).flatten()
+    }
+}
+
+/// What a node counts for a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RouteCount {
+    /// Claims for which a gap has meant this.
+    Gap(GapReply),
+    /// Calls that it has replayed as the standby.
+    Replayed,
+    /// Calls that it has forwarded to the home.
+    Forwarded,
+    /// Calls that it could not forward.
+    Refused,
+    /// Bytes of records that it has received by the feed.
+    FeedBytes,
+}
+
+/// A node's view of the routes.
+#[derive(Debug, Default)]
+pub struct NodeRoutes {
+    /// The newest table of its replicas.
+    pub applied: AppliedRoutes,
+    counts: Mutex<BTreeMap<Prefix, BTreeMap<RouteCount, u64>>>,
+}
+
+impl NodeRoutes {
+    /// Adds to a count.
+    pub fn count(&self, route: &Prefix, what: RouteCount, more: u64) {
+        let mut counts = self.counts.lock();
+        let of_route = match counts.get_mut(route) {
+            Some(known) => known,
+            None => counts.entry(route.clone()).or_default(),
+        };
+        *of_route.entry(what).or_default() += more;
+    }
+
+    /// The counts of each route, including the routes without any.
+    #[must_use]
+    pub fn counts(&self) -> BTreeMap<Prefix, BTreeMap<RouteCount, u64>> {
+        let mut counts = self.counts.lock().clone();
+        for route in self.applied.table().iter().flat_map(|table| &table.routes) {
+            counts.entry(route.route.prefix.clone()).or_default();
+        }
+        counts
+    }
+}

@@ -1,0 +1,207 @@
+//! The sending side of a feed: the next batch of one shard, for the other data region.
+//!
+//! Contract: the source keeps nothing about a feed but the log that it may need. A batch has the current record of each address
+//! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
+//! every change before that is sent.
+
+use super::{Regions, leaders, millis, unavailable};
+use crate::shard::consensus::state::ReplicaState;
+use crate::shard::replica::Replica;
+use hapax_core::regions::{RegionVerb, ShardRoute, Side};
+use hapax_core::{Address, Command, ErrorCode, LogTime, Record, Refusal, Token, Verb, protect};
+use hapax_store::address_map::AddressSet;
+use hapax_store::codec::batch::decode_batch;
+use hapax_store::log::{GroupLog, LogError};
+use hapax_store::records::{AppliedMeta, PageSize};
+use hapax_wire::peer::routes::FeedPull;
+use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, Scan};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The bounds of a batch: it ends with the record that reaches one of them.
+const BATCH: PageSize = PageSize { rows: 2048, bytes: 2 << 20 };
+/// The bytes of log that are read for one batch.
+const LOG_BYTES_MAX: usize = 4 << 20;
+/// How long an idle feed waits before it sends an empty batch, which keeps the lag under a second.
+const IDLE_INTERVAL: Duration = Duration::from_millis(400);
+/// How long changes collect for a batch, unless many are waiting. A claim and its completion are then sent as one.
+const COLLECT_INTERVAL: Duration = Duration::from_millis(50);
+/// With more entries than this, a batch is sent at once.
+const COLLECT_ENTRIES_MAX: u64 = 256;
+/// The bytes that one scan sends in a second.
+const SCAN_BYTES_PER_S: u64 = 16 << 20;
+
+/// The approximate size of a record in a batch.
+pub(super) fn size_bytes((address, record): &(Address, Record)) -> usize {
+    256 + address.canonical().len() + record.payload_bytes()
+}
+
+/// The next batch, from a shard that this node leads.
+pub(super) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -> Result<FeedBatch, Refusal> {
+    let (began, state) = (Instant::now(), Arc::clone(replica.state()));
+    let (seeded, pull) = (regions.seeded(state.shard), &ask.pull);
+    while began.elapsed() < IDLE_INTERVAL && pull.cursor.scan.is_none() {
+        let meta = state.records.applied();
+        let waiting = index_of(&meta).saturating_sub(pull.cursor.index);
+        let is_due = waiting > COLLECT_ENTRIES_MAX
+            || pull.cursor.skip > 0
+            || (waiting > 0 && began.elapsed() >= COLLECT_INTERVAL);
+        if route_in(&meta, &ask).is_ok_and(|route| is_due || route.sealed() > pull.sealed) {
+            break;
+        }
+        sleep(COLLECT_INTERVAL).await;
+    }
+    let held_ms = millis(began.elapsed());
+    leaders::confirm(replica).await?;
+    let meta = state.records.applied();
+    let route = route_in(&meta, &ask)?.clone();
+    let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.sealed() });
+    let log = regions.context().log.group(replica.placement().log_group());
+    let source = Source { state: Arc::clone(&state), meta, route, seeded };
+    let mut cursor = pull.cursor.clone();
+    if cursor.index == 0 || cursor.seeded != seeded {
+        cursor = source.scan_from(Token::NONE);
+    }
+    state.retained_log.feed(ask.route, cursor.index);
+    let (records, next, is_all) = if cursor.scan.is_none() {
+        leaders::read(move || source.follow_log(&log, cursor)).await?
+    } else if pull.may_scan {
+        let _slot = regions.scans.acquire().await;
+        let page = leaders::read(move || source.scan(cursor)).await?;
+        let bytes: usize = page.0.iter().map(size_bytes).sum();
+        sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;
+        page
+    } else {
+        (Vec::new(), cursor, false)
+    };
+    Ok(FeedBatch { generation, records, next, end: is_all.then_some(end) })
+}
+
+fn index_of(meta: &AppliedMeta) -> u64 {
+    meta.position.map_or(0, |position| position.index)
+}
+
+/// The route that is pulled, once the shard has seen the generation of the request.
+fn route_in<'a>(meta: &'a AppliedMeta, ask: &FeedPull) -> Result<&'a ShardRoute, Refusal> {
+    use hapax_core::regions::Duty;
+    match meta.routes.table.as_ref().and_then(|table| table.by_id(ask.route)) {
+        Some(it) if it.route.region(it.side.other()) != ask.from || it.route.prefix != ask.prefix => {
+            Err(Refusal::definite(ErrorCode::Forbidden, "the sender is no data region of the route"))
+        }
+        Some(it)
+            if it.generation >= ask.generation && !matches!(it.duty, Duty::Retired | Duty::Inheriting) =>
+        {
+            Ok(it)
+        }
+        _ => Err(unavailable("the shard does not have the route in this generation")),
+    }
+}
+
+/// Records, the cursor after them, and whether nothing is left.
+type Part = (Vec<(Address, Record)>, Cursor, bool);
+
+/// A shard as of one applied position. Its records may be newer, which does no harm.
+struct Source {
+    state: Arc<ReplicaState>,
+    meta: AppliedMeta,
+    route: ShardRoute,
+    seeded: LogTime,
+}
+
+impl Source {
+    fn next_position(&self) -> Token {
+        self.meta.routes.token_after(self.meta.epoch, index_of(&self.meta))
+    }
+
+    /// The cursor of a scan for the changes from `position` on. The log has what changes while it runs.
+    fn scan_from(&self, position: Token) -> Cursor {
+        let scan = Some(Scan { after: None, position: self.next_position() });
+        Cursor { seeded: self.seeded, index: index_of(&self.meta), skip: 0, position, scan }
+    }
+
+    fn side(&self) -> Side {
+        self.route.side
+    }
+
+    /// The record as it is sent, if this region has changed it at `position` or later.
+    fn changed_since(&self, record: &Record, position: Token) -> Option<Record> {
+        let is_changed = record.ancestry().vector.of(self.side()) >= position;
+        is_changed.then(|| record.retained(self.meta.time)).flatten().map(std::borrow::Cow::into_owned)
+    }
+
+    fn scan(&self, cursor: Cursor) -> Result<Part, String> {
+        let Some(Scan { after, position }) = &cursor.scan else { return Ok((Vec::new(), cursor, false)) };
+        let page = self.state.records.scan_page(
+            &self.route.route.prefix.ranges(),
+            after.as_ref().map(Address::canonical),
+            BATCH,
+        );
+        let (page, _) =
+            page.inspect_err(|error| self.state.note(error)).map_err(|error| error.to_string())?;
+        let changed = |(address, record): (Address, Arc<Record>)| {
+            Some((address, self.changed_since(&record, cursor.position)?))
+        };
+        let records = page.rows.into_iter().filter_map(changed).collect();
+        let next = match page
+            .next
+            .as_deref()
+            .map(Address::from_canonical)
+            .transpose()
+            .map_err(|error| error.to_string())?
+        {
+            Some(after) => Cursor { scan: Some(Scan { after: Some(after), position: *position }), ..cursor },
+            None => Cursor { position: *position, scan: None, ..cursor },
+        };
+        Ok((records, next, false))
+    }
+
+    fn may_change(&self, command: &Command) -> bool {
+        let is_own = !matches!(command.verb, Verb::Region(RegionVerb::Drop(_))) && !protect::is_note(command);
+        is_own && self.route.route.prefix.covers(&command.address)
+    }
+
+    fn follow_log(&self, log: &GroupLog, mut cursor: Cursor) -> Result<Part, String> {
+        let last = index_of(&self.meta);
+        let entries = match (cursor.index < last).then(|| log.read(cursor.index + 1, last + 1, LOG_BYTES_MAX))
+        {
+            None => Vec::new(),
+            Some(Err(LogError::Purged { .. })) => {
+                return Ok((Vec::new(), self.scan_from(cursor.position), false));
+            }
+            Some(entries) => entries.map_err(|error| error.to_string())?,
+        };
+        let (mut records, mut bytes, mut seen) = (Vec::new(), 0, AddressSet::default());
+        for entry in entries {
+            let commands = match crate::base::codec::decode_payload(&entry.payload)
+                .map_err(|error| error.to_string())?
+            {
+                crate::base::types::Payload::Normal(it) => {
+                    decode_batch(&it.0).map_err(|error| error.to_string())?.commands
+                }
+                _ => Vec::new(),
+            };
+            for command in commands.into_iter().skip(cursor.skip as usize) {
+                if records.len() >= BATCH.rows || bytes >= BATCH.bytes {
+                    return Ok((records, cursor, false));
+                }
+                cursor.skip += 1;
+                if !self.may_change(&command) || !seen.insert(command.address.clone()) {
+                    continue;
+                }
+                let stored = self.state.record(&command.address).map_err(|error| error.to_string())?;
+                // Most merges are no change of this region, and neither is a refused command.
+                if let Some(record) = stored.and_then(|record| self.changed_since(&record, cursor.position)) {
+                    records.push((command.address, record));
+                    bytes += records.last().map_or(0, size_bytes);
+                }
+            }
+            (cursor.index, cursor.skip) = (entry.index, 0);
+        }
+        let is_all = cursor.index == last;
+        if is_all {
+            cursor.position = self.next_position();
+        }
+        Ok((records, cursor, is_all))
+    }
+}

@@ -1,0 +1,238 @@
+//! Tasks for the leader of a shard: takes each to that node, and carries it out there.
+
+use super::{Regions, TASK_TIMEOUT, changes, chores, confused, feed_source, status, unavailable, voter};
+use crate::base::call::{Caller, ReplySink};
+use crate::router::no_leader;
+use crate::shard::replica::Replica;
+use crate::shard::serve::call::{QueuedCall, Work};
+use crate::shard::serve::scheduler::refusals::not_leader;
+use crate::shard::serve::stopwatch::Stopwatch;
+use futures_util::future::BoxFuture;
+use hapax_core::regions::{RegionVerb, RouteTable};
+use hapax_core::{Address, Answer, Command, ErrorCode, Principal, QuotaLimits, Refusal, Reply, Verb};
+use hapax_host::env::aside;
+use hapax_wire::ids::NodeId;
+use hapax_wire::peer::PeerBody;
+use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, ShardFacts, Task};
+use hapax_wire::version::VERSION_OF_REGIONS;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The pause before a task that changes nothing is sent again.
+const TASK_BACKOFF: Duration = Duration::from_millis(100);
+/// The most conflicts in one page.
+const CONFLICTS_MAX: u32 = 1000;
+
+impl Regions {
+    /// Has the leader of a shard carry out a task.
+    pub(super) fn ask(
+        self: &Arc<Self>,
+        shard: u32,
+        task: Task,
+        within: Duration,
+    ) -> BoxFuture<'static, Result<RoutesReply, Refusal>> {
+        let (regions, ask) = (Arc::clone(self), RoutesAsk { shard, task });
+        Box::pin(async move {
+            if !regions.router.leads(shard) {
+                return regions.ask_peer(ask, within).await;
+            }
+            let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "the leader did not finish in time"));
+            timeout(within, regions.carry_out(ask)).await.unwrap_or_else(|_| late())
+        })
+    }
+
+    /// The same for a task that changes nothing: it is repeated while leadership moves.
+    pub(super) async fn ask_again(self: &Arc<Self>, shard: u32, task: Task) -> Result<RoutesReply, Refusal> {
+        let deadline = Instant::now() + TASK_TIMEOUT;
+        loop {
+            match self.ask(shard, task.clone(), deadline - Instant::now()).await {
+                Err(_) if Instant::now() + TASK_BACKOFF < deadline => sleep(TASK_BACKOFF).await,
+                result => return result,
+            }
+        }
+    }
+
+    async fn ask_peer(&self, ask: RoutesAsk, within: Duration) -> Result<RoutesReply, Refusal> {
+        let shard = ask.shard;
+        let node = self.router.leader_node(shard).ok_or_else(no_leader)?;
+        let link = self.context().links.get(node).filter(|link| link.speaks(VERSION_OF_REGIONS));
+        let size = match &ask.task {
+            Task::Commit(commands) => commands.iter().map(hapax_store::codec::batch::command_bytes_max).sum(),
+            _ => 1024,
+        };
+        let refusal = match link.ok_or_else(no_leader)?.ask(ask, size, within).await {
+            Ok(PeerBody::RoutesReply(RoutesReply::Refused(refusal))) => refusal,
+            Ok(PeerBody::RoutesReply(reply)) => return Ok(reply),
+            Ok(_) => confused(),
+            Err(error) => {
+                self.router.forget_leader(shard, node);
+                Refusal::indefinite(ErrorCode::Unavailable, error.to_string())
+            }
+        };
+        if refusal.code != ErrorCode::NotLeader {
+            return Err(refusal);
+        }
+        match refusal.hint {
+            Some(hint) => self.router.note_leader(shard, NodeId::from_u64(hint.node)),
+            None => self.router.forget_leader(shard, node),
+        }
+        Err(no_leader())
+    }
+
+    /// Commits commands in a shard, and returns their replies unless one is an error.
+    pub(super) async fn commit(
+        self: &Arc<Self>,
+        shard: u32,
+        commands: Vec<Command>,
+    ) -> Result<Vec<Reply>, Refusal> {
+        match self.ask(shard, Task::Commit(commands), TASK_TIMEOUT).await? {
+            RoutesReply::Replies(replies) => Ok(replies),
+            _ => Err(confused()),
+        }
+    }
+
+    /// Carries out a task for a shard that this node leads.
+    pub(super) async fn carry_out(
+        self: &Arc<Self>,
+        RoutesAsk { shard, task }: RoutesAsk,
+    ) -> Result<RoutesReply, Refusal> {
+        let replica = self.router.replicas().of(shard).filter(|_| self.router.leads(shard));
+        let replica = replica.ok_or_else(|| not_leader(self.router.leader_hint(shard)))?;
+        Ok(match task {
+            Task::Commit(commands) => RoutesReply::Replies(commit_here(self, &replica, commands).await?),
+            Task::Publish(table) => RoutesReply::Facts(publish(self, &replica, table).await?),
+            Task::Pull(pull) => RoutesReply::Batch(feed_source::batch(self, &replica, pull).await?),
+            Task::Sweep(sweep) => RoutesReply::Swept(chores::sweep_page(self, &replica, sweep).await?),
+            Task::Conflicts(ask) => RoutesReply::Conflicts(conflicts(&replica, ask).await?),
+            Task::Region((from, request)) => {
+                RoutesReply::Region(Box::pin(voter::answer(&self.coordinator()?, &from, request)).await?)
+            }
+            Task::Status => RoutesReply::Status(status::of(&*self.coordinator()?)),
+            Task::Change((route, change)) => {
+                let coordinator = self.coordinator()?;
+                Box::pin(changes::carry_out(&coordinator, &route, change)).await?;
+                RoutesReply::Status(status::of(&coordinator))
+            }
+        })
+    }
+}
+
+struct Collect(mpsc::UnboundedSender<Vec<(u64, Answer)>>);
+
+impl ReplySink for Collect {
+    fn deliver(&self, answers: Vec<(u64, Answer)>) {
+        let _gone = self.0.send(answers);
+    }
+}
+
+/// Proposes commands about routes, and returns their replies unless one is an error.
+pub(super) async fn commit_here(
+    regions: &Regions,
+    replica: &Replica,
+    commands: Vec<Command>,
+) -> Result<Vec<Reply>, Refusal> {
+    if regions.context().links.format() < hapax_core::regions::FORMAT {
+        return Err(Refusal::definite(
+            ErrorCode::Version,
+            "not every node of the cluster runs a version with regions",
+        ));
+    }
+    if regions.context().founding.is_stopped()
+        || commands.iter().any(|it| !matches!(it.verb, Verb::Region(_)))
+    {
+        return Err(unavailable("the cluster has stopped, or a command is not about routes"));
+    }
+    let (sink, mut answers) = mpsc::unbounded_channel();
+    let (caller, arrived) = (Caller::new(Principal::of_cluster(), Box::new(Collect(sink))), Instant::now());
+    let queued = |(id, command): (u64, Command)| QueuedCall {
+        caller: Arc::clone(&caller),
+        id,
+        verb: command.verb.name(),
+        arrived,
+        deadline: arrived + TASK_TIMEOUT,
+        wait_until: None,
+        share: None,
+        trace: None,
+        stopwatch: Stopwatch::start(arrived),
+        work: Work::Command { command: Box::new(command), quota: QuotaLimits::default() },
+    };
+    let count = commands.len();
+    // Others of them may have been queued.
+    let indefinite = |refusal: Refusal| Refusal { definite: refusal.definite && count == 1, ..refusal };
+    replica
+        .queue()
+        .submit((0..).zip(commands).map(queued).collect())
+        .map_err(|(_, refusal)| indefinite(refusal))?;
+    drop(caller);
+    let mut replies = Vec::with_capacity(count);
+    while replies.len() < count {
+        replies.extend(answers.recv().await.ok_or_else(confused)?);
+    }
+    replies.sort_unstable_by_key(|(id, _)| *id);
+    let reply = |(_, answer): (u64, Answer)| match answer.reply {
+        Reply::Error(refusal) => Err(indefinite(refusal)),
+        reply => Ok(reply),
+    };
+    replies.into_iter().map(reply).collect()
+}
+
+async fn publish(
+    regions: &Regions,
+    replica: &Replica,
+    table: Option<Arc<RouteTable>>,
+) -> Result<ShardFacts, Refusal> {
+    if let Some(table) = table {
+        let command = RegionVerb::SetRoutes(table).on(RegionVerb::register("routes")?);
+        commit_here(regions, replica, vec![command]).await?;
+    }
+    let records = &replica.state().records;
+    let meta = records.applied();
+    let (table, now) =
+        (meta.routes.table.clone().unwrap_or_default(), replica.state().stamp().unwrap_or(meta.time));
+    let counts = table.routes.iter().map(|it| records.doubts_and_conflicts(&it.route.prefix, now));
+    let counts = counts.map(|(doubts, conflicts)| (doubts as u64, conflicts as u64)).collect();
+    let next_token = meta.routes.token_after(meta.epoch, meta.position.map_or(0, |position| position.index));
+    Ok(ShardFacts { table, next_token, counts })
+}
+
+/// Confirms that a replica leads: what it has applied then includes all that was acknowledged before.
+pub(super) async fn confirm(replica: &Replica) -> Result<(), Refusal> {
+    let lead = replica.state().lead().ok_or_else(|| not_leader(None))?;
+    replica.leadership().confirm(lead.term).await.map_err(|_| not_leader(None))
+}
+
+/// Reads from a replica's records or log without blocking other tasks.
+pub(super) async fn read<T: Send + 'static>(
+    reading: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, Refusal> {
+    let result = aside(reading).await.unwrap_or_else(|| Err("the reader has stopped".to_owned()));
+    result.map_err(|why| unavailable(format!("the shard could not be read: {why}")))
+}
+
+async fn conflicts(replica: &Replica, ask: ConflictsAsk) -> Result<Vec<Conflict>, Refusal> {
+    confirm(replica).await?;
+    let state = Arc::clone(replica.state());
+    read(move || {
+        let (addresses, has_outcomes): (Vec<Address>, bool) = match ask {
+            ConflictsAsk::One(address) => (vec![address], true),
+            ConflictsAsk::Page((prefix, after, limit)) => {
+                (state.records.conflicts(&prefix, after.as_ref(), limit.min(CONFLICTS_MAX) as usize), false)
+            }
+        };
+        let (now, mut conflicts) = (state.stamp().unwrap_or_default(), Vec::new());
+        for address in addresses {
+            let stored = state.record(&address).map_err(|error| error.to_string())?;
+            let Some(record) = stored.as_deref().and_then(|record| record.settle(now)) else { continue };
+            let (mut kept, Some(mut others)) = (record.run(), record.conflicts().cloned()) else { continue };
+            if !has_outcomes {
+                kept.outcome = None;
+                others.erase();
+            }
+            conflicts.push(Conflict { address, kept, others });
+        }
+        Ok(conflicts)
+    })
+    .await
+}

@@ -1,0 +1,321 @@
+//! What a region stores about its routes: its votes, and how far it has come in each change. Pure.
+//!
+//! Contract: the encoding is frozen. The shards' table is a function of the ledger alone.
+
+use bincode::{Decode, Encode};
+use hapax_core::regions::{Duty, Extension, Gap, Prefix, Route, RouteTable, ShardRoute, Side, Vote};
+use hapax_core::{LogTime, Token};
+
+/// All routes of a region.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Ledger {
+    /// Drawn anew whenever votes may have been lost.
+    pub(super) origin: u64,
+    /// Rises with each change.
+    pub(super) version: u64,
+    /// When the meta shard was last recovered or restored, as far as this ledger has seen.
+    pub(super) meta_seeded: LogTime,
+    /// The same for the data shards.
+    pub(super) data_seeded: LogTime,
+    /// No token of a data shard is below this one.
+    pub(super) floor: Token,
+    /// The floor that a route is about to need. All ceilings stay above it.
+    pub(super) next_floor: Token,
+    /// By prefix.
+    pub(super) entries: Vec<Entry>,
+    pub(super) lasting_gaps: Vec<(Prefix, Gap)>,
+}
+
+/// One route.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Entry {
+    pub(super) route: Route,
+    /// `None` in the witness.
+    pub(super) side: Option<Side>,
+    pub(super) vote: Vote,
+    pub(super) phase: Phase,
+    /// When it promised its generation.
+    pub(super) promised_at: LogTime,
+    /// The highest generation of its own that it has stood for.
+    pub(super) stood: u64,
+    /// The highest generation of this region that the other one has drained.
+    pub(super) shipped: u64,
+    /// The other region's data shards; 0 until it has reported.
+    pub(super) peer_shards: u32,
+    pub(super) copy: Copied,
+    pub(super) gap: Option<Gap>,
+    /// Whether doubts of a gap may be left.
+    pub(super) must_clear: bool,
+    pub(super) is_forced: bool,
+    pub(super) is_removing: bool,
+    /// It then follows and ships, but neither votes nor stands.
+    pub(super) has_lost_votes: bool,
+}
+
+/// How much of the other region's records a region has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Copied {
+    /// Rises whenever the feeds must begin again.
+    pub(super) number: u64,
+    /// When they last did.
+    pub(super) began: LogTime,
+    /// It has every change of this generation and the earlier ones.
+    pub(super) drained: u64,
+    /// It has everything that was acknowledged before this time; zero until the first copy is whole.
+    pub(super) reached: LogTime,
+    /// It may hold records whose removal it has missed.
+    pub(super) must_empty: bool,
+}
+
+/// Where a region is in the life of a route. The order of the variants is frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) enum Phase {
+    /// Not all members have joined. Its shards do not know the route.
+    Adding,
+    /// It serves within this extension, which holds.
+    Home(Extension),
+    /// It stands for its promised generation.
+    Candidate { cause: Cause, has_promise: bool },
+    /// It follows; the witness too has this phase.
+    Standby,
+    /// It drops its copy, to get a new one.
+    Emptying,
+    /// The route was removed.
+    Retired { is_empty: bool },
+    /// It waits for the end of this gap, and then serves without the route.
+    Inheriting(Gap),
+}
+
+/// Why a region stands. The order of the variants is frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) enum Cause {
+    /// It serves only drained.
+    Handover,
+    /// An operator has ordered it.
+    Failover,
+    /// The home is silent.
+    Automatic,
+    /// No region serves, and nothing is missing here.
+    Vacancy,
+}
+
+impl Phase {
+    /// For logs.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Adding => "adding",
+            Self::Home(_) => "home",
+            Self::Candidate { cause: Cause::Handover, .. } => "candidate_by_handover",
+            Self::Candidate { cause: Cause::Failover, .. } => "candidate_by_failover",
+            Self::Candidate { cause: Cause::Automatic, .. } => "candidate_by_automatic_failover",
+            Self::Candidate { cause: Cause::Vacancy, .. } => "candidate_for_vacancy",
+            Self::Standby => "standby",
+            Self::Emptying => "emptying",
+            Self::Retired { .. } => "retired",
+            Self::Inheriting(_) => "inheriting",
+        }
+    }
+}
+
+impl Entry {
+    /// A route in its first generation.
+    pub(super) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
+        let (mut vote, is_first) = (Vote::default(), side == Some(Side::First));
+        vote.accept(first);
+        Self {
+            route,
+            side,
+            vote,
+            phase: if is_first { Phase::Adding } else { Phase::Standby },
+            promised_at: now,
+            stood: u64::from(is_first),
+            shipped: 0,
+            peer_shards: 0,
+            copy: Copied { began: now, ..Copied::default() },
+            gap: None,
+            must_clear: false,
+            is_forced: false,
+            is_removing: false,
+            has_lost_votes: false,
+        }
+    }
+
+    /// Sees a generation. One that is new ends this region's own.
+    pub(super) fn observe(&mut self, generation: u64, now: LogTime) {
+        if self.vote.promise(generation) {
+            self.promised_at = now;
+            self.step_down();
+        }
+    }
+
+    /// Ends its own generation, if it has one; the next table seals it.
+    pub(super) fn step_down(&mut self) {
+        if matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. }) {
+            (self.phase, self.is_forced, self.is_removing) = (Phase::Standby, false, false);
+        }
+    }
+
+    /// Promises itself a new generation.
+    pub(super) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
+        self.stood = side.generation_after(self.vote.promised);
+        self.vote.promise(self.stood);
+        (self.phase, self.promised_at) = (Phase::Candidate { cause, has_promise: false }, now);
+        (self.is_forced, self.is_removing) = (false, false);
+    }
+
+    /// The highest extension of the other data region.
+    pub(super) fn theirs(&self) -> Extension {
+        self.side.map(|side| self.vote.of(side.other())).unwrap_or_default()
+    }
+
+    /// Its own extension of the present generation, while it wants that stored.
+    pub(super) fn proposal(&self) -> Option<Extension> {
+        let own = self.vote.of(self.side?);
+        let is_wanted = matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. });
+        (is_wanted && own.generation == self.vote.promised).then_some(own)
+    }
+
+    /// Whether it has every change that the other region has made as home.
+    pub(super) fn is_drained(&self) -> bool {
+        self.copy.drained >= self.theirs().generation
+    }
+
+    /// Whether the other region has every change of this one.
+    pub(super) fn has_shipped(&self) -> bool {
+        self.shipped >= self.stood
+    }
+
+    /// Whether its feeds should run.
+    pub(super) fn pulls(&self) -> bool {
+        let takes = match self.phase {
+            Phase::Home(_) | Phase::Candidate { .. } => true,
+            Phase::Standby => !self.copy.must_empty,
+            _ => false,
+        };
+        takes && self.side.is_some() && self.peer_shards > 0
+    }
+
+    /// Has its feeds begin again. A home keeps its copy, and what it has drained: it takes all records again, and merges them.
+    pub(super) fn restart_copy(&mut self, now: LogTime) {
+        let is_home = matches!(self.phase, Phase::Home(_) | Phase::Adding);
+        let drained = if is_home { self.copy.drained } else { 0 };
+        let number = self.copy.number + 1;
+        self.copy = Copied { number, began: now, drained, reached: LogTime::ZERO, must_empty: !is_home };
+    }
+
+    /// The highest token that either region may have granted.
+    pub(super) fn ceiling(&self) -> Token {
+        self.vote.of(Side::First).ceiling.max(self.vote.of(Side::Second).ceiling)
+    }
+
+    fn lose_votes(&mut self, now: LogTime) {
+        if self.phase == Phase::Adding {
+            self.phase = Phase::Standby;
+        }
+        self.step_down();
+        (self.has_lost_votes, self.stood) = (true, self.stood.max(1));
+        self.restart_copy(now);
+    }
+
+    fn in_shards(&self) -> Option<ShardRoute> {
+        let max_stale_ms = self.route.settings.max_stale_ms;
+        let replays = self.has_shipped() && self.copy.reached > LogTime::ZERO && max_stale_ms > 0;
+        let duty = match self.phase {
+            Phase::Adding => return None,
+            Phase::Home(extension) => Duty::Home(extension),
+            Phase::Candidate { .. } => Duty::Candidate,
+            Phase::Standby if replays => Duty::Standby(self.copy.reached.after(max_stale_ms)),
+            Phase::Standby => Duty::Standby(LogTime::ZERO),
+            Phase::Emptying => Duty::Emptying,
+            Phase::Retired { .. } => Duty::Retired,
+            Phase::Inheriting(_) => Duty::Inheriting,
+        };
+        let (route, generation) = (self.route.clone(), self.vote.promised);
+        // In whole epochs, so that it does not change the table of a standby with each extension.
+        let ceiling = Token::of_grant(self.ceiling().epoch(), 0, 0).unwrap_or_default();
+        Some(ShardRoute { route, side: self.side?, generation, duty, gap: self.gap, ceiling })
+    }
+}
+
+impl Ledger {
+    pub(super) fn entry(&self, id: u64) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.route.id == id)
+    }
+
+    pub(super) fn entry_mut(&mut self, id: u64) -> Option<&mut Entry> {
+        self.entries.iter_mut().find(|entry| entry.route.id == id)
+    }
+
+    /// A route that shares a tenant with this prefix.
+    pub(super) fn overlapping(&self, prefix: &Prefix) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.route.prefix.overlaps(prefix))
+    }
+
+    pub(super) fn insert(&mut self, entry: Entry) {
+        self.entries.push(entry);
+        self.entries.sort_by(|a, b| a.route.prefix.cmp(&b.route.prefix));
+    }
+
+    /// Removes a route. Its gap stays, unless this region keeps none of its records.
+    pub(super) fn remove(&mut self, id: u64) {
+        let removed: Vec<Entry> = self.entries.extract_if(.., |entry| entry.route.id == id).collect();
+        for entry in removed.into_iter().filter(|entry| !matches!(entry.phase, Phase::Retired { .. })) {
+            if let Some(gap) = entry.gap {
+                self.add_lasting_gap(&entry.route.prefix, gap);
+            }
+        }
+    }
+
+    pub(super) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
+        match self.lasting_gaps.iter_mut().find(|(own, _)| own == prefix) {
+            Some((_, own)) => *own = Gap { end: own.end.max(gap.end), floor: own.floor.max(gap.floor) },
+            None => self.lasting_gaps.push((prefix.clone(), gap)),
+        }
+    }
+
+    /// Takes no further part in votes: the meta shard may have lost some.
+    pub(super) fn lose_votes(&mut self, origin: u64, now: LogTime) {
+        self.origin = origin;
+        self.entries.iter_mut().for_each(|entry| entry.lose_votes(now));
+    }
+
+    /// Takes in what a shard has from a ledger that was lost, and moves past its version.
+    pub(super) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
+        self.version = self.version.max(table.version);
+        if table.origin == self.origin {
+            return;
+        }
+        self.floor = self.floor.max(table.floor);
+        table.lasting_gaps.iter().for_each(|(prefix, gap)| self.add_lasting_gap(prefix, *gap));
+        for found in &table.routes {
+            if self.overlapping(&found.route.prefix).is_none() {
+                let mut entry = Entry::new(found.route.clone(), Some(found.side), Extension::default(), now);
+                entry.lose_votes(now);
+                if found.duty == Duty::Retired {
+                    entry.phase = Phase::Retired { is_empty: false };
+                }
+                self.insert(Entry { gap: found.gap, ..entry });
+            }
+            if let Some(entry) = self.entry_mut(found.route.id) {
+                entry.observe(found.generation, now);
+                entry.vote.learn(Extension {
+                    generation: found.generation,
+                    horizon: LogTime::ZERO,
+                    ceiling: found.ceiling,
+                });
+            }
+        }
+    }
+
+    /// The table of the data shards.
+    pub(super) fn table(&self) -> RouteTable {
+        RouteTable {
+            origin: self.origin,
+            version: self.version,
+            floor: self.floor,
+            routes: self.entries.iter().filter_map(Entry::in_shards).collect(),
+            lasting_gaps: self.lasting_gaps.clone(),
+            is_unknown: false,
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! The steps that a region takes by itself: extending its horizon, standing for a generation, closing a gap. Pure.
+//!
+//! Contract: a step changes only the ledger, and is stored before anything follows from it. It depends on no earlier step's
+//! memory, so a new coordinator continues where the last one was killed.
+//!
+//! A change of the home:
+//! 1. The candidate promises itself a generation, and gets a second promise, which reports the other region's last extension.
+//! 2. It waits until it has drained that generation, or until its clock has reached the end of it.
+//! 3. It has the ceilings of its other routes extended above that extension's ceiling, its floor.
+//! 4. It gets an extension. One table then raises a shard's tokens to the floor, and lets it serve.
+
+use super::ledger::{Cause, Entry, Ledger, Phase};
+use hapax_core::regions::{Extension, Gap, Side};
+use hapax_core::{LogTime, Token};
+use hapax_wire::region::Report;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The oldest report on which a region deposes another, ms.
+const REPORT_AGE_MAX_MS: u64 = 1_000;
+
+/// What the coordinator knows beyond the ledger.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Known {
+    /// Its wall clock.
+    pub(super) now: LogTime,
+    /// Whether it has run long enough for a home that started at the same time to have been heard.
+    pub(super) has_listened: bool,
+    /// The highest next token of its shards.
+    pub(super) next_token: Token,
+    /// When a data shard was last recovered or restored.
+    pub(super) data_seeded: LogTime,
+    /// The longest time for which a policy remembers a success, ms.
+    pub(super) memory_ms: u64,
+    /// The routes that all its shards have.
+    pub(super) enrolled: BTreeSet<u64>,
+    /// By route.
+    pub(super) routes: BTreeMap<u64, KnownRoute>,
+}
+
+/// What it knows of one route.
+#[derive(Clone, Debug, Default)]
+pub(super) struct KnownRoute {
+    /// The last report of the other data region.
+    pub(super) peer: Option<Heard>,
+    /// That of the witness.
+    pub(super) witness: Option<Heard>,
+    /// How far the feeds have come.
+    pub(super) fed: Option<Fed>,
+}
+
+/// A voter's reply to a ballot.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Heard {
+    pub(super) report: Report,
+    /// When it arrived.
+    pub(super) at: LogTime,
+}
+
+/// The least that all feeds of a route have committed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Fed {
+    /// The number of the copy that they are for.
+    pub(super) copy: u64,
+    pub(super) sealed: u64,
+    pub(super) reached: LogTime,
+}
+
+impl KnownRoute {
+    fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.peer.iter().chain(&self.witness).map(|heard| &heard.report)
+    }
+
+    /// The time before which this region has everything; zero without a whole copy.
+    pub(super) fn reached(&self, entry: &Entry) -> LogTime {
+        let fed = self.fed.filter(|fed| fed.copy == entry.copy.number);
+        entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
+    }
+}
+
+/// Takes the steps that are due.
+pub(super) fn step(ledger: &mut Ledger, known: &Known) {
+    if known.data_seeded > ledger.data_seeded && !ledger.entries.is_empty() {
+        ledger.data_seeded = known.data_seeded;
+        ledger.entries.iter_mut().for_each(|entry| entry.restart_copy(known.now));
+    }
+    let is_remembered = |gap: &Gap| !gap.end.after(known.memory_ms).has_passed_at(known.now);
+    ledger.lasting_gaps.retain(|(_, gap)| is_remembered(gap));
+    let is_above = |entry: &Entry| match entry.phase {
+        Phase::Home(held) => held.ceiling > ledger.next_floor || held.horizon <= known.now,
+        _ => true,
+    };
+    let are_ceilings_ready = ledger.entries.iter().all(is_above);
+    let mut floors = Floors { now: ledger.floor, next: ledger.next_floor, are_ceilings_ready };
+    let (nothing, mut inherited) = (KnownRoute::default(), Vec::new());
+    for entry in &mut ledger.entries {
+        let Some(side) = entry.side else { continue };
+        let turn = Turn { side, known, route: known.routes.get(&entry.route.id).unwrap_or(&nothing) };
+        turn.note_progress(entry);
+        match entry.phase {
+            Phase::Home(held) => turn.serve(entry, held, &floors),
+            Phase::Candidate { cause, has_promise } => {
+                turn.campaign(entry, (cause, has_promise), &mut floors)
+            }
+            Phase::Standby | Phase::Emptying => turn.follow(entry),
+            Phase::Inheriting(gap) if gap.end.has_passed_at(known.now) => {
+                floors.now = floors.now.max(gap.floor);
+                inherited.push((entry.route.id, entry.route.prefix.clone(), gap));
+            }
+            Phase::Inheriting(_) | Phase::Adding | Phase::Retired { .. } => {}
+        }
+        entry.gap.take_if(|gap| !is_remembered(gap));
+    }
+    (ledger.floor, ledger.next_floor) = (floors.now, floors.next);
+    for (id, prefix, gap) in inherited {
+        ledger.add_lasting_gap(&prefix, gap);
+        ledger.remove(id);
+    }
+}
+
+/// The last extension that a region may have had of which no voter is left: one made just now, in this token's epoch.
+pub(super) fn assumed_extension(entry: &Entry, generation: u64, known: &Known) -> Extension {
+    let epoch = entry.ceiling().max(known.next_token).epoch().saturating_add(1).min(Token::EPOCH_MAX);
+    let ceiling = Token::of_grant(epoch, 0, 0).unwrap_or_default().max(entry.ceiling());
+    Extension { generation, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
+        .join(entry.theirs())
+}
+
+struct Floors {
+    now: Token,
+    next: Token,
+    /// Whether every route that serves has a ceiling above `next`, as it was before this step.
+    are_ceilings_ready: bool,
+}
+
+/// One step of one route.
+struct Turn<'a> {
+    side: Side,
+    known: &'a Known,
+    route: &'a KnownRoute,
+}
+
+impl Turn<'_> {
+    fn note_progress(&self, entry: &mut Entry) {
+        if let Some(Heard { report, .. }) = self.route.peer {
+            (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
+            if entry.has_lost_votes {
+                entry.stood = entry.stood.max(report.vote.of(self.side).generation);
+            }
+        }
+        let Some(fed) = self.route.fed.filter(|fed| fed.copy == entry.copy.number) else { return };
+        entry.copy.drained = entry.copy.drained.max(fed.sealed);
+        // Not with each batch: every change of the ledger is an entry in the log.
+        if fed.reached >= entry.copy.reached.after(entry.route.settings.extension_interval_ms()) {
+            entry.copy.reached = fed.reached;
+        }
+    }
+
+    fn serve(&self, entry: &mut Entry, held: Extension, floors: &Floors) {
+        // The extension that goes with this news covers what the shards granted before they had the route.
+        let is_news = !entry.vote.is_enrolled && self.known.enrolled.contains(&entry.route.id);
+        entry.vote.is_enrolled |= is_news;
+        let holds = self.extend(entry, floors, is_news);
+        entry.phase = Phase::Home(holds.map_or(held, |holds| held.join(holds)));
+        if entry.is_drained() {
+            entry.gap = None;
+        }
+    }
+
+    /// Accepts a new extension of its own if one is due; returns the newest that holds.
+    fn extend(&self, entry: &mut Entry, floors: &Floors, is_due: bool) -> Option<Extension> {
+        let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
+        let (horizon, highest) = (now.after(settings.horizon_ms), self.known.next_token.max(floors.next));
+        let stored = self.route.reports().filter(|report| report.vote.promised == generation);
+        let stored = stored.map(|report| report.vote.of(self.side)).filter(|it| it.generation == generation);
+        let stored = stored.reduce(Extension::join);
+        if let Some((own, stored)) = entry.proposal().zip(stored) {
+            entry.is_forced &= own.join(stored) != stored;
+        }
+        let is_fresh = |own: &Extension| {
+            own.horizon.after(settings.extension_interval_ms()) > horizon && own.ceiling > highest
+        };
+        if is_due || !entry.proposal().is_some_and(|own| is_fresh(&own)) {
+            entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
+        }
+        let own = entry.vote.of(self.side);
+        if entry.is_forced {
+            return Some(own);
+        }
+        stored.map(|it| Extension {
+            generation,
+            horizon: it.horizon.min(own.horizon),
+            ceiling: it.ceiling.min(own.ceiling),
+        })
+    }
+
+    fn campaign(&self, entry: &mut Entry, (cause, has_promise): (Cause, bool), floors: &mut Floors) {
+        let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
+        if cause == Cause::Handover && entry.promised_at.after(settings.horizon_ms).has_passed_at(now) {
+            return entry.step_down();
+        }
+        if !has_promise {
+            match self.route.reports().find(|report| report.vote.promised == generation) {
+                Some(report) => entry.vote.learn(report.vote.of(self.side.other())),
+                // Without a witness, this region has stored every extension that held.
+                None if entry.is_forced && entry.route.witness.is_none() => {}
+                None if entry.is_forced => {
+                    entry.vote.learn(assumed_extension(entry, generation - 1, self.known))
+                }
+                None => return,
+            }
+            entry.phase = Phase::Candidate { cause, has_promise: true };
+        }
+        let gap = entry.theirs().gap(settings.max_skew_ms);
+        let is_announced = floors.next >= gap.floor;
+        floors.next = floors.next.max(gap.floor);
+        let has_ended = cause != Cause::Handover && gap.end.has_passed_at(now);
+        // A route whose voters are away must not keep this one waiting.
+        let has_waited = entry.promised_at.after(settings.extension_interval_ms()).has_passed_at(now);
+        if !(entry.is_drained() || has_ended) {
+            return;
+        }
+        let holds = self.extend(entry, floors, false);
+        let Some(held) = holds.filter(|_| (is_announced && floors.are_ceilings_ready) || has_waited) else {
+            return;
+        };
+        floors.now = floors.now.max(gap.floor);
+        entry.gap = (!entry.is_drained()).then_some(gap);
+        (entry.phase, entry.must_clear, entry.copy.must_empty) = (Phase::Home(held), true, false);
+    }
+
+    fn follow(&self, entry: &mut Entry) {
+        let (now, settings) = (self.known.now, entry.route.settings);
+        let since = self.route.reached(entry).max(entry.copy.began);
+        if !entry.copy.must_empty && since.after(settings.grace_ms) < now {
+            entry.restart_copy(now);
+        }
+        let is_fresh = |heard: &Heard| heard.at.after(REPORT_AGE_MAX_MS) >= now;
+        let peer = self.route.peer.filter(is_fresh).map(|heard| heard.report);
+        let witness = self.route.witness.filter(is_fresh).map(|heard| heard.report);
+        let has_home = peer.is_some_and(|peer| peer.is_home && peer.vote.promised == entry.vote.promised);
+        if entry.copy.must_empty && entry.has_shipped() && has_home {
+            entry.phase = Phase::Emptying;
+        }
+        if let Some(cause) = self.cause_to_stand(entry, peer, witness) {
+            entry.vote.is_enrolled = true;
+            entry.stand(self.side, cause, now);
+        }
+    }
+
+    /// A standby asks a second voter before it stores anything: if it is cut off, it deposes no home.
+    fn cause_to_stand(&self, entry: &Entry, peer: Option<Report>, witness: Option<Report>) -> Option<Cause> {
+        let (now, settings, other) = (self.known.now, entry.route.settings, self.side.other());
+        let second = witness.or(peer)?;
+        let theirs = entry.theirs().join(second.vote.of(other));
+        let is_enrolled = entry.vote.is_enrolled || second.vote.is_enrolled || self.side == Side::First;
+        // A candidate gets one horizon. After that the last home comes first.
+        let has_candidate = entry.vote.promised > theirs.generation;
+        let is_last_home = entry.vote.of(self.side).generation > theirs.generation;
+        let patience_ms = settings.horizon_ms + if is_last_home { 0 } else { settings.horizon_ms / 2 };
+        if entry.has_lost_votes
+            || !is_enrolled
+            || !self.known.has_listened
+            || !theirs.horizon.has_passed_at(now.min(second.time))
+            || (has_candidate && !entry.promised_at.after(patience_ms).has_passed_at(now))
+        {
+            return None;
+        }
+        if entry.copy.drained >= theirs.generation {
+            return Some(Cause::Vacancy);
+        }
+        let reached = self.route.reached(entry);
+        let is_close = reached > LogTime::ZERO && reached.after(settings.max_auto_lag_ms) >= theirs.horizon;
+        (witness.is_some() && settings.max_auto_lag_ms > 0 && is_close).then_some(Cause::Automatic)
+    }
+}
+
+#[cfg(test)]
+mod tests;

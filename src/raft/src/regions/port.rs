@@ -1,0 +1,317 @@
+//! The region port: accepts nodes of other regions, and takes each request to the leader that answers it.
+//!
+//! Contract: a node is accepted only under the name and the cluster id that the configuration has for its region, and with
+//! security only by a certificate of that cluster. Every request is checked against the region's `tenants`, and each forwarded
+//! call against this cluster's access table too.
+
+use super::changes::CHANGE_TIMEOUT;
+use super::link::{CONNECT_TIMEOUT, SILENCE_TIMEOUT, hello};
+use super::{Regions, TASK_TIMEOUT, confused, spawn_until, unavailable};
+use crate::base::call::{Call, Caller, Origin, ReplySink};
+use crate::base::security::{Denied, Stream};
+use crate::transport::connection::{next_frame, refuse, write_out};
+use bytes::BytesMut;
+use hapax_core::{Answer, ErrorCode, META_SHARD, Refusal, TraceParent};
+use hapax_host::arrivals::Arrivals;
+use hapax_host::net::{TcpListener, TcpStream};
+use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
+use hapax_wire::region::{
+    RegionAsk, RegionCall, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody, RouteRequest,
+};
+use hapax_wire::{Decoder, Message, limits};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::io::{ReadHalf, WriteHalf};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{sleep, timeout};
+
+/// The connections of other regions that a node keeps, and the sockets that may wait for their handshake.
+const CONNECTIONS_MAX: usize = 256;
+const ARRIVALS_MAX: usize = 32;
+/// The requests of one connection that may be unanswered: a pull for each shard of each route would be far more, but waits.
+const REQUESTS_MAX: usize = 16_384;
+/// The answers in one reply: with the largest results, they still fit a frame.
+const ANSWERS_MAX: usize = 16;
+/// The pause after the listener has failed.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+
+/// Serves the port until the node stops.
+pub(super) async fn accept(regions: Arc<Regions>, listener: TcpListener) {
+    let (slots, mut arrivals) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arrivals::new(ARRIVALS_MAX));
+    loop {
+        let accepted = tokio::select! {
+            () = regions.stop.raised() => return,
+            accepted = listener.accept() => accepted,
+        };
+        let Ok((stream, from)) = accepted else {
+            sleep(ACCEPT_BACKOFF).await;
+            continue;
+        };
+        let (arrival, node, slots) = (arrivals.take().await, Arc::clone(&regions), Arc::clone(&slots));
+        spawn_until(&regions.stop, async move {
+            let admitted =
+                async { timeout(CONNECT_TIMEOUT, Box::pin(admit(&node, stream, from))).await.ok()? };
+            if let (Some((stream, decoder, region)), Ok(_slot)) =
+                (arrival.admit(admitted).await, slots.try_acquire())
+            {
+                serve(node, (stream, decoder), region, from).await;
+            }
+        });
+    }
+}
+
+/// Both handshakes; returns the name of the region.
+async fn admit(regions: &Regions, stream: TcpStream, from: SocketAddr) -> Option<(Stream, Decoder, String)> {
+    let (security, me) = (&regions.context().config.security, hello(regions.context()));
+    let deny = |refusal: &Refusal| {
+        tracing::warn!(%from, why = refusal.text, "refused a connection to the region port");
+        security.denied(&Denied {
+            client: "",
+            certificate: None,
+            from: Some(from),
+            port: None,
+            ask: None,
+            refusal,
+        });
+    };
+    stream.set_nodelay(true).ok()?;
+    let mut stream = match security.tls() {
+        Some(tls) => {
+            let accepted = tls.accept_region(stream).await;
+            // A probe of the port only connects.
+            let is_refusal = |error: &&std::io::Error| error.kind() == std::io::ErrorKind::InvalidData;
+            if let Some(error) = accepted.as_ref().err().filter(is_refusal) {
+                deny(&Refusal::definite(ErrorCode::Unauthenticated, error.to_string()));
+            }
+            accepted.ok()?
+        }
+        None => stream.into(),
+    };
+    let mut decoder = Decoder::new(limits::HANDSHAKE_BYTES);
+    let frame = next_frame(&mut stream, &mut decoder).await.ok()??;
+    let checked = RegionHello::take(&frame)
+        .map_err(|_| Refusal::definite(ErrorCode::Invalid, "this is the port for other regions"))
+        .and_then(|other| check(regions, &stream, (&me, &other)).map(|()| other.region));
+    let region = match checked {
+        Ok(region) => region,
+        Err(refusal) => {
+            deny(&refusal);
+            refuse(&mut stream, refusal).await;
+            return None;
+        }
+    };
+    let mut out = BytesMut::new();
+    me.put(&mut out).ok()?;
+    write_out(&mut stream, &out).await.ok()?;
+    decoder.set_limit(limits::PEER_FRAME_BYTES);
+    Some((stream, decoder, region))
+}
+
+fn check(
+    regions: &Regions,
+    stream: &Stream,
+    (me, other): (&RegionHello, &RegionHello),
+) -> Result<(), Refusal> {
+    let (own, name, peer) = (&me.region, &other.region, stream.peer());
+    let is_known = regions
+        .config()
+        .and_then(|config| config.peers.get(name))
+        .is_some_and(|it| it.cluster == other.cluster);
+    if !is_known {
+        let why =
+            format!("region.peers of {own} has no region {name:?} with the cluster id {}", other.cluster);
+        return Err(Refusal::definite(ErrorCode::WrongCluster, why));
+    }
+    let is_its_own = peer.as_ref().is_none_or(|peer| peer.identity.cluster == other.cluster.0);
+    if !is_its_own || !regions.context().config.security.accepts_region(peer.as_ref()) {
+        return Err(Refusal::definite(
+            ErrorCode::Unauthenticated,
+            "the certificate is of another region, or was revoked",
+        ));
+    }
+    me.versions.agree(other.versions).map(drop)
+}
+
+/// One connection of another region.
+struct Guest {
+    regions: Arc<Regions>,
+    region: String,
+    origin: Origin,
+    responses: mpsc::UnboundedSender<RegionResponse>,
+    requests: Arc<Semaphore>,
+    /// The callers of its forwarded calls, by request. They are gone once it is.
+    callers: BTreeMap<u64, Weak<Caller>>,
+    is_open: Arc<AtomicBool>,
+}
+
+async fn serve(
+    regions: Arc<Regions>,
+    (stream, decoder): (Stream, Decoder),
+    region: String,
+    from: SocketAddr,
+) {
+    let (security, peer) = (Arc::clone(&regions.context().config.security), stream.peer());
+    let origin = Origin { from: Some(from), certificate: peer.as_ref().map(|peer| peer.digest) };
+    let (responses, queue) = mpsc::unbounded_channel();
+    let (requests, is_open) = (Arc::new(Semaphore::new(REQUESTS_MAX)), Arc::new(AtomicBool::new(true)));
+    let mut guest = Guest { regions, region, origin, responses, requests, callers: BTreeMap::new(), is_open };
+    let (read, write) = tokio::io::split(stream);
+    tokio::select! {
+        _ended = guest.read(read, decoder) => {}
+        _ended = write_responses(write, queue) => {}
+        () = security.until_region_refused(peer) => {}
+    }
+    guest.is_open.store(false, Ordering::Release);
+    guest.callers.values().filter_map(Weak::upgrade).for_each(|caller| caller.close());
+}
+
+async fn write_responses(
+    mut write: WriteHalf<Stream>,
+    mut queue: mpsc::UnboundedReceiver<RegionResponse>,
+) -> Option<()> {
+    let mut out = BytesMut::new();
+    loop {
+        queue.recv().await?.put(&mut out).ok()?;
+        if queue.is_empty() || out.len() > limits::CLIENT_FRAME_BYTES {
+            timeout(SILENCE_TIMEOUT, write_out(&mut write, &out.split())).await.ok()?.ok()?;
+        }
+    }
+}
+
+impl Guest {
+    async fn read(&mut self, mut read: ReadHalf<Stream>, mut decoder: Decoder) -> Option<()> {
+        loop {
+            let frame =
+                timeout(2 * SILENCE_TIMEOUT, next_frame(&mut read, &mut decoder)).await.ok()?.ok()??;
+            let RegionRequest { id, body } = RegionRequest::take(&frame).ok()?;
+            let reply = match body {
+                RequestBody::Ping => {
+                    self.callers.retain(|_, caller| caller.strong_count() > 0);
+                    Some(RegionReply::Done)
+                }
+                RequestBody::Cancel(calls) => {
+                    let caller = self.callers.get(&id).and_then(Weak::upgrade);
+                    caller
+                        .iter()
+                        .for_each(|caller| calls.iter().for_each(|call| caller.cancel(u64::from(*call))));
+                    None
+                }
+                RequestBody::Route(request) => self.take(id, *request).err().map(RegionReply::Refused),
+            };
+            if let Some(reply) = reply {
+                self.responses.send(RegionResponse { id, reply }).ok()?;
+            }
+        }
+    }
+
+    /// Begins to answer a request.
+    fn take(&mut self, id: u64, request: RouteRequest) -> Result<(), Refusal> {
+        let (regions, from) = (Arc::clone(&self.regions), self.region.clone());
+        regions.peer(&from, &request.prefix)?;
+        let full = |_| Refusal::definite(ErrorCode::Overloaded, "the connection has too many requests");
+        let slot = Arc::clone(&self.requests).try_acquire_owned().map_err(full)?;
+        let table = regions.context().routes.applied.table();
+        let known = table.as_ref().and_then(|table| table.by_id(request.route));
+        let is_news = known.is_some_and(|known| known.generation < request.generation);
+        let RouteRequest { route, prefix, generation, ask } = request;
+        let of_route = |ask| {
+            Task::Region((from.clone(), RouteRequest { route, prefix: prefix.clone(), generation, ask }))
+        };
+        if is_news && matches!(ask, RegionAsk::Pull(_) | RegionAsk::Calls(_)) {
+            let told = regions.ask(META_SHARD, of_route(RegionAsk::Calls(Vec::new())), TASK_TIMEOUT);
+            spawn_until(&regions.stop, async move { drop(told.await) });
+        }
+        let (shard, task, within) = match ask {
+            RegionAsk::Calls(calls) => {
+                // The route of a node without replicas is unknown; its leaders decide then.
+                let is_stranger = |it: &hapax_core::regions::ShardRoute| {
+                    it.route.region(it.side.other()) != from || it.route.prefix != prefix
+                };
+                if is_news || (table.is_some() && known.is_none_or(is_stranger)) {
+                    return Err(unavailable(format!("the region is not the home of the route {prefix}")));
+                }
+                return self.submit(id, &prefix, calls, slot);
+            }
+            RegionAsk::Pull(pull) if pull.shard < regions.context().shards => {
+                let (shard, prefix) = (pull.shard, prefix.clone());
+                (
+                    shard,
+                    Task::Pull(FeedPull { from: from.clone(), route, prefix, generation, pull }),
+                    TASK_TIMEOUT,
+                )
+            }
+            RegionAsk::Pull(_) => {
+                return Err(Refusal::definite(ErrorCode::Invalid, "there is no such shard"));
+            }
+            ask => (META_SHARD, of_route(ask), CHANGE_TIMEOUT),
+        };
+        let (answered, responses) = (regions.ask(shard, task, within), self.responses.clone());
+        spawn_until(&regions.stop, async move {
+            let reply = match answered.await {
+                Ok(RoutesReply::Region(reply)) => reply,
+                Ok(RoutesReply::Batch(batch)) => RegionReply::Batch(batch),
+                other => RegionReply::Refused(other.err().unwrap_or_else(confused)),
+            };
+            let _gone = responses.send(RegionResponse { id, reply });
+            drop(slot);
+        });
+        Ok(())
+    }
+
+    /// Submits the calls of one frame of a client.
+    fn submit(
+        &mut self,
+        id: u64,
+        prefix: &hapax_core::regions::Prefix,
+        calls: Vec<RegionCall>,
+        slot: tokio::sync::OwnedSemaphorePermit,
+    ) -> Result<(), Refusal> {
+        let Some(principal) = calls.first().map(|call| call.principal.clone()) else { return Ok(()) };
+        let is_allowed = |call: &RegionCall| {
+            call.principal == principal && call.request.ask.address().is_some_and(|it| prefix.covers(it))
+        };
+        if principal.is_cluster()
+            || principal.is_protection()
+            || calls.len() > limits::CALLS
+            || !calls.iter().all(is_allowed)
+        {
+            return Err(Refusal::definite(ErrorCode::Forbidden, "a forwarded call is outside the route"));
+        }
+        let front = self.regions.front.get().ok_or_else(confused)?;
+        let sink = Box::new(Answers { id, responses: self.responses.clone(), _slot: slot });
+        let usage = self.regions.context().config.security.usage(&principal);
+        let caller = Caller::of_region(principal, (self.origin, usage), sink, Arc::clone(&self.is_open));
+        self.callers.insert(id, Arc::downgrade(&caller));
+        let call = |(id, RegionCall { deadline_ms, request, trace, .. })| Call {
+            id,
+            deadline_ms,
+            frame: 0,
+            request,
+            trace: trace.as_deref().and_then(TraceParent::parse),
+        };
+        front.submit((0..).zip(calls).map(call).collect(), &caller);
+        Ok(())
+    }
+}
+
+/// Sends the answers to the calls of one request.
+struct Answers {
+    id: u64,
+    responses: mpsc::UnboundedSender<RegionResponse>,
+    _slot: tokio::sync::OwnedSemaphorePermit,
+}
+
+impl ReplySink for Answers {
+    fn deliver(&self, answers: Vec<(u64, Answer)>) {
+        let mut answers =
+            answers.into_iter().filter_map(|(id, answer)| Some((u32::try_from(id).ok()?, answer))).peekable();
+        while answers.peek().is_some() {
+            let reply = RegionReply::Answers(answers.by_ref().take(ANSWERS_MAX).collect());
+            let _gone = self.responses.send(RegionResponse { id: self.id, reply });
+        }
+    }
+}

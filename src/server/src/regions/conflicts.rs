@@ -1,0 +1,44 @@
+//! Conflicts as operators see them.
+
+use crate::telemetry::report::{ConflictPage, ConflictRow, RunRow};
+use crate::text::values::show_hex;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hapax_core::Token;
+use hapax_core::regions::Run;
+use hapax_raft::node::Node;
+use hapax_wire::peer::routes::Conflict;
+
+/// A page of conflicts, with the result of the last run that has the token `shown`.
+pub(super) fn page(node: &Node, found: Vec<Conflict>, has_more: bool, shown: Option<Token>) -> ConflictPage {
+    let table = node.context().routes.applied.table().unwrap_or_default();
+    let next = found.last().filter(|_| has_more).map(|last| STANDARD.encode(last.address.canonical()));
+    let row = |Conflict { address, kept, others }| {
+        let mut shown = shown;
+        let mut run = |run: &Run| {
+            let outcome = shown.take_if(|token| *token == run.token).and(run.outcome.as_ref());
+            RunRow {
+                region: table.find(&address).map(|it| it.route.region(run.side).to_owned()),
+                token: run.token.to_string(),
+                state: run.state.name().to_owned(),
+                outcome: run.ending.map(|(class, _)| class.name().to_owned()),
+                since_ms: run.since.0,
+                revision: run.revisions.map(|(last, _)| last.to_string()),
+                current: run.revisions.and_then(|(_, current)| current).map(|current| current.to_string()),
+                result_base64: outcome
+                    .and_then(|it| it.result.kept())
+                    .map(|result| STANDARD.encode(result.as_slice())),
+            }
+        };
+        ConflictRow {
+            tenant: address.tenant().to_owned(),
+            operation: address.operation().to_owned(),
+            key: str::from_utf8(address.key()).ok().map(str::to_owned),
+            key_hex: show_hex(address.key()),
+            others: others.losers.iter().map(&mut run).collect(),
+            kept: run(&kept),
+            unlisted: others.unlisted,
+        }
+    };
+    ConflictPage { conflicts: found.into_iter().map(row).collect(), next }
+}

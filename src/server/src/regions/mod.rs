@@ -1,0 +1,103 @@
+//! The server's side of regions: operators' questions and orders, and what the region port needs of the node.
+//!
+//! Contract: an order, and a look at keys, runs only after its line is in the audit log. Calls that another region has forwarded
+//! pass the same service as those of any port.
+
+mod conflicts;
+
+use crate::audit::Audit;
+use crate::service::{NodeService, Service as _};
+use crate::telemetry::inspect::region_address;
+use crate::telemetry::report::RegionQuestion;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hapax_core::regions::Prefix;
+use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Token};
+use hapax_raft::base::call::{Call, Caller};
+use hapax_raft::cluster::map_edit::check_at_leader;
+use hapax_raft::node::Node;
+use serde::Serialize;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The conflicts of one page: with the longest keys and all runs, it still fits a report.
+const PAGE_CONFLICTS_MAX: u32 = 200;
+/// How long the leader of the meta shard may take to check an operator's role.
+const ROLE_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The node as its region port sees it.
+pub(crate) struct RegionFront {
+    /// Weak, since the node owns this.
+    pub(crate) node: Weak<Node>,
+    pub(crate) audit: Option<Arc<Audit>>,
+}
+
+impl hapax_raft::regions::Front for RegionFront {
+    fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
+        if let Some(node) = self.node.upgrade() {
+            NodeService::new(node, self.audit.clone()).submit(calls, caller);
+        }
+    }
+
+    fn route_changed(&self, route: &Prefix, generation: u64, now: &'static str) {
+        self.audit.iter().for_each(|audit| audit.route_changed(route, generation, now));
+    }
+}
+
+/// Answers a question that the caller may ask, as JSON.
+pub(crate) async fn answer(
+    node: &Node,
+    audit: Option<&Audit>,
+    question: &RegionQuestion,
+    caller: &Caller,
+) -> Result<Blob, Refusal> {
+    let answering = Box::pin(carry_out(node, question, caller));
+    match audit.filter(|_| *question != RegionQuestion::Status) {
+        Some(audit) => audit.region_order(question, caller, answering).await,
+        None => answering.await,
+    }
+}
+
+async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> Result<Blob, Refusal> {
+    let regions = node.regions();
+    match question {
+        RegionQuestion::Status => json(&regions.status().await?),
+        RegionQuestion::Change { route, change } => {
+            if !node.context().config.security.access().is_open() {
+                check_at_leader(node.router(), caller.principal(), Instant::now() + ROLE_CHECK_TIMEOUT)
+                    .await?;
+            }
+            json(&regions.change(route.clone(), change.clone()).await?)
+        }
+        RegionQuestion::Conflicts { under, after } => {
+            let cursor = |text: &String| Address::from_canonical(&STANDARD.decode(text).ok()?).ok();
+            let after = after
+                .as_ref()
+                .map(|text| cursor(text).ok_or(Invalid::new("after", "not the end of a page")))
+                .transpose()?;
+            let found = regions.conflicts(under, after.as_ref(), PAGE_CONFLICTS_MAX).await?;
+            let is_full = u32::try_from(found.len()) == Ok(PAGE_CONFLICTS_MAX);
+            json(&conflicts::page(node, found, is_full, None))
+        }
+        RegionQuestion::Conflict { pair, key_hex, token } => {
+            let found = regions.conflict(region_address(pair, key_hex)?).await?;
+            json(&conflicts::page(node, found.into_iter().collect(), false, Some(Token::from(*token))))
+        }
+        RegionQuestion::Ack { pair, key_hex, token, reason } => {
+            let (address, reason) = (region_address(pair, key_hex)?, Reason::new(reason.as_str())?);
+            let is_listed = regions.acknowledge(address, Token::from(*token)).await?;
+            if is_listed {
+                let (tenant, operation, reason) = (&pair.tenant, &pair.operation, reason.as_str());
+                tracing::warn!(tenant, operation, token, principal = %caller.principal(), reason, "a conflict was acknowledged");
+            }
+            json(&is_listed)
+        }
+    }
+}
+
+fn json(report: &impl Serialize) -> Result<Blob, Refusal> {
+    serde_json::to_vec(report)
+        .map(Blob::from)
+        .map_err(|error| Refusal::indefinite(ErrorCode::Unavailable, error.to_string()))
+}

@@ -1,0 +1,97 @@
+//! What operators ask about routes, and the conflicts that they are shown.
+
+use super::Pair;
+use hapax_core::regions::Prefix;
+use hapax_core::regions::orders::RouteChange;
+use serde::{Deserialize, Serialize};
+
+/// A question about routes, or an order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "about", rename_all = "snake_case")]
+pub enum RegionQuestion {
+    /// Answered with [`hapax_core::regions::orders::RegionStatus`]. Role monitor.
+    Status,
+    /// Answered with the same, once the change is in force: within 40 s. Role admin, for the tenant `.cluster`.
+    Change {
+        /// The route.
+        route: Prefix,
+        /// The change.
+        change: RouteChange,
+    },
+    /// Answered with [`ConflictPage`], without results. Role operator, for all of `under`.
+    Conflicts {
+        /// The tenants; a route, or a part of one.
+        under: Prefix,
+        /// The `next` of the page before.
+        after: Option<String>,
+    },
+    /// Answered with [`ConflictPage`], with the results. Role reader.
+    Conflict {
+        /// The tenant and the operation.
+        pair: Pair,
+        /// The key, in hex.
+        key_hex: String,
+        /// Only the run with this token has its result: those of several may exceed a report.
+        token: u64,
+    },
+    /// Answered with `true`, or with `false` if no conflict of the key lists this run. Role operator; only in the home.
+    Ack {
+        /// The tenant and the operation.
+        pair: Pair,
+        /// The key, in hex.
+        key_hex: String,
+        /// The token of the run that was not kept.
+        token: u64,
+        /// For the audit log.
+        reason: String,
+    },
+}
+
+/// Conflicts, in the order of their addresses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConflictPage {
+    /// The conflicts.
+    pub conflicts: Vec<ConflictRow>,
+    /// Where the next page begins; `None` at the end.
+    pub next: Option<String>,
+}
+
+/// A key that may have run in both regions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConflictRow {
+    /// The tenant.
+    pub tenant: String,
+    /// The operation.
+    pub operation: String,
+    /// The key, if it is UTF-8.
+    pub key: Option<String>,
+    /// The key in hex.
+    pub key_hex: String,
+    /// The run that callers see.
+    pub kept: RunRow,
+    /// The runs to acknowledge.
+    pub others: Vec<RunRow>,
+    /// How many further runs there were.
+    pub unlisted: u32,
+}
+
+/// One side of a conflict.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunRow {
+    /// The region that granted it; `None` if the route was removed since.
+    pub region: Option<String>,
+    /// Its token, in decimal.
+    pub token: String,
+    /// Its state, such as `completed` or `in_doubt`.
+    pub state: String,
+    /// `success`, `rejected` or `error`, if it has ended.
+    pub outcome: Option<String>,
+    /// When that state began.
+    pub since_ms: u64,
+    /// Its revision, in decimal.
+    pub revision: Option<String>,
+    /// The highest revision that had succeeded there, in decimal.
+    pub current: Option<String>,
+    /// Its result, if that was asked for and is stored.
+    pub result_base64: Option<String>,
+}
