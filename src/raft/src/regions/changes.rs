@@ -108,8 +108,7 @@ async fn add(
         let ceiling = Extension::ceiling_above(coordinator.known(ledger).next_token.max(ledger.next_floor));
         let entry = ledger.entry_mut(id).ok_or_else(super::confused)?;
         if entry.phase == Phase::Adding {
-            // It must outlast the joining.
-            let horizon = regions.now().after(settings.horizon_ms).after(super::millis(JOIN_TIMEOUT));
+            let horizon = regions.now().after(settings.horizon_ms);
             entry.vote.accept(Extension { generation: 1, horizon, ceiling });
         }
         Ok(entry.clone())

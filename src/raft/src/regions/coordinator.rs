@@ -48,7 +48,7 @@ pub(super) struct Coordinator {
     register: tokio::sync::Mutex<Register>,
     /// The committed ledger.
     pub(super) ledger: watch::Sender<Arc<Ledger>>,
-    /// Its table; the version is that of the last change which mattered to the shards.
+    /// Its table; it changes only when more than its version does.
     pub(super) table: watch::Sender<Arc<RouteTable>>,
     /// What the data shards have last reported.
     pub(super) facts: watch::Sender<BTreeMap<u32, ShardFacts>>,
@@ -190,14 +190,14 @@ impl Coordinator {
         unknown.0 = StopFlag::new();
         self.log_changes(&before, &ledger);
         let table = ledger.table();
+        self.ledger.send_replace(Arc::new(ledger));
         self.table.send_if_modified(|own| {
-            let is_changed = !own.says_the_same(&table) || ledger.version > before.version + 1;
+            let is_changed = !own.says_the_same(&table);
             if is_changed {
                 *own = Arc::new(table);
             }
             is_changed
         });
-        self.ledger.send_replace(Arc::new(ledger));
         self.wake.notify_one();
         Ok(result)
     }
@@ -326,8 +326,9 @@ impl Coordinator {
 
     /// Waits until all shards have the present table, or a later one.
     pub(super) async fn wait_until_published(&self, within: Duration) -> bool {
-        let own = Arc::clone(&self.table.borrow());
-        self.wait_for_shards(within, |table| table.version >= own.version || table.says_the_same(&own)).await
+        let own = self.now().table();
+        let is_later = |table: &RouteTable| table.origin == own.origin && table.version >= own.version;
+        self.wait_for_shards(within, |table| is_later(table) || table.says_the_same(&own)).await
     }
 
     async fn until<T>(&self, within: Duration, done: impl Future<Output = T>) -> Option<T> {

@@ -86,7 +86,7 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
     let is_remembered = |gap: &Gap| !gap.end.after(known.memory_ms).has_passed_at(known.now);
     ledger.lasting_gaps.retain(|(_, gap)| is_remembered(gap));
     let is_above = |entry: &Entry| match entry.phase {
-        Phase::Home(held) => held.ceiling > ledger.next_floor || held.horizon <= known.now,
+        Phase::Home(held) => has_room(held, ledger.next_floor) || held.horizon <= known.now,
         _ => true,
     };
     let are_ceilings_ready = ledger.entries.iter().all(is_above);
@@ -123,6 +123,11 @@ pub(super) fn assumed_extension(entry: &Entry, generation: u64, known: &Known) -
     let ceiling = Token::of_grant(epoch, 0, 0).unwrap_or_default().max(entry.ceiling());
     Extension { generation, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
         .join(entry.theirs())
+}
+
+/// Whether an extension leaves enough tokens above this one to last until the next.
+fn has_room(extension: Extension, token: Token) -> bool {
+    extension.ceiling.as_u64() > token.as_u64().midpoint(Extension::ceiling_above(token).as_u64())
 }
 
 struct Floors {
@@ -177,7 +182,7 @@ impl Turn<'_> {
             entry.is_forced &= own.join(stored) != stored;
         }
         let is_fresh = |own: &Extension| {
-            own.horizon.after(settings.extension_interval_ms()) > horizon && own.ceiling > highest
+            own.horizon.after(settings.extension_interval_ms()) > horizon && has_room(*own, highest)
         };
         if is_due || !entry.proposal().is_some_and(|own| is_fresh(&own)) {
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });

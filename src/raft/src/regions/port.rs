@@ -227,11 +227,10 @@ impl Guest {
         }
         let (shard, task, within) = match ask {
             RegionAsk::Calls(calls) => {
-                // The route of a node without replicas is unknown; its leaders decide then.
                 let is_stranger = |it: &hapax_core::regions::ShardRoute| {
                     it.route.region(it.side.other()) != from || it.route.prefix != prefix
                 };
-                if is_news || (table.is_some() && known.is_none_or(is_stranger)) {
+                if is_news || known.is_none_or(is_stranger) {
                     return Err(unavailable(format!("the region is not the home of the route {prefix}")));
                 }
                 return self.submit(id, &prefix, calls, slot);

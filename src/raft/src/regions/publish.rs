@@ -30,9 +30,9 @@ pub(super) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
             Some(has) => !has.says_the_same(&wanted),
             None => false,
         };
-        match exchange(&coordinator, shard, is_due.then(|| Arc::clone(&wanted))).await {
+        match exchange(&coordinator, shard, is_due.then(|| Arc::new(coordinator.now().table()))).await {
             Ok(table) => {
-                if table.says_the_same(&wanted) {
+                if table.says_the_same(&wanted) || tables.has_changed().unwrap_or(false) {
                     let _either = timeout(FACTS_INTERVAL, tables.changed()).await;
                 } else if has.is_some() {
                     sleep(PUBLISH_BACKOFF).await;
@@ -58,9 +58,12 @@ async fn exchange(
         return Err(confused());
     };
     let (has, ledger) = (Arc::clone(&facts.table), coordinator.now());
-    if has.version > ledger.version || (has.version > 0 && has.origin != ledger.origin) {
+    // The shard would refuse the ledger's table as an old one.
+    let is_ahead = has.version >= ledger.version && !has.says_the_same(&ledger.table());
+    if is_ahead || (has.origin != 0 && has.origin != ledger.origin) {
         let adopt = |ledger: &mut super::ledger::Ledger| {
             ledger.adopt(&has, regions.now());
+            ledger.version += u64::from(is_ahead);
             Ok(())
         };
         coordinator.update(adopt).await?;
