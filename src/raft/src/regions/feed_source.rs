@@ -167,6 +167,8 @@ impl Source {
         {
             None => Vec::new(),
             Some(Err(LogError::Purged { .. })) => {
+                let (shard, route) = (self.state.shard, &self.route.route.prefix);
+                tracing::info!(shard, %route, "the log is purged past the cursor of a feed, which scans the records");
                 return Ok((Vec::new(), self.scan_from(cursor.position), false));
             }
             Some(entries) => entries.map_err(|error| error.to_string())?,

@@ -129,7 +129,11 @@ fn metrics_of_rules() -> std::collections::BTreeSet<String> {
         include_str!("../../../../deploy/prometheus/alerts.yml")
     );
     let words = rules.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != ':');
-    let of_nodes = words.filter(|word| word.starts_with("hapax_") && !word.starts_with("hapax_gateway_"));
+    let of_nodes = words.filter(|word| {
+        word.starts_with("hapax_")
+            && !word.starts_with("hapax_gateway_")
+            && !word.starts_with("hapax_region_")
+    });
     let of_nodes = of_nodes.filter(|word| !OF_SECURE_NODES.contains(word) && *word != OF_DOUBTS);
     of_nodes.map(str::to_owned).collect()
 }
