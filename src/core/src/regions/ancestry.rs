@@ -84,8 +84,8 @@ pub struct Ancestry {
     pub granted: Dot,
     /// The change that last moved its `current` revision.
     pub current: Option<Dot>,
-    /// The token of its last forget.
-    pub forgotten: Token,
+    /// Its vector at its last forget, which has dropped the results of all runs granted up to there.
+    pub forgotten: Vector,
     /// Set if a gap has put its token in doubt.
     pub suspect: Option<Suspect>,
     /// Runs that may have happened beside its own.
@@ -175,7 +175,7 @@ impl Record {
                 kept_until: LogTime::ZERO,
                 granted,
                 current: None,
-                forgotten: Token::NONE,
+                forgotten: Vector::default(),
                 suspect: None,
                 conflicts: None,
             })

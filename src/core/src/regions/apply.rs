@@ -117,7 +117,7 @@ fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
     ancestry.suspect.take_if(|it| !it.is_placeholder && !matches!(record.state, State::InDoubt(_)));
     if let Some(before) = before.map(Record::ancestry) {
         ancestry.vector = ancestry.vector.join(before.vector);
-        ancestry.forgotten = ancestry.forgotten.max(before.forgotten);
+        ancestry.forgotten = ancestry.forgotten.join(before.forgotten);
     }
     if let Some(route) = site.route {
         let dot = advance(&mut ancestry, route, site.at);
@@ -151,7 +151,10 @@ fn forgotten(decided: Transition, forget: &Forget, found: Option<&Record>, site:
         return decided;
     }
     let mut ancestry = found.ancestry().into_owned();
-    ancestry.forgotten = found.token;
+    // A repeated erase changes nothing.
+    if !ancestry.forgotten.has_seen(ancestry.granted) || forget.mode == ForgetMode::Reset {
+        ancestry.forgotten = ancestry.vector;
+    }
     let mut record = match &decided.change {
         Change::Remove => {
             (ancestry.conflicts, ancestry.suspect) = (None, None);

@@ -3,7 +3,7 @@
 //! A newer record replaces the local one, and an older one changes nothing. Concurrent ones are merged only by the home or a
 //! candidate, as a new change of its own: so the standby finds the result newer than what it has, and both agree.
 
-use super::ancestry::{Ancestry, Conflicts};
+use super::ancestry::{Ancestry, Conflicts, Dot};
 use super::apply::{Site, advance, unavailable};
 use super::table::Duty;
 use super::verb::Merge;
@@ -56,7 +56,7 @@ impl<'a> Version<'a> {
     }
 
     fn has_forgotten(&self, other: &Self) -> bool {
-        self.ancestry.forgotten == other.record.token
+        self.ancestry.forgotten.has_seen(other.ancestry.granted)
     }
 
     /// Whether its token was never granted. An outcome that it has is then a statement about a run in the gap.
@@ -135,10 +135,17 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
     let mut ancestry = Ancestry {
         vector: winner.ancestry.vector.join(loser.ancestry.vector),
         kept_until: winner.ancestry.kept_until.max(loser.ancestry.kept_until),
-        forgotten: winner.ancestry.forgotten.max(loser.ancestry.forgotten),
+        forgotten: winner.ancestry.forgotten.join(loser.ancestry.forgotten),
         ..Ancestry::clone(&winner.ancestry)
     };
     if is_forgotten {
+        // Erasing a later attempt drops the result of an earlier one, but not the fact that both ran.
+        let is_takeover = winner.record.incarnation == loser.record.incarnation
+            && winner.record.token != loser.record.token;
+        if is_takeover && loser.record.ending().is_some() && is_conflict(winner, loser) {
+            ancestry.conflicts.get_or_insert_default().add(loser.record.run());
+        }
+        drop_forgotten(&mut ancestry);
         return (winner.record.clone(), ancestry);
     }
     let mut record = joined(winner.record, &as_loser(loser, winner));
@@ -162,11 +169,18 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
         // The end of a gap answers no doubt that has a conflict.
         ancestry.suspect.iter_mut().for_each(|suspect| suspect.route = 0);
     }
-    if ancestry.forgotten == record.token {
-        conflicts.erase();
-    }
     ancestry.conflicts = (!conflicts.losers.is_empty()).then(|| Box::new(conflicts));
+    drop_forgotten(&mut ancestry);
     (record, ancestry)
+}
+
+/// Drops the results of the losers that a forget in either region covers.
+fn drop_forgotten(ancestry: &mut Ancestry) {
+    let forgotten = ancestry.forgotten;
+    let is_erased = forgotten.has_seen(ancestry.granted);
+    for run in ancestry.conflicts.iter_mut().flat_map(|conflicts| &mut conflicts.losers) {
+        run.outcome.take_if(|_| is_erased || forgotten.has_seen(Dot { side: run.side, at: run.token }));
+    }
 }
 
 /// The loser as far as the winner's revisions are concerned: a doubt of the gap that never ran raises no floor.
