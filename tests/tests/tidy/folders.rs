@@ -8,7 +8,7 @@ use std::fs;
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
 const ORDERS: [(&str, &[&str]); 12] = [
-    ("src/core/src", &["policy", "view", "record", "access", "verbs", "quota"]),
+    ("src/core/src", &["policy", "view", "record", "access", "verbs", "regions", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
@@ -25,6 +25,7 @@ const ORDERS: [(&str, &[&str]); 12] = [
             "router",
             "cluster",
             "backup",
+            "regions",
             "inbound",
             "node",
         ],
@@ -45,6 +46,7 @@ const ORDERS: [(&str, &[&str]); 12] = [
             "service",
             "ingress",
             "backup < text",
+            "regions < text telemetry audit service",
             "node",
             "gateway < text config process telemetry ingress",
         ],

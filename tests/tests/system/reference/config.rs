@@ -6,9 +6,10 @@ use hapax_server::config::{Config, Layers, load_text};
 use hapax_server::gateway;
 use toml::Value;
 
-const SCHEMAS: [&str; 7] = [
+const SCHEMAS: [&str; 8] = [
     "src/server/src/config/schema.rs",
     "src/server/src/config/anomaly.rs",
+    "src/server/src/config/region.rs",
     "src/server/src/config/telemetry.rs",
     "src/server/src/config/trace_export.rs",
     "src/server/src/gateway/config.rs",
@@ -23,6 +24,9 @@ data_dir = "data"
 [cluster]
 id = "0123456789abcdef0123456789abcdef"
 nodes = [{ name = "a", peer = "127.0.0.1:7411", client = "127.0.0.1:7401" }]
+[region]
+name = "eu"
+peers.name = { cluster = "fedcba9876543210fedcba9876543210", addresses = ["127.0.0.1:7540"], tenants = ["*"] }
 "#;
 
 const SHORTEST_GATEWAY: &str = r#"
@@ -72,18 +76,22 @@ impl Schema {
             let key = format!("{path}{}", field.name);
             let is_list = field.of_type.starts_with("Vec<");
             let inner =
-                field.of_type.trim_start_matches("Option<").trim_start_matches("Vec<").trim_end_matches('>');
+                field.of_type.rsplit(['<', ':', ' ']).next().unwrap_or_default().trim_end_matches('>');
             if key == "policies" || field.attributes.contains("flatten") {
                 continue;
             } else if members(&self.source, "struct", inner).is_some() {
+                let (key, values) = match field.of_type.starts_with("BTreeMap<") {
+                    true => (format!("{key}.NAME"), values.at(&field.name).at("name")),
+                    false => (key, values.at(&field.name)),
+                };
                 let heading = if is_list { format!("[[{key}]]") } else { format!("[{key}]") };
-                let keys = self.section(inner, &format!("{key}."), values.at(&field.name));
+                let keys = self.section(inner, &format!("{key}."), values);
                 tables += &format!("\n### `{heading}`\n{}\n{keys}", field.doc);
             } else {
                 let default = default(&key, &field, values.at(&field.name));
                 rows.push([format!("`{}`", field.name), default, self.meaning(&field, inner)]);
                 let variable = format!("HAPAX_{}", key.replace('.', "_").to_uppercase());
-                let has_variable = !key.starts_with("cluster.nodes.");
+                let has_variable = !key.starts_with("cluster.nodes.") && !key.starts_with("region.peers.");
                 assert!(
                     self.variables.is_empty() || self.variables.contains(&variable) == has_variable,
                     "{key}"
@@ -151,7 +159,7 @@ fn the_page_has_every_key_with_its_real_default() {
 
     let page = [
         INTRODUCTION,
-        "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]`: `HAPAX_NODE_DATA_DIR` sets `data_dir`\nin `[node]`.\n",
+        "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]` and `[region.peers.NAME]`:\n`HAPAX_NODE_DATA_DIR` sets `data_dir` in `[node]`.\n",
         &with_variables.section("Config", "", node),
         "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. The [guide](../guides/policies.md) \
          explains how to choose them,\nand how to change them in a running cluster.\n",

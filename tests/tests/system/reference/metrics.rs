@@ -1,4 +1,4 @@
-//! `metrics.md`, from what a running node and gateway serve. The tidy tests compare it with the names in the source.
+//! `metrics.md`, from what a running node and gateway serve, and what a node makes of a route. The tidy tests compare it with the names in the source.
 
 use super::{assert_page, codes, table};
 use crate::charges::{charge, claim};
@@ -7,6 +7,9 @@ use anyhow::{Result, bail, ensure};
 use axum::Router;
 use hapax_client::request::ReleaseAsk;
 use hapax_client::{ClaimReply, Money};
+use hapax_core::regions::orders::{RouteRole, RouteStatus, VoterStatus};
+use hapax_core::regions::{Prefix, RouteSettings};
+use hapax_server::telemetry::metrics::{Families, Metrics, regions};
 use hapax_tests::ports::Ports;
 use hapax_tests::{Gateway, Spec, TestCluster, program, until};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +19,8 @@ use tokio::net::TcpListener;
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Labels whose values depend on the cluster, the build or the traffic.
-const OPEN_LABELS: [&str; 6] = ["shard", "version", "currency", "engine", "tenant", "operation"];
+const OPEN_LABELS: [&str; 8] =
+    ["shard", "version", "currency", "engine", "tenant", "operation", "route", "voter"];
 
 const INTRODUCTION: &str = "# Metrics
 
@@ -30,6 +34,10 @@ Listings and `not_leader` refusals count in no series with these labels.
 
 Up to 512 series of protected value have a tenant or an operation; further amounts count as `OTHER` and `OTHER` under their own currency. A node
 counts the first 32 codes outside ISO 4217 under their names, and the rest as the currency `OTHER`.
+";
+
+const OF_REGIONS: &str = "The nodes of a data region add these for each [route](../guides/regions.md); a witness has none. The gauges come from the leader of the
+meta shard alone, so they move between nodes. A node's counters appear when it first counts something for the route.
 ";
 
 #[derive(Default)]
@@ -90,6 +98,38 @@ async fn of_node() -> Result<String> {
     Ok(scraped)
 }
 
+/// The metrics that a route adds at its standby, which has all of them.
+fn of_region() -> Result<String> {
+    let route = RouteStatus {
+        route: Prefix::ALL,
+        role: RouteRole::Standby,
+        home: "eu".to_owned(),
+        standby: "us".to_owned(),
+        witness: None,
+        settings: RouteSettings::default(),
+        generation: 1,
+        is_serving: false,
+        horizon_left_ms: 0,
+        lag_ms: None,
+        gap_end_ms: None,
+        is_forced: false,
+        has_lost_votes: false,
+        in_doubt: Some(0),
+        conflicts: Some(0),
+        voters: vec![VoterStatus {
+            region: "eu".to_owned(),
+            is_up: true,
+            clock_skew_ms: Some(0),
+            error: None,
+        }],
+        feed_error: None,
+    };
+    let mut added = Families::new();
+    regions::of_routes(&[route], &[(Prefix::ALL, BTreeMap::new())].into(), &mut added);
+    let all = Metrics::new("")?.render(added)?;
+    Ok(all.lines().filter(|line| line.contains("hapax_region_")).collect::<Vec<_>>().join("\n"))
+}
+
 /// The metrics of a gateway that has let a retry through in observe mode.
 async fn of_gateway() -> Result<String> {
     let cluster =
@@ -134,10 +174,13 @@ async fn scrape(texts: &[&str], metrics: impl AsyncFn() -> Result<String>) -> Re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_has_what_a_node_and_a_gateway_serve() -> Result<()> {
-    let (node, gateway) = (of_node().await?, of_gateway().await?);
+    let [node, region, gateway] =
+        [of_node().await?, of_region()?, of_gateway().await?].map(|it| families(&it));
     assert_page(
         "metrics.md",
-        &format!("{INTRODUCTION}\n## Node\n\n{}\n## Gateway\n\n{}", families(&node), families(&gateway)),
+        &format!(
+            "{INTRODUCTION}\n## Node\n\n{node}\n## Regions\n\n{OF_REGIONS}\n{region}\n## Gateway\n\n{gateway}"
+        ),
     );
     Ok(())
 }
