@@ -19,9 +19,9 @@ shards: 12
 # installation: set it to false after the first one, so that lost volumes never lead to a new, empty cluster.
 found: true
 
-# Any further sections of the nodes' file, as TOML: all but [cluster] and [security]. A change restarts the nodes, one at a time.
+# Any further sections of the nodes' file, as TOML: all but [cluster], [region] and [security]. A change restarts the nodes, one at a time.
 config: ""
-# Further variables of the nodes. They reach those two sections as well, such as HAPAX_CLUSTER_PROTOCOL_VERSION.
+# Further variables of the nodes. They reach those sections as well, such as HAPAX_CLUSTER_PROTOCOL_VERSION.
 env: []
 
 # The clients with their roles; see docs/operating/security.md. Each has a certificate in the secret NAME-client-CLIENT, where
@@ -43,6 +43,25 @@ certificates:
   renewBefore: 1440h
   # Further DNS names under which HTTP clients reach the nodes.
   dnsNames: []
+
+# Makes the cluster a region; see docs/guides/regions.md. deploy/helm/examples has the values of two regions and a witness.
+region:
+  # Never change it while the region has routes. Without a name, the cluster is no region.
+  name: ""
+  # The other regions. `authority` names the ca.crt of that region, which nodes reload; leave it out if it is this region's too.
+  #   us:
+  #     cluster: its clusterId
+  #     addresses: ["hapax.us.example.com:7440"]
+  #     tenants: [acme]
+  #     authority: {configMap: hapax-regions, key: us.crt}
+  peers: {}
+  # The Service NAME-region, through which they reach this one. It must pass TCP through: the nodes check certificates themselves.
+  service:
+    type: ClusterIP
+    annotations: {}
+    loadBalancerSourceRanges: []
+  # The label region_group of the metrics, if one Prometheus scrapes unrelated regions whose routes have the same name.
+  group: ""
 
 # The volume of each node. Kubernetes cannot change these after the installation.
 storage:
@@ -117,6 +136,8 @@ networkPolicy:
   clients: []
   # Who may reach the nodes' metrics and page.
   monitors: []
+  # Who may reach the region port: the other regions, or the load balancer if it hides their addresses.
+  regions: []
 
 backup:
   enabled: false

@@ -2,6 +2,7 @@
 
 import json
 import random
+import socket
 import sys
 import time
 import unittest
@@ -55,6 +56,7 @@ class Chart(unittest.TestCase):
             self.rotate_certificates,
             self.restart_all_with_new_addresses_and_slow_dns,
             self.back_up_and_restore,
+            self.become_a_region,
         ]
         try:
             for step in steps:
@@ -226,3 +228,17 @@ class Chart(unittest.TestCase):
         self.issue_certificates()
         self.helm("install", "restore.claim=hapax-backups", f"restore.path={path}", "gateway.enabled=false")
         self.load.replays_all(Caller(self.addresses, HOST, self.pki / "payments"))
+
+    def become_a_region(self):
+        """No pod starts without its peer's authority. The peer is never dialled, since there is no route."""
+        other = "7f" * 16
+        run(hapax(), "cert", "ensure", "--id", other, "--out", self.home / "pki-us", "--host=hapax.us.invalid")
+        kubectl("create", "configmap", "hapax-regions", f"--from-file=us.crt={self.home}/pki-us/ca/ca.crt")
+        peer = [f"cluster={other}", "addresses={hapax.us.invalid:7440}", "tenants={acme}"]
+        peer += ["authority.configMap=hapax-regions", "authority.key=us.crt"]
+        until("all are ready", lambda: len(self.ready()) == 3)
+        self.helm("upgrade", "gateway.enabled=false", "region.name=eu", *(f"region.peers.us.{it}" for it in peer))
+        until("the cluster is the region eu", lambda: self.ask("region", "status")["region"] == "eu")
+        (port,) = self.api.get("/api/v1/namespaces/default/services/hapax-region")["spec"]["ports"]
+        for address in self.addresses():
+            socket.create_connection((address, port["port"]), timeout=10).close()

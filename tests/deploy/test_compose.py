@@ -46,12 +46,12 @@ class Compose(unittest.TestCase):
         start(self, self.home / "podman.log", "podman", "system", "service", "--time=0", "unix:///run/podman.sock")
         until("Podman listens", lambda: os.path.exists("/run/podman.sock"))
 
-    def compose(self, *arguments):
+    def compose(self, *arguments, folder="compose"):
         environment = os.environ | {"DOCKER_HOST": "unix:///run/podman.sock", "DOCKER_CONFIG": str(self.home)}
         try:
-            return run("docker-compose", *arguments, cwd=self.home / "compose", env=environment, input="")
+            return run("docker-compose", *arguments, cwd=self.home / folder, env=environment, input="")
         except AssertionError:
-            print(run("docker-compose", "logs", cwd=self.home / "compose", env=environment, check=False).stdout, file=sys.stderr)
+            print(run("docker-compose", "logs", cwd=self.home / folder, env=environment, check=False).stdout, file=sys.stderr)
             raise
 
     def test_down_and_up_keep_the_records(self):
@@ -69,6 +69,24 @@ class Compose(unittest.TestCase):
         self.assertIn("already founded", self.compose("logs", "init"))
         self.assertEqual(until("the shop answers", lambda: charge("order-1")), (receipt, "true"))
         self.assertNotIn("charged", self.compose("logs", "shop"))
+
+    def test_a_route_is_handed_over_and_fails_over(self):
+        def ask(region, *arguments):
+            return json.loads(self.compose("run", "--rm", f"hapax-{region}", "--json", *arguments, folder="compose/regions"))
+
+        def route(region):
+            return ask(region, "region", "status")["routes"][0]
+
+        self.compose("up", "--detach", folder="compose/regions")
+        until("the route is added", lambda: ask("eu", "region", "route", "add", "*", "--standby=us", "--witness=ap"))
+        until("the route is handed over", lambda: ask("eu", "region", "handover", "*", "--to=us"))
+        self.assertEqual(route("us")["role"], "home")
+        until("eu has a copy", lambda: route("eu")["lag_ms"] is not None)
+        self.compose("kill", "us", folder="compose/regions")
+        until("eu serves", lambda: route("eu")["is_serving"])
+        self.assertIsNotNone(route("eu")["gap_end_ms"])
+        self.compose("up", "--detach", folder="compose/regions")
+        until("the gap closes", lambda: route("eu")["gap_end_ms"] is None)
 
     def test_grafana_is_given_the_dashboards(self):
         services = json.loads(self.compose("--file=compose.yaml", "config", "--format=json"))["services"]

@@ -13,6 +13,12 @@ env: [{name: HAPAX_CLUSTER_SPREAD_LEADERS, value: "true"}]
 clients:
   payments: {caller: ["default:payments.*"], rate: 2000000}
 certificates: {dnsNames: [hapax.example.com]}
+region:
+  name: eu
+  peers:
+    us.east: {cluster: 9f2c61d04ab7483e95c1f7a2d8e3b650, addresses: ["hapax.us.example.com:7440"], tenants: ["*"]}
+  service: {type: LoadBalancer, annotations: {team: payments}, loadBalancerSourceRanges: [10.2.0.0/16]}
+  group: production
 storage: {className: fast}
 nodeSelector: {pool: storage}
 tolerations: [{key: storage, operator: Exists}]
@@ -32,5 +38,6 @@ networkPolicy:
   enabled: true
   clients: [{namespaceSelector: {matchLabels: {team: payments}}}]
   monitors: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+  regions: [{ipBlock: {cidr: 10.2.0.0/16}}]
 backup: {enabled: true}
 restore: {claim: old-backups, path: 2026-11-24T060708.009Z, flags: [--trust-clock]}

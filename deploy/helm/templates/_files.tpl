@@ -17,6 +17,21 @@ name = "{{ $pod }}"
 peer = "{{ $pod }}.{{ include "hapax.domain" $ }}:7411"
 client = "{{ $pod }}.{{ include "hapax.domain" $ }}:7401"
 {{- end }}
+{{- if .Values.region.name }}
+
+[region]
+name = {{ quote .Values.region.name }}
+listen = "0.0.0.0:7440"
+{{- range $name, $peer := .Values.region.peers }}
+
+[region.peers.{{ quote $name }}]
+cluster = {{ quote $peer.cluster }}
+addresses = {{ toJson $peer.addresses }}
+tenants = {{ toJson $peer.tenants }}
+{{- end }}
+{{- else if .Values.region.peers }}
+{{- fail "region.peers needs region.name" }}
+{{- end }}
 {{- end }}
 
 {{- define "hapax.accessFile" -}}

@@ -75,6 +75,21 @@ topologySpreadConstraints:
     defaultMode: 0440
 {{- end }}
 
+{{/* The sources of a projected volume that add the other regions' authorities to a node's security directory. */}}
+{{- define "hapax.authorities" -}}
+{{- range $name, $peer := .Values.region.peers }}
+{{- with $peer.authority }}
+- configMap:
+    name: {{ quote .configMap }}
+    items: [{key: {{ quote .key }}, path: regions/{{ $name }}.crt}]
+{{- else }}
+- secret:
+    name: {{ include "hapax.name" $ }}-node
+    items: [{key: ca.crt, path: regions/{{ $name }}.crt}]
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* The variables with which a command reaches the cluster, as the client in that volume. */}}
 {{- define "hapax.clientEnv" -}}
 - name: HAPAX_CLUSTER

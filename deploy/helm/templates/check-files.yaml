@@ -56,5 +56,6 @@ spec:
                   name: {{ $name }}-node
               - configMap:
                   name: {{ $name }}-check
+              {{- with include "hapax.authorities" $ }}{{ trim . | nindent 14 }}{{ end }}
 {{- end }}
 {{- end }}

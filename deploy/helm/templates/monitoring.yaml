@@ -23,6 +23,9 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: "hapax/{{ $job }}"}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+        {{- with .Values.region.group }}
+        - {action: replace, targetLabel: region_group, replacement: {{ quote . }}}
+        {{- end }}
 {{- if .Values.gateway.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1

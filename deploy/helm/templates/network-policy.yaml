@@ -23,4 +23,9 @@ spec:
     {{- else }}
     {{- if $.Values.monitoring.serviceMonitor }}{{ fail "networkPolicy.monitors must admit your Prometheus" }}{{ end }}
     {{- end }}
+    {{- if .Values.region.peers }}
+    {{- if not .Values.networkPolicy.regions }}{{ fail "networkPolicy.regions must admit the other regions" }}{{ end }}
+    - ports: [{port: 7440}]
+      from: {{- toYaml .Values.networkPolicy.regions | nindent 8 }}
+    {{- end }}
 {{- end }}

@@ -69,6 +69,9 @@ spec:
             - {name: peer, containerPort: 7411}
             - {name: monitor, containerPort: 7421}
             - {name: api, containerPort: 7431}
+            {{- if .Values.region.name }}
+            - {name: region, containerPort: 7440}
+            {{- end }}
           # Paces rolling updates and evictions. It does not steer traffic: see the Services.
           readinessProbe:
             httpGet: {path: /readyz, port: monitor, scheme: HTTPS}
@@ -101,6 +104,7 @@ spec:
               - configMap:
                   name: {{ $name }}
                   items: [{key: access.toml, path: access.toml}]
+              {{- with include "hapax.authorities" . }}{{ trim . | nindent 14 }}{{ end }}
         {{- include "hapax.clientVolume" (list . "admin") | nindent 8 }}
   volumeClaimTemplates:
     - apiVersion: v1

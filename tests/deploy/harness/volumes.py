@@ -51,11 +51,12 @@ def publish(path, files, mode, group):
     version = path / f"..{os.urandom(4).hex()}"
     version.mkdir(parents=True)
     for name, data in files.items():
+        (version / name).parent.mkdir(exist_ok=True)
         (version / name).write_bytes(data)
         os.chown(version / name, 0, group)
         (version / name).chmod(mode)
     (path / "..new").symlink_to(version.name)
     (path / "..new").rename(path / "..data")
-    for name in files:
+    for name in {name.split("/")[0] for name in files}:
         if not (path / name).is_symlink():
             (path / name).symlink_to(f"..data/{name}")

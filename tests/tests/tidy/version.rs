@@ -4,7 +4,7 @@ use crate::{all_keep, root};
 use std::fs;
 
 /// Files, and the text that stands before the version in each.
-const MENTIONS: [(&str, &[&str]); 13] = [
+const MENTIONS: [(&str, &[&str]); 14] = [
     (
         "Cargo.toml",
         &[
@@ -23,6 +23,7 @@ const MENTIONS: [(&str, &[&str]); 13] = [
     ("docs/guides/java.md", &["hapax-client-"]),
     ("deploy/helm/Chart.yaml", &["\nversion: ", "\nappVersion: "]),
     ("deploy/compose/compose.yaml", &["localhost/hapax:"]),
+    ("deploy/compose/regions/compose.yaml", &["localhost/hapax:"]),
     (
         "docs/install.md",
         &["/hapax:", "DIR/hapax-", "./hapax-", "hapax-chart-", "hapax-client = \"", "vendor/hapax-core-"],
