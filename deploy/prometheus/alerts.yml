@@ -354,3 +354,85 @@ groups:
           summary: "anyone who can reach a port of {{ $labels.instance }} may read and change everything"
           action: "security.open is set. Turn on certificates."
           runbook: docs/runbooks/security-open.md
+
+  # Each region needs a `job` of its own. The gauges come from the leader of the meta shard, so last_over_time bridges its elections.
+  # If one Prometheus scrapes unrelated regions whose routes have the same name, give each set of targets a label `region_group`.
+  - name: hapax-regions
+    rules:
+      # A standby knows the home's horizon, so this also holds if only one region is scraped.
+      - alert: HapaxRegionNoHome
+        expr: >
+          min by (region_group, route) (
+            max by (region_group, job, route) (last_over_time(hapax_region_horizon_left_seconds[1m]))
+          ) == 0
+          unless on (region_group, route) hapax_region_home == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "no region is known to serve the route {{ $labels.route }}: its calls are refused"
+          action: "Run `hapax region status` in both data regions before you fail over."
+          runbook: docs/runbooks/region-no-home.md
+
+      # It needs both regions in one Prometheus. `for` exceeds the window, in which a home that has died still counts.
+      - alert: HapaxRegionTwoHomes
+        expr: count by (region_group, route) (max by (region_group, job, route) (last_over_time(hapax_region_home[45s])) == 1) > 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "two regions serve the route {{ $labels.route }}: keys can run twice"
+          action: "Restore the link between them, or stop one of them."
+          runbook: docs/runbooks/region-forced.md
+
+      - alert: HapaxRegionForced
+        expr: max by (job, route) (last_over_time(hapax_region_forced[1m])) == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} serves the route {{ $labels.route }} without a second vote"
+          action: "Make sure that the other data region is not forced too, and bring a voter back."
+          runbook: docs/runbooks/region-forced.md
+
+      - alert: HapaxRegionGapOpen
+        expr: max by (job, route) (last_over_time(hapax_region_gap_open[1m])) == 1
+        labels: {severity: page}
+        annotations:
+          summary: "the route {{ $labels.route }} has failed over to {{ $labels.job }}, which may lack records of the last home"
+          action: "Bring the last home back with its data. Until then, claims that may have run there are suspect."
+          runbook: docs/runbooks/region-gap.md
+
+      # Both data regions store a conflict; one page is enough.
+      - alert: HapaxRegionConflicts
+        expr: max by (region_group, route) (last_over_time(hapax_region_conflicts[1m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} keys of the route {{ $labels.route }} may have run in both regions"
+          action: "List them with `hapax region conflicts`, undo each second effect, then `hapax region ack`."
+          runbook: docs/runbooks/region-conflicts.md
+
+      - alert: HapaxRegionLag
+        expr: max by (job, route) (last_over_time(hapax_region_lag_seconds[1m])) > 30
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the copy of the route {{ $labels.route }} in {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+          action: "See `hapax region status` there. Beyond max_auto_lag, no failover is automatic."
+          runbook: docs/runbooks/region-lag.md
+
+      - alert: HapaxRegionVoterDown
+        expr: max by (job, route, voter) (last_over_time(hapax_region_voter_up[1m])) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} gets no vote from {{ $labels.voter }} for the route {{ $labels.route }}"
+          action: "`hapax region status` shows why. Bring it back before another member fails."
+          runbook: docs/runbooks/region-voter-down.md
+
+      - alert: HapaxRegionClockSkew
+        expr: >
+          max by (job, route, voter) (last_over_time(hapax_region_clock_skew_seconds[1m]))
+          > on (job, route) group_left () 0.5 * max by (job, route) (last_over_time(hapax_region_max_skew_seconds[1m]))
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the clocks of {{ $labels.job }} and {{ $labels.voter }} differ by {{ $value | humanizeDuration }}"
+          action: "Synchronise them. Beyond the route's max_skew, a failover can run keys twice."
+          runbook: docs/runbooks/region-clock-skew.md

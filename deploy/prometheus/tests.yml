@@ -14,6 +14,7 @@ group_eval_order:
   - hapax-service-levels
   - hapax-service-levels-long
   - hapax-alerts
+  - hapax-regions
 
 tests:
   - name: the hit rate counts replays among claims that were answered, on all nodes
@@ -852,3 +853,188 @@ tests:
               action: "After its own certificate expires, no peer and no client talks to the node. Renew it now."
               runbook: docs/runbooks/certificate-expires.md
       - {alertname: HapaxCertificateEndsSoon, eval_time: 6m, exp_alerts: []}
+
+  - name: a failover is neither no home nor two, although the dead home was last seen serving
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "1x8 stale"}
+      - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "9x8 stale"}
+      - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x8 1x20"}
+      - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x7 0 9x20"}
+    alert_rule_test:
+      - {alertname: HapaxRegionNoHome, eval_time: 2m30s, exp_alerts: []}
+      - {alertname: HapaxRegionTwoHomes, eval_time: 2m30s, exp_alerts: []}
+      - {alertname: HapaxRegionNoHome, eval_time: 2m45s, exp_alerts: []}
+      - {alertname: HapaxRegionTwoHomes, eval_time: 2m45s, exp_alerts: []}
+      - {alertname: HapaxRegionNoHome, eval_time: 3m, exp_alerts: []}
+      - {alertname: HapaxRegionTwoHomes, eval_time: 3m, exp_alerts: []}
+      - {alertname: HapaxRegionNoHome, eval_time: 3m15s, exp_alerts: []}
+      - {alertname: HapaxRegionTwoHomes, eval_time: 3m15s, exp_alerts: []}
+
+  - name: a standby that is scraped alone is silent while it knows of a home, and pages through an election once it does not
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x24 stale"}
+      - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x8 0x15 stale"}
+      - {series: 'hapax_region_home{job="us", instance="b", route="acme"}', values: "_x27 0x10"}
+      - {series: 'hapax_region_horizon_left_seconds{job="us", instance="b", route="acme"}', values: "_x27 0x10"}
+    alert_rule_test:
+      - {alertname: HapaxRegionNoHome, eval_time: 2m30s, exp_alerts: []}
+      - alertname: HapaxRegionNoHome
+        eval_time: 2m45s
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "no region is known to serve the route acme: its calls are refused"
+              action: "Run `hapax region status` in both data regions before you fail over."
+              runbook: docs/runbooks/region-no-home.md
+      - alertname: HapaxRegionNoHome
+        eval_time: 6m30s
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "no region is known to serve the route acme: its calls are refused"
+              action: "Run `hapax region status` in both data regions before you fail over."
+              runbook: docs/runbooks/region-no-home.md
+      - alertname: HapaxRegionNoHome
+        eval_time: 6m45s
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "no region is known to serve the route acme: its calls are refused"
+              action: "Run `hapax region status` in both data regions before you fail over."
+              runbook: docs/runbooks/region-no-home.md
+
+  - name: a standby that is cut off raises no page while the home is seen to serve
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "1x20"}
+      - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "9x20"}
+      - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x20"}
+      - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "0x20"}
+    alert_rule_test:
+      - {alertname: HapaxRegionNoHome, eval_time: 4m, exp_alerts: []}
+      - {alertname: HapaxRegionTwoHomes, eval_time: 4m, exp_alerts: []}
+
+  - name: a home that hears no votes is no home, although the standby stores its horizons
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "0x20"}
+      - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "0x20"}
+      - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x20"}
+      - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x20"}
+    alert_rule_test:
+      - alertname: HapaxRegionNoHome
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "no region is known to serve the route acme: its calls are refused"
+              action: "Run `hapax region status` in both data regions before you fail over."
+              runbook: docs/runbooks/region-no-home.md
+
+  - name: two nodes of one region, and regions of other groups, are not two homes
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "1x20"}
+      - {series: 'hapax_region_home{job="eu", instance="b", route="acme"}', values: "1x20"}
+      - {series: 'hapax_region_home{job="staging", instance="a", route="acme", region_group="staging"}', values: "1x20"}
+    alert_rule_test:
+      - {alertname: HapaxRegionTwoHomes, eval_time: 4m, exp_alerts: []}
+
+  - name: no alert of a route ends or begins anew while the meta shard elects a leader
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "1x50"}
+      - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "1x24 stale"}
+      - {series: 'hapax_region_home{job="us", instance="b", route="acme"}', values: "_x27 1x20"}
+      - {series: 'hapax_region_forced{job="us", instance="a", route="acme"}', values: "1x24 stale"}
+      - {series: 'hapax_region_forced{job="us", instance="b", route="acme"}', values: "_x27 1x20"}
+      - {series: 'hapax_region_gap_open{job="us", instance="a", route="acme"}', values: "1x24 stale"}
+      - {series: 'hapax_region_gap_open{job="us", instance="b", route="acme"}', values: "_x27 1x20"}
+      - {series: 'hapax_region_conflicts{job="us", instance="a", route="acme"}', values: "3x24 stale"}
+      - {series: 'hapax_region_conflicts{job="us", instance="b", route="acme"}', values: "_x27 3x20"}
+      - {series: 'hapax_region_conflicts{job="eu", instance="a", route="acme"}', values: "3x50"}
+      - {series: 'hapax_region_lag_seconds{job="us", instance="a", route="acme"}', values: "45x24 stale"}
+      - {series: 'hapax_region_lag_seconds{job="us", instance="b", route="acme"}', values: "_x27 45x20"}
+      - {series: 'hapax_region_voter_up{job="us", instance="a", route="acme", voter="eu"}', values: "0x24 stale"}
+      - {series: 'hapax_region_voter_up{job="us", instance="b", route="acme", voter="eu"}', values: "_x27 0x20"}
+      - {series: 'hapax_region_clock_skew_seconds{job="us", instance="a", route="acme", voter="eu"}', values: "1.5x24 stale"}
+      - {series: 'hapax_region_clock_skew_seconds{job="us", instance="b", route="acme", voter="eu"}', values: "_x27 1.5x20"}
+      - {series: 'hapax_region_max_skew_seconds{job="us", instance="a", route="acme"}', values: "2x24 stale"}
+      - {series: 'hapax_region_max_skew_seconds{job="us", instance="b", route="acme"}', values: "_x27 2x20"}
+    alert_rule_test:
+      - alertname: HapaxRegionTwoHomes
+        eval_time: 6m45s
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "two regions serve the route acme: keys can run twice"
+              action: "Restore the link between them, or stop one of them."
+              runbook: docs/runbooks/region-forced.md
+      - alertname: HapaxRegionForced
+        eval_time: 6m30s
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: us, route: acme}
+            exp_annotations:
+              summary: "us serves the route acme without a second vote"
+              action: "Make sure that the other data region is not forced too, and bring a voter back."
+              runbook: docs/runbooks/region-forced.md
+      - alertname: HapaxRegionGapOpen
+        eval_time: 6m30s
+        exp_alerts:
+          - exp_labels: {severity: page, job: us, route: acme}
+            exp_annotations:
+              summary: "the route acme has failed over to us, which may lack records of the last home"
+              action: "Bring the last home back with its data. Until then, claims that may have run there are suspect."
+              runbook: docs/runbooks/region-gap.md
+      - alertname: HapaxRegionConflicts
+        eval_time: 6m30s
+        exp_alerts:
+          - exp_labels: {severity: page, route: acme}
+            exp_annotations:
+              summary: "3 keys of the route acme may have run in both regions"
+              action: "List them with `hapax region conflicts`, undo each second effect, then `hapax region ack`."
+              runbook: docs/runbooks/region-conflicts.md
+      - alertname: HapaxRegionLag
+        eval_time: 6m45s
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: us, route: acme}
+            exp_annotations:
+              summary: "the copy of the route acme in us is 45s behind"
+              action: "See `hapax region status` there. Beyond max_auto_lag, no failover is automatic."
+              runbook: docs/runbooks/region-lag.md
+      - alertname: HapaxRegionVoterDown
+        eval_time: 6m45s
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: us, route: acme, voter: eu}
+            exp_annotations:
+              summary: "us gets no vote from eu for the route acme"
+              action: "`hapax region status` shows why. Bring it back before another member fails."
+              runbook: docs/runbooks/region-voter-down.md
+      - alertname: HapaxRegionClockSkew
+        eval_time: 6m45s
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: us, route: acme, voter: eu}
+            exp_annotations:
+              summary: "the clocks of us and eu differ by 1.5s"
+              action: "Synchronise them. Beyond the route's max_skew, a failover can run keys twice."
+              runbook: docs/runbooks/region-clock-skew.md
+
+  - name: a route within its limits raises nothing
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_forced{job="us", instance="a", route="acme"}', values: "0x40"}
+      - {series: 'hapax_region_gap_open{job="us", instance="a", route="acme"}', values: "0x40"}
+      - {series: 'hapax_region_conflicts{job="us", instance="a", route="acme"}', values: "0x40"}
+      - {series: 'hapax_region_lag_seconds{job="us", instance="a", route="acme"}', values: "30x40"}
+      - {series: 'hapax_region_voter_up{job="us", instance="a", route="acme", voter="eu"}', values: "1x40"}
+      - {series: 'hapax_region_clock_skew_seconds{job="us", instance="a", route="acme", voter="eu"}', values: "1x40"}
+      - {series: 'hapax_region_max_skew_seconds{job="us", instance="a", route="acme"}', values: "2x40"}
+    alert_rule_test:
+      - {alertname: HapaxRegionForced, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxRegionGapOpen, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxRegionConflicts, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxRegionLag, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxRegionVoterDown, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxRegionClockSkew, eval_time: 8m, exp_alerts: []}

@@ -28,6 +28,7 @@ const FILTERS = {
       "OTHER stands for all tenants without a label of their own.",
     ),
   node: () => filter("node", "Node", `up{${JOB}}`, "instance"),
+  route: () => filter("route", "Route", "hapax_region_home", "route"),
 };
 
 interface Page {
@@ -36,6 +37,8 @@ interface Page {
   /** The start of the time range, such as `now-1h`. */
   from: string;
   refresh: string;
+  /** Whether it has no variable *Cluster*. */
+  showsAllClusters?: true;
   filters: (keyof typeof FILTERS)[];
   /** The lines of panels under each heading. The panels of a line share its width equally. */
   sections: Record<string, Panel[][]>;
@@ -57,8 +60,10 @@ export function page(content: Page) {
     .time({ from: content.from, to: "now" })
     .refresh(content.refresh)
     .tooltip(dashboard.DashboardCursorSync.Crosshair)
-    .withVariable(new dashboard.DatasourceVariableBuilder("datasource").label("Data source").type("prometheus"))
-    .withVariable(choice("job", "Cluster", "hapax_shards_stopped", "job"));
+    .withVariable(new dashboard.DatasourceVariableBuilder("datasource").label("Data source").type("prometheus"));
+  if (!content.showsAllClusters) {
+    builder.withVariable(choice("job", "Cluster", "hapax_shards_stopped", "job"));
+  }
   for (const name of content.filters) {
     builder.withVariable(FILTERS[name]());
   }

@@ -7,6 +7,7 @@ mod disks;
 mod nodes;
 mod prometheus;
 mod queries;
+mod regions;
 mod security;
 mod shorten;
 mod traffic;
@@ -15,7 +16,7 @@ use anyhow::{Context as _, Result, ensure};
 use std::path::{Path, PathBuf};
 
 /// The alerts that each drill must see silent, then firing from their real cause, then silent again.
-const PROVOKED: [(&str, &[&str]); 11] = [
+const PROVOKED: [(&str, &[&str]); 12] = [
     (
         "outage",
         &[
@@ -46,6 +47,7 @@ const PROVOKED: [(&str, &[&str]); 11] = [
         "security",
         &["HapaxCertificateEnds", "HapaxCertificateEndsSoon", "HapaxSecurityNotReloaded", "HapaxAuditFails"],
     ),
+    ("regions", &regions::ALERTS),
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.

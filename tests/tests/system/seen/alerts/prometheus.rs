@@ -45,12 +45,17 @@ pub(super) struct Prometheus {
 impl Prometheus {
     /// Starts it, and waits until it has scraped every node of the cluster, and the gateway with this metrics address.
     pub(super) async fn start(cluster: &TestCluster, gateway: Option<&str>) -> Result<Self> {
-        let (dir, ports) = (cluster.path("prometheus"), Ports::take()?);
+        Self::start_for(&[("hapax", cluster)], gateway).await
+    }
+
+    /// The same for several clusters, each with the name of its job.
+    pub(super) async fn start_for(jobs: &[(&str, &TestCluster)], gateway: Option<&str>) -> Result<Self> {
+        let (dir, ports) = (jobs[0].1.path("prometheus"), Ports::take()?);
         fs::create_dir_all(&dir)?;
         fs::write(dir.join("rules.yml"), shorten::durations(&read("prometheus/rules.yml")?)?)?;
         let alerts = shorten::durations(&read("prometheus/alerts.yml")?)?;
         fs::write(dir.join("alerts.yml"), shorten::limits(&alerts)?)?;
-        fs::write(dir.join("prometheus.yml"), config(cluster, gateway).to_string())?;
+        fs::write(dir.join("prometheus.yml"), config(jobs, gateway).to_string())?;
         let address = format!("127.0.0.1:{}", ports.base());
         let mut command = Command::new("sh");
         command.current_dir(&dir).args(["-c", UNTIL_INPUT_ENDS, "sh"]);
@@ -59,7 +64,8 @@ impl Prometheus {
         let mut process = NodeProcess::start(command, &dir.join("log"))?;
         process.until("Prometheus to answer", WAIT_TIMEOUT, async || get(&address, "rules").await).await?;
         let own = Self { address, process, stages: BTreeMap::new(), started: Instant::now(), _ports: ports };
-        own.holds(&format!("sum(up) == {}", cluster.len() + usize::from(gateway.is_some()))).await?;
+        let nodes: usize = jobs.iter().map(|(_, cluster)| cluster.len()).sum();
+        own.holds(&format!("sum(up) == {}", nodes + usize::from(gateway.is_some()))).await?;
         Ok(own)
     }
 
@@ -169,23 +175,28 @@ fn selector(alert: &str, state: &str) -> String {
     format!("ALERTS{{alertname=\"{name}\", alertstate=~\"{state}\", {labels}")
 }
 
-/// The configuration; JSON is YAML.
-fn config(cluster: &TestCluster, gateway: Option<&str>) -> Value {
+/// The job that scrapes a cluster's nodes.
+fn job(job_name: &str, cluster: &TestCluster) -> Value {
     let target = |i| json!({"targets": [cluster.http_addr(i)], "labels": {"instance": name(i)}});
     let targets: Vec<Value> = (0..cluster.len()).map(target).collect();
-    let mut nodes = json!({"job_name": "hapax", "static_configs": targets});
+    let mut nodes = json!({"job_name": job_name, "static_configs": targets});
     if let Ok(certificates) = cluster.certificates() {
         let file = |name: &str| certificates.of(ALL).join(name);
         nodes["scheme"] = json!("https");
         nodes["tls_config"] =
             json!({"ca_file": file("ca.crt"), "cert_file": file("own.crt"), "key_file": file("own.key")});
     }
+    nodes
+}
+
+/// The configuration; JSON is YAML.
+fn config(jobs: &[(&str, &TestCluster)], gateway: Option<&str>) -> Value {
     let gateways =
         gateway.map(|at| json!({"job_name": "hapax-gateway", "static_configs": [{"targets": [at]}]}));
     json!({
         "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
         "rule_files": ["rules.yml", "alerts.yml"],
-        "scrape_configs": std::iter::once(nodes).chain(gateways).collect::<Vec<_>>(),
+        "scrape_configs": jobs.iter().map(|(name, cluster)| job(name, cluster)).chain(gateways).collect::<Vec<_>>(),
     })
 }
 

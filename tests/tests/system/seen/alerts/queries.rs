@@ -1,4 +1,5 @@
-//! Every recording rule and every query of the dashboards returns data from a cluster under load.
+//! Every recording rule and every query of the dashboards returns data from a cluster under load. Those that need a route are
+//! checked by [`super::regions`].
 
 use super::prometheus::Prometheus;
 use super::traffic::{Charge, Load, Shop};
@@ -7,19 +8,24 @@ use anyhow::{Context as _, Result, ensure};
 use hapax_tests::{Spec, TestCluster, note, program};
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
 /// What Grafana puts in for each variable: with `All` chosen, and with one value.
-const VARIABLES: [(&str, [&str; 2]); 6] = [
+const VARIABLES: [(&str, [&str; 2]); 7] = [
     ("$__rate_interval", ["10s", "10s"]),
     ("$__range", ["5m", "5m"]),
     ("$job", ["hapax", "hapax"]),
     ("$tenant", [".*", "acme|trial"]),
     ("$operation", [".*", r"payments\\.charge"]),
     ("$node", [".*", "node-1|node-2"]),
+    ("$route", [".*", "acme"]),
 ];
+
+/// The dashboard that has no data without a route.
+pub(super) const OF_REGIONS: &str = "regions.json";
 
 /// Two pairs with labels from the start, of which one is only observed.
 const PAIRS: &str = r#"[[policies.rules]]
@@ -41,17 +47,21 @@ fn collect(part: &Value, queries: &mut BTreeSet<String>) {
     }
 }
 
-/// The queries of all dashboards, as Grafana would send them.
-fn of_dashboards() -> Result<BTreeSet<String>> {
+/// The queries of the chosen dashboards, as Grafana would send them.
+pub(super) fn of_dashboards(is_chosen: impl Fn(&OsStr) -> bool) -> Result<BTreeSet<String>> {
     let mut written = BTreeSet::new();
     for entry in fs::read_dir(deployed("grafana/dashboards"))? {
         let (name, before) = (entry?.file_name(), written.len());
+        if !is_chosen(&name) {
+            continue;
+        }
         collect(
             &serde_json::from_str(&read(&format!("grafana/dashboards/{}", name.display()))?)?,
             &mut written,
         );
         ensure!(written.len() > before, "{name:?} has no query");
     }
+    ensure!(!written.is_empty(), "no dashboard was chosen");
     let filled = |query: &String, choice: usize| {
         VARIABLES.iter().fold(query.clone(), |query, (name, values)| query.replace(name, values[choice]))
     };
@@ -67,7 +77,7 @@ fn metrics(query: &str) -> impl Iterator<Item = String> {
 }
 
 /// Checks a scrape by Prometheus's own rules.
-fn lint(scrape: &str, file: &Path) -> Result<()> {
+pub(super) fn lint(scrape: &str, file: &Path) -> Result<()> {
     fs::write(file, scrape)?;
     let output = Command::new("promtool").args(["check", "metrics"]).stdin(File::open(file)?).output();
     let output = output.context("cannot run promtool")?;
@@ -100,7 +110,7 @@ async fn every_rule_is_healthy_and_every_query_returns_data() -> Result<()> {
     let recording = rules.iter().filter(|rule| rule["type"] == "recording");
     let recorded: BTreeSet<String> =
         recording.filter_map(|it| it["name"].as_str().map(str::to_owned)).collect();
-    let queries = of_dashboards()?;
+    let queries = of_dashboards(|name| name != OF_REGIONS)?;
     note!("{} rules, {} recorded names, {} queries", rules.len(), recorded.len(), queries.len());
     let named: BTreeSet<String> = queries.iter().flat_map(|query| metrics(query)).chain(recorded).collect();
     prometheus.all_hold(named.into_iter().chain(queries).collect()).await?;

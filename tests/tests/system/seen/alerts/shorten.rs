@@ -6,7 +6,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The comparisons with an age in seconds.
-const AGES: [(&str, f64); 3] = [(">", 300.0), (">", 3600.0), ("<", 900.0)];
+const AGES: [(&str, f64); 4] = [(">", 30.0), (">", 300.0), (">", 3600.0), ("<", 900.0)];
 /// The limit for a replica's lag, and one that a test's load exceeds.
 const LAG: (&str, &str) = ("lag_entries > 10000", "lag_entries > 20");
 
