@@ -18,6 +18,7 @@ CASES_AT_ONCE = 4
 POLICIES = f"""policies.rules = [
     {{ tenant = "{TENANT}", operation = "observed", mode = "observe" }},
     {{ tenant = "{TENANT}", operation = "small", max_result_bytes = 100 }},
+    {{ tenant = "{TENANT}", operation = "dated", first_sent = "required" }},
 ]"""
 
 
