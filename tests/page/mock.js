@@ -96,6 +96,15 @@ export function down() {
   return state;
 }
 
+/** The new home after a failover. */
+export function route(changes = {}) {
+  return {
+    route: "acme", role: "home", home: "eu", standby: "us", witness: "ap", is_serving: true, lag_ms: null,
+    gap_end_ms: Date.now(), is_forced: false, in_doubt: 312, conflicts: 0,
+    voters: [{ region: "us", is_up: false }, { region: "ap", is_up: true }], ...changes,
+  };
+}
+
 export function empty() {
   const nothing = day({ since_ms: Date.now(), claims: 0, duplicates_stopped: 0, protected: [] });
   return healthy({ claims_per_second: 0, day: nothing, operations: [], pairs: [] });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { until } from "./browser.js";
-import { alarm, day, degraded, down, empty, healthy, pair } from "./mock.js";
+import { alarm, day, degraded, down, empty, healthy, pair, route } from "./mock.js";
 
 const always = (state) => () => ({ state });
 const iconOf = (tab) => tab.page.$eval("#icon", (link) => link.href);
@@ -51,6 +51,24 @@ export const tests = {
     await tab.shows("#tenants thead", /MismatchSupersededConflictErrors/);
     assert.match(await tab.text("#tenants tbody"), /25\.0\s%12\.5\s%/);
     await tab.assertFits(320);
+  },
+
+  async "only a region has routes, and what it does not know is not shown as none"(open) {
+    const { tab, mock } = await open(always(healthy()));
+    await tab.shows("#nodes", /node-1/);
+    assert.deepEqual(await tab.texts("#routes"), []);
+    const following = route({ route: "*", role: "standby", home: "<b id=made>", lag_ms: 40, gap_end_ms: null, conflicts: 2, voters: [] });
+    const regions = { region: "eu", routes: [route(), following], lasting_gaps: [{ prefix: "old", end_ms: 1 }] };
+    mock.answer = always(healthy({ regions }));
+    await tab.shows("#routes tbody tr:first-child", /^acmehomeeuus silentap–open, to [\d:]{8}3120$/);
+    assert.match(await tab.text("#routes tbody tr:last-child"), /^\*standby<b id=made>usap40\sms–3122$/);
+    assert.equal(await tab.text("#routes .command code"), "hapax region conflicts '*'");
+    assert.match(await tab.text("#routes .notice"), /cannot be closed: requests of old/);
+    await tab.assertAccessible();
+    await tab.assertFits(320);
+    mock.answer = always(healthy({ regions_error: "no leader" }));
+    await tab.shows("#routes", /^Routesnot known: no leader$/);
+    assert.deepEqual(tab.complaints, []);
   },
 
   async "money is exact"(open) {

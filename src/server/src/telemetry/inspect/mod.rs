@@ -5,11 +5,13 @@
 
 mod question;
 mod reports;
+mod routes;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use question::{Target, check, parse, region_address, target};
+pub use routes::{Trouble, TroubleKind, route_reasons, troubles};
 
 use crate::telemetry::hub::parts::{Ask, StatePart};
 use crate::telemetry::hub::peers::{self, Absence};
@@ -18,6 +20,7 @@ use crate::telemetry::report::{ClusterState, Pair, Question, Top, WatchFilter};
 use hapax_core::{Blob, Refusal};
 use hapax_host::env;
 use hapax_raft::node::Node;
+use routes::LatestRoutes;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,13 +43,14 @@ pub struct Inspection {
     hub: Arc<Hub>,
     /// Locked while it is gathered.
     last: Arc<Mutex<Option<(Instant, Gathered)>>>,
+    routes: Arc<LatestRoutes>,
 }
 
 impl Inspection {
     /// The view from the node of this hub.
     #[must_use]
     pub fn new(hub: Arc<Hub>) -> Self {
-        Self { hub, last: Arc::default() }
+        Self { hub, last: Arc::default(), routes: Arc::default() }
     }
 
     /// The hub.
@@ -104,8 +108,9 @@ impl Inspection {
         }
         // In a task of its own, or askers that hang up could have the peers asked without end.
         let (hub, node, (done, gathered)) = (Arc::clone(&self.hub), Arc::clone(node), oneshot::channel());
+        let routes = Arc::clone(&self.routes);
         hapax_host::task::spawn(async move {
-            let Some(gathered) = gather(&hub, &node).await else { return };
+            let Some(gathered) = gather(&hub, &node, routes).await else { return };
             *last = Some((Instant::now(), Arc::clone(&gathered)));
             let _asker_may_be_gone = done.send(gathered);
         });
@@ -113,13 +118,21 @@ impl Inspection {
     }
 }
 
-async fn gather(hub: &Arc<Hub>, node: &Node) -> Option<Gathered> {
+async fn gather(hub: &Arc<Hub>, node: &Node, routes: Arc<LatestRoutes>) -> Option<Gathered> {
     let (map, me, at_ms) = (node.map(), node.context().config.name.clone(), hub.now().wall_ms);
-    let (statuses, parts) = tokio::join!(
+    let (statuses, parts, routes) = tokio::join!(
         peers::statuses(node, &map),
-        peers::ask_all::<StatePart>((hub, node), &map.nodes, &Ask::State)
+        peers::ask_all::<StatePart>((hub, node), &map.nodes, &Ask::State),
+        routes.get(node)
     );
     let heard: Vec<_> =
         statuses.into_iter().zip(parts).map(|(status, part)| state::Heard { status, part }).collect();
-    env::aside(move || Arc::new(state::merge(&map, &heard, me, at_ms))).await
+    let merge = move || {
+        let (mut state, top) = state::merge(&map, &heard, me, at_ms);
+        if let Some(routes) = routes {
+            routes::add(&mut state, routes);
+        }
+        Arc::new((state, top))
+    };
+    env::aside(merge).await
 }

@@ -67,6 +67,8 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
         nodes: nodes.iter().map(|(node, heard)| node_row(node, heard, &leaders)).collect(),
         shards: rows.map(|row| shard_row(row, &nodes, &roles, &leaders)).collect(),
         missing: missing.clone(),
+        regions: None,
+        regions_error: None,
     };
     (state.condition, state.reasons) = judge(&state, &nodes);
     let keys = keys(heavy.into_iter().flat_map(|it| it.keys));

@@ -1,6 +1,7 @@
 //! The state of the whole cluster, for the page and `hapax status`.
 
 use super::{Alarm, Day, Doubts, Missing, OperationRow, PairRow};
+use hapax_core::regions::orders::RegionStatus;
 use serde::{Deserialize, Serialize};
 
 /// The state of the whole cluster, as one node has gathered it.
@@ -34,6 +35,12 @@ pub struct ClusterState {
     pub shards: Vec<ShardRow>,
     /// The nodes whose part is missing from all figures.
     pub missing: Vec<Missing>,
+    /// The routes; absent unless the cluster is a region, and while they are not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub regions: Option<RegionStatus>,
+    /// Why the routes of a region are not known; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub regions_error: Option<String>,
 }
 
 /// Whether a cluster serves.
