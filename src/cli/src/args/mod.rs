@@ -289,7 +289,7 @@ pub(crate) fn key() -> ValueParser {
     OsStringValueParser::new().try_map(values::key).into()
 }
 
-fn tenant(text: &str) -> Result<Tenant, String> {
+pub(crate) fn tenant(text: &str) -> Result<Tenant, String> {
     Tenant::new(text).map_err(|invalid| invalid.to_string())
 }
 

@@ -23,6 +23,8 @@ Examples:
   hapax cert client payments --ca pki/ca --out payments
   hapax cert node node-1 --config node-1.toml --ca pki/ca --out pki/node-1
       renews the certificate there
+  hapax cert trust us --authority us/ca.crt pki/node-1 pki/node-2 pki/node-3
+      lets these nodes accept the nodes of the region us
   hapax cert show payments
 
 Keep pki/ca away from the nodes: with ca.key one can act as any client or node.")]
@@ -67,6 +69,19 @@ enum CertCommand {
         host: Vec<String>,
         #[command(flatten)]
         by: By,
+    },
+    /// Trust the authority of another region: writes it to regions/NAME.crt in the security directories of nodes
+    ///
+    /// It counts only on the region port, and only for nodes of that region's cluster id. An earlier file is replaced.
+    Trust {
+        /// Name the region as in region.peers
+        region: String,
+        /// Read the authority from this file: ca.crt of that region
+        #[arg(long, value_name = "FILE")]
+        authority: PathBuf,
+        /// Write to these security directories, of this region's nodes
+        #[arg(value_name = "DIR", required = true)]
+        dirs: Vec<PathBuf>,
     },
     /// Show the holder and expiry of the certificate in a directory
     Show {
@@ -217,6 +232,13 @@ impl CertArgs {
                     "created {}\n\nnext: copy own.crt and own.key, and nothing else, to the security directory of {name}; \
                      it takes them within 10 s\na new node also needs ca.crt, and the access.toml of the others\n",
                     by.out.display()
+                )
+            }
+            CertCommand::Trust { region, authority, dirs } => {
+                pki::trust(region, authority, dirs)?;
+                format!(
+                    "wrote regions/{region}.crt in each directory\n\nnext: copy it to every node, give each [region.peers.{region}], \
+                     and have {region} trust this region's ca.crt\n"
                 )
             }
             CertCommand::Show { dir } => show(dir)?,

@@ -27,6 +27,7 @@ mod man_pages;
 mod map_change;
 mod node;
 mod policy;
+mod region;
 mod release;
 mod renew;
 mod resolve;
@@ -119,6 +120,7 @@ enum Command {
     Cluster(cluster::ClusterArgs),
     Node(node::NodeArgs),
     Shard(shard::ShardArgs),
+    Region(region::RegionArgs),
     Backup(backup::BackupArgs),
     Restore(restore::RestoreArgs),
     VerifyData(verify_data::VerifyDataArgs),
@@ -237,6 +239,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
             Command::Shard(args) => args.run(globals, screen).await,
+            Command::Region(args) => Box::pin(args.run(globals, screen)).await,
             command => {
                 let session = Session::open(globals, screen).await?;
                 verb(command, globals, &session, screen).await
@@ -308,6 +311,7 @@ async fn verb(
         | Command::Cluster(_)
         | Command::Node(_)
         | Command::Shard(_)
+        | Command::Region(_)
         | Command::Cert(_)
         | Command::Token(_)
         | Command::Backup(_)

@@ -69,7 +69,9 @@ pub(super) fn prepare(plan: &Plan, reset: bool) -> anyhow::Result<File> {
     let dir = &plan.dir;
     let path = dir.join(MARKER);
     let known = read(&path)?;
-    if known.is_none() && dir.exists() && fs::read_dir(dir)?.next().is_some() {
+    let is_foreign =
+        |entry: std::io::Result<fs::DirEntry>| !entry.is_ok_and(|it| super::regions::is_folder(&it.path()));
+    if known.is_none() && dir.exists() && fs::read_dir(dir)?.any(is_foreign) {
         bail!("{} is not empty and was not created by this command; choose another --dir", dir.display());
     }
     fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
@@ -102,6 +104,12 @@ pub(super) fn prepare(plan: &Plan, reset: bool) -> anyhow::Result<File> {
     Ok(lock)
 }
 
+/// The id of the cluster in a directory that was prepared.
+pub(super) fn cluster_id(plan: &Plan) -> anyhow::Result<String> {
+    let path = plan.dir.join(MARKER);
+    Ok(read(&path)?.with_context(|| format!("{} is missing", path.display()))?.cluster)
+}
+
 /// Creates the directory of a node that joins the cluster.
 pub(super) fn add_node(plan: &Plan, number: u16) -> anyhow::Result<()> {
     let path = plan.dir.join(MARKER);
@@ -123,7 +131,7 @@ fn write_node(plan: &Plan, marker: &Marker, number: u16) -> anyhow::Result<()> {
 }
 
 /// Replaces a file atomically: another process may read it at any time.
-fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let new = path.with_extension("new");
     let written = fs::write(&new, text).and_then(|()| fs::rename(&new, path));
     written.with_context(|| format!("cannot write {}", path.display()))

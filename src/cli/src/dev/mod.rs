@@ -10,6 +10,7 @@ mod demo;
 mod files;
 mod plan;
 mod ready;
+pub(crate) mod regions;
 mod resize;
 mod supervise;
 

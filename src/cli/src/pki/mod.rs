@@ -1,12 +1,14 @@
 //! Security directories: an authority for a cluster, and certificates for its nodes and clients.
 //!
 //! Contract: keys are readable only by their owner and group, and existing files are never replaced, except a
-//! certificate that is renewed for the same name, and a copy of the access table. The authority's key stays in its own directory, which must not be
+//! certificate that is renewed for the same name, a copy of the access table, and another region's authority. The authority's key stays in its own directory, which must not be
 //! copied to a node.
 
 mod ensure;
+mod trust;
 
 pub(crate) use ensure::{Wanted, ensure};
+pub(crate) use trust::trust;
 
 use anyhow::{Context as _, bail};
 use hapax_core::access::{AccessTable, ClientTable, is_client_name};

@@ -92,13 +92,17 @@ impl Screen {
         warnings.iter().try_for_each(|warning| self.err(&format!("warning: {warning}\n")))
     }
 
+    /// Writes a stored result to standard output: as it is, unless that is a terminal.
+    pub(crate) fn result(self, bytes: &[u8]) -> io::Result<()> {
+        if io::stdout().is_terminal() { self.out(bytes) } else { quiet(io::stdout().lock(), bytes) }
+    }
+
     /// Prints an answer; `then` suggests the user's next step.
     pub(crate) fn answer(self, answer: &Answer, then: Option<&str>) -> io::Result<()> {
         if self.json {
             return self.json(&json_answer(answer));
         }
-        let text = human_answer(answer);
-        if io::stdout().is_terminal() { self.out(&text) } else { quiet(io::stdout().lock(), &text) }?;
+        self.result(&human_answer(answer))?;
         match then {
             Some(then) => self.err(&format!("\nnext: {then}\n")),
             None => Ok(()),

@@ -55,9 +55,7 @@ impl Check {
         let mut next = next.to_owned();
         if let Some(earlier) = &self.next {
             found.extend(self.found);
-            if *earlier != next {
-                next = format!("{next}. Also {earlier}");
-            }
+            next = if earlier.contains(&next) { earlier.clone() } else { format!("{next}. Also {earlier}") };
         }
         Self { name: self.name, grade: grade.max(self.grade), found, next: Some(next) }
     }

@@ -2,6 +2,7 @@
 
 use super::check::Check;
 use super::machine::{FASTER_DISK, RENEW, SLOW_SYNC_MS, STALLING_SYNC_MS, certificate};
+use super::regions::Routes;
 use crate::args::Globals;
 use crate::commands::status::nodes::Nodes;
 use crate::init::ask_each;
@@ -27,6 +28,8 @@ const CLOCK_OFFSET_MAX_MS: u64 = 500;
 pub(super) struct Answers {
     pub(super) cluster: Option<ClusterId>,
     pub(super) founding: Option<FoundingId>,
+    /// Only if the cluster is a region.
+    pub(super) routes: Option<Routes>,
     table: Arc<ShardTable>,
     statuses: Vec<NodeReport>,
     own: Nodes,
@@ -63,9 +66,11 @@ impl Answers {
         );
         let report = |(_, reply)| if let Some(InitReply::Report(it)) = reply { Some(*it) } else { None };
         let surveys = surveys.into_iter().map(|(addr, answer)| (addr, answer.map(report))).collect();
+        let is_region = state.as_ref().is_ok_and(|it| it.regions.is_some() || it.regions_error.is_some());
+        let routes = if is_region { Some(Box::pin(Routes::ask(&session)).await) } else { None };
         let figures = state.map(|state| state.nodes).map_err(|error| format!("{error:#}"));
         let founding = session.founding().await.ok().flatten();
-        Ok(Self { cluster: client.cluster(), founding, table, statuses, own, surveys, figures })
+        Ok(Self { cluster: client.cluster(), founding, routes, table, statuses, own, surveys, figures })
     }
 
     /// All checks.

@@ -7,6 +7,7 @@ mod backups;
 mod check;
 mod cluster;
 mod machine;
+mod regions;
 #[cfg(test)]
 mod tests;
 
@@ -30,7 +31,7 @@ use std::time::Duration;
 ///
 /// Each finding says what to do. For the checks of a machine, run it there as the node's user, with --config; it then writes
 /// to a temporary file in the data directory for up to 2 s. With TLS, the checks of the cluster need the role monitor, and that of
-/// the peer addresses needs admin.
+/// the peer addresses needs admin. In a region it also checks the routes: their voters, clocks, lag, gaps, conflicts and policies.
 ///
 /// Exit status 1 if a check fails. Warnings and skipped checks do not change it.
 #[derive(Args, Clone, Debug)]
@@ -63,7 +64,7 @@ impl DoctorArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let own = globals.security_dir.as_ref().and_then(|dir| Directory::new(dir).read().ok());
         let holder = own.and_then(|files| Credentials::read(&files).ok()).map(|it| it.identity.kind);
-        let (mut checks, mut cluster_id, mut founding) = (Vec::new(), None, None);
+        let (mut checks, mut cluster_id, mut founding, mut policies) = (Vec::new(), None, None, None);
         if let Some(file) = &self.config {
             let mut layers = layers(Some(file.clone()), Vec::new());
             // The variable names this command's certificate, and in a node's environment the node's.
@@ -75,6 +76,7 @@ impl DoctorArgs {
                 Err(error) => return refuse(screen, &error),
             };
             cluster_id = Some(ClusterId(config.cluster_id()));
+            policies = Some(config.policies.clone());
             checks.extend(tokio::task::spawn_blocking(move || machine::check(&config, warnings)).await?);
         } else {
             checks.push(Check::skipped("machine", "give --config on each node's machine"));
@@ -92,6 +94,7 @@ impl DoctorArgs {
                 Ok(answers) => {
                     (cluster_id, founding) = (answers.cluster.or(cluster_id), answers.founding);
                     checks.extend(answers.checks());
+                    checks.extend(answers.routes.iter().flat_map(|routes| routes.checks(policies.as_ref())));
                 }
                 Err(error) => checks.push(cluster::unreachable(&error)),
             }
