@@ -43,6 +43,9 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     if matches!(command.verb, Verb::GiveUp(_) | Verb::Region(_)) {
         return None;
     }
+    if found.is_some_and(|record| crate::regions::apply::may_change_ancestry(record, &command.verb)) {
+        return None;
+    }
     let stamp = at.latest();
     let first = answer_at(found, command, at.applied, stamp)?;
     let second = answer_at(found, command, stamp, stamp)?;

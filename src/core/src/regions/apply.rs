@@ -62,6 +62,15 @@ pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &
     }
 }
 
+/// Whether a verb may change a record's ancestry although it changes nothing else: a read cannot answer it then.
+pub(crate) fn may_change_ancestry(record: &Record, verb: &Verb) -> bool {
+    match verb {
+        Verb::Forget(_) => record.routed.is_some(),
+        Verb::ReleaseUnknown(_) | Verb::Complete(_) => record.gap_doubt().is_some(),
+        _ => false,
+    }
+}
+
 pub(super) fn unavailable(text: &str) -> Transition {
     Transition::keep(Reply::Error(Refusal::definite(ErrorCode::Unavailable, text)))
 }

@@ -9,6 +9,7 @@ use super::apply::{Site, unavailable};
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
 use crate::command::{Claim, Verb};
+use crate::nonce::Nonce;
 use crate::policy::{Mode, OnGap, OnLapse};
 use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::{Granted, InDoubtReply, Reply};
@@ -129,6 +130,10 @@ fn doubt(granted: &Record, found: Option<&Record>, route: u64, now: LogTime) -> 
         None => Ancestry { vector: super::Vector::default(), ..record.ancestry().into_owned() },
     };
     record.routed = Some(Box::new(Ancestry { suspect, ..ancestry }));
+    if lapse.is_none() {
+        // The claim has held nothing, so its retry must not hear that its claim has ended.
+        record.nonce = Nonce::try_from([u8::MAX; 16]).unwrap_or(record.nonce);
+    }
     record.release_reason = Reason::new(DOUBT_REASON).ok();
     let (token, attempt, revision) = (record.token, record.attempt, record.revisions().map(|it| it.last));
     Transition::put(Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision }), record)

@@ -217,11 +217,15 @@ impl Frame {
         let mut done = Vec::new();
         for (position, Answer { mut reply, witness }) in answers {
             let Some(call) = calls.remove(&position) else { continue };
-            // A client must not follow a hint to a node of another cluster.
-            if let Reply::Error(refusal) = &mut reply
-                && refusal.code == ErrorCode::NotLeader
-            {
-                (refusal.code, refusal.hint) = (ErrorCode::Unavailable, None);
+            if let Reply::Error(refusal) = &mut reply {
+                match refusal.code {
+                    // A client must not follow a hint to a node of another cluster.
+                    ErrorCode::NotLeader => (refusal.code, refusal.hint) = (ErrorCode::Unavailable, None),
+                    ErrorCode::Unauthenticated | ErrorCode::Forbidden => {
+                        refusal.text = format!("{}: {}", self.route.refusal().text, refusal.text);
+                    }
+                    _ => {}
+                }
             }
             sent.note_use(!matches!(&reply, Reply::Error(refusal) if refusal.code == ErrorCode::Unavailable));
             let reply = self.access.limit(self.caller.principal(), &call.request.ask, reply);

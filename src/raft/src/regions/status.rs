@@ -37,6 +37,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         (Some(side), Phase::Inheriting(_)) => (RouteRole::Inheriting, side),
         (Some(side), Phase::Candidate { .. }) => (RouteRole::Candidate, side.other()),
         (Some(side), Phase::Retired { .. }) => (RouteRole::Retired, side.other()),
+        (Some(side), _) if entry.has_lost_votes => (RouteRole::Standby, side.other()),
         (Some(_), Phase::Standby | Phase::Emptying) => (RouteRole::Standby, vote.last_home()),
     };
     let (horizon, lag_ms) = match entry.phase {

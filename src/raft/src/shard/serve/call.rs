@@ -131,6 +131,13 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Region(_)) || protect::is_note(command))
     }
 
+    /// The address that it forgets, if it is a forget.
+    #[must_use]
+    pub fn forgets(&self) -> Option<&Address> {
+        let Work::Command { command, .. } = &self.work else { return None };
+        matches!(command.verb, Verb::Forget(_)).then_some(&command.address)
+    }
+
     /// Whether it completes a claim.
     #[must_use]
     pub fn is_complete(&self) -> bool {

@@ -73,6 +73,10 @@ impl ReplicaView for LiveReplica {
         table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
     }
 
+    fn is_routed(&self, address: &Address) -> bool {
+        self.shard.routes.table().is_some_and(|table| table.find(address).is_some())
+    }
+
     fn refuse_by_quota(
         &self,
         command: &Command,

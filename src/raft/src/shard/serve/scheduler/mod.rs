@@ -131,6 +131,10 @@ pub trait ReplicaView {
     fn admission(&self, _: &Address, _stamp: LogTime) -> Admission {
         Admission::All
     }
+    /// Whether an address is under a route.
+    fn is_routed(&self, _: &Address) -> bool {
+        false
+    }
     /// The reply to a claim that a quota refuses; `None` if it is within its quota.
     fn refuse_by_quota(&self, command: &Command, found: Option<&Record>, quota: QuotaLimits)
     -> Option<Reply>;
@@ -370,6 +374,12 @@ impl Scheduler {
     fn look(&mut self, id: CallId, loaded: Option<&Loaded>, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         match now.admission(&waiting.call) {
+            // Even if it finds nothing here, the record may be in a gap: only apply knows.
+            Admission::All
+                if waiting.call.forgets().is_some_and(|address| now.replica.is_routed(address)) =>
+            {
+                return self.enqueue(id, None, now);
+            }
             Admission::All => {}
             Admission::OnlyComplete(_) => return self.enqueue(id, None, now),
             Admission::Nothing(refusal) => return self.refuse(id, refusal),
