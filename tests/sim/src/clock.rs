@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The wall clocks' first reading, ms since 1970: a round time in 2026.
-const EPOCH_MS: u64 = 1_780_000_000_000;
+pub const EPOCH_MS: u64 = 1_780_000_000_000;
 /// What a boot clock shows at the beginning.
 const BOOTED_MS: u64 = 5_000;
 /// The wall clock runs.

@@ -77,15 +77,22 @@ impl Cluster {
     /// The cluster of a plan.
     #[must_use]
     pub fn of(plan: &Plan) -> Self {
+        let founded = Self::founded(plan.founders, plan.shards, plan.log_kept, policy::table(plan.scale));
+        Self { nodes: plan.nodes, spread_leaders: plan.spread_leaders, ..founded }
+    }
+
+    /// A cluster of founders alone.
+    #[must_use]
+    pub fn founded(founders: usize, shards: u32, log_kept: u64, policies: PolicyTable) -> Self {
         Self {
-            founders: plan.founders,
-            nodes: plan.nodes,
-            shards: plan.shards,
-            spread_leaders: plan.spread_leaders,
+            founders,
+            nodes: founders,
+            shards,
+            spread_leaders: false,
             timing: TimingSection { shutdown_ms: 3_000, founding_ms: 0, ..TimingSection::default() },
             segment_bytes: SEGMENT_BYTES,
-            log_kept: plan.log_kept,
-            policies: policy::table(plan.scale),
+            log_kept,
+            policies,
         }
     }
 
@@ -164,6 +171,7 @@ impl Cluster {
                 zone: None,
             },
             cluster: self.section(i, role, is_old),
+            region: None,
             storage: StorageSection {
                 engine: Engine::Fjall,
                 segment_bytes: self.segment_bytes,

@@ -161,6 +161,14 @@ impl Machine {
         Some(node.status())
     }
 
+    /// Runs a task in its process, if that serves.
+    pub fn spawn<F: Future<Output = ()> + Send + 'static>(&self, task: impl FnOnce(Arc<Node>) -> F) {
+        let runtime = self.state.lock().runtime.clone();
+        if let Some((node, runtime)) = self.node().zip(runtime) {
+            runtime.spawn(task(node));
+        }
+    }
+
     /// Orders a change of the map. The order is lost if no process serves.
     pub fn order(&self, change: Change) {
         if let Some(orders) = &self.state.lock().orders {

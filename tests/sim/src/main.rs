@@ -5,7 +5,8 @@
 //! was not synced), clocks, timers and randomness. What is real: everything of the product from the
 //! configuration upwards (`Running::start`). The load is that of the whole-system tests, judged by the
 //! history checker, and callers with the product's own client beside it. A seed decides everything;
-//! running it twice gives the same trace, which `determinism` checks.
+//! running it twice gives the same trace, which `determinism` checks. With `--regions`, a seed runs several
+//! clusters that share a route, under a load and a judge of their own.
 
 mod clock;
 mod entropy;
@@ -21,6 +22,7 @@ mod network;
 mod oracle;
 mod plan;
 mod random;
+mod regions;
 mod replay;
 mod run;
 mod runner;
@@ -33,6 +35,7 @@ compile_error!("build it in its own directory, whose .cargo/config.toml sets wha
 
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
+use run::Setup;
 use runner::Work;
 use std::fs::OpenOptions;
 use std::path::PathBuf;
@@ -57,9 +60,8 @@ enum Command {
         /// Processes at a time.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// Simulated seconds of load for each.
-        #[arg(long, default_value_t = 60)]
-        seconds: u64,
+        #[command(flatten)]
+        setup: Setup,
         /// No seed is begun after so long, `15m` or `240s`.
         #[arg(long, value_parser = span)]
         budget: Option<Duration>,
@@ -72,19 +74,17 @@ enum Command {
         /// Processes at a time.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// Simulated seconds of load for each.
-        #[arg(long, default_value_t = 60)]
-        seconds: u64,
+        #[command(flatten)]
+        setup: Setup,
     },
     /// Runs one seed and shows what happens.
     Replay {
         /// The seed.
         seed: u64,
-        /// Simulated seconds of load, as in the run that failed.
-        #[arg(long, default_value_t = 60)]
-        seconds: u64,
+        #[command(flatten)]
+        setup: Setup,
         /// Where its history goes, for `hapax-check`.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "regions")]
         history: Option<PathBuf>,
     },
     /// Runs one seed and writes its verdict as JSON: what the others start for each seed.
@@ -92,9 +92,8 @@ enum Command {
     One {
         /// The seed.
         seed: u64,
-        /// Simulated seconds of load.
-        #[arg(long)]
-        seconds: u64,
+        #[command(flatten)]
+        setup: Setup,
         /// Every byte and every event of the product's log counts for the trace.
         #[arg(long)]
         exact: bool,
@@ -113,9 +112,8 @@ enum Command {
         /// Processes at a time.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// Simulated seconds of load for each.
-        #[arg(long, default_value_t = 60)]
-        seconds: u64,
+        #[command(flatten)]
+        setup: Setup,
     },
 }
 
@@ -138,19 +136,19 @@ fn span(text: &str) -> Result<Duration, String> {
 fn main() -> anyhow::Result<ExitCode> {
     run::keep_panics();
     let work = match Arguments::parse().command {
-        Command::Replay { seed, seconds, history } => {
-            return replay::replay(seed, seconds, history.as_deref());
+        Command::Replay { seed, setup, history } => {
+            return replay::replay(seed, setup, history.as_deref());
         }
-        Command::One { seed, seconds, exact, events } => return one(seed, seconds, exact, events),
-        Command::Run { seeds: (from, to), jobs, seconds, budget } => {
-            Work { from, to, jobs, seconds, budget, twice: false, ledger: None }
+        Command::One { seed, setup, exact, events } => return one(seed, setup, exact, events),
+        Command::Run { seeds: (from, to), jobs, setup, budget } => {
+            Work { from, to, jobs, setup, budget, twice: false, ledger: None }
         }
-        Command::Determinism { seeds: (from, to), jobs, seconds } => {
-            Work { from, to, jobs, seconds, budget: None, twice: true, ledger: None }
+        Command::Determinism { seeds: (from, to), jobs, setup } => {
+            Work { from, to, jobs, setup, budget: None, twice: true, ledger: None }
         }
-        Command::Soak { ledger, from, jobs, seconds } => {
+        Command::Soak { ledger, from, jobs, setup } => {
             let ledger = Some(OpenOptions::new().create(true).append(true).open(ledger)?);
-            Work { from, to: u64::MAX, jobs, seconds, budget: None, twice: false, ledger }
+            Work { from, to: u64::MAX, jobs, setup, budget: None, twice: false, ledger }
         }
     };
     let mut summary = runner::run(work)?;
@@ -160,12 +158,12 @@ fn main() -> anyhow::Result<ExitCode> {
 }
 
 #[expect(clippy::print_stdout, reason = "the verdict is for the process that started this one")]
-fn one(seed: u64, seconds: u64, exact: bool, events: Option<PathBuf>) -> anyhow::Result<ExitCode> {
+fn one(seed: u64, setup: Setup, exact: bool, events: Option<PathBuf>) -> anyhow::Result<ExitCode> {
     tracing::subscriber::set_global_default(trace::Watch { exact })?;
     // A task that spins stops the simulation's time, so only real time can end the seed.
     let (done, verdict) = std::sync::mpsc::channel();
-    std::thread::spawn(move || done.send(run::seed(seed, seconds, exact)).is_ok());
-    let limit = Duration::from_secs(60 + seconds * if exact { 10 } else { 1 });
+    std::thread::spawn(move || done.send(run::seed(seed, setup, exact)).is_ok());
+    let limit = Duration::from_secs(60 + setup.seconds * if exact { 10 } else { 1 });
     let verdict =
         verdict.recv_timeout(limit).with_context(|| format!("seed {seed} did not end within {limit:?}"))?;
     if let Some(path) = events {

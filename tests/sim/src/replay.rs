@@ -1,7 +1,8 @@
 //! One seed, shown: its plan, its faults, and what the nodes log, by simulated time.
 
 use crate::plan::Plan;
-use crate::{run, trace};
+use crate::run::Setup;
+use crate::{regions, run, trace};
 use hapax_checker::history::{self, History};
 use std::fs::File;
 use std::io::BufWriter;
@@ -30,7 +31,7 @@ impl FormatTime for SimTime {
 /// # Errors
 /// When the logs cannot be shown or the history cannot be written.
 #[expect(clippy::print_stdout, reason = "what the program says")]
-pub fn replay(seed: u64, seconds: u64, history: Option<&Path>) -> anyhow::Result<ExitCode> {
+pub fn replay(seed: u64, setup: Setup, history: Option<&Path>) -> anyhow::Result<ExitCode> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| {
         EnvFilter::new("warn,hapax_server=info,hapax_raft=info,hapax_store=info,sim=info,node=info,turmoil::sim=info,openraft=off")
     });
@@ -38,8 +39,12 @@ pub fn replay(seed: u64, seconds: u64, history: Option<&Path>) -> anyhow::Result
     tracing::subscriber::set_global_default(
         tracing_subscriber::registry().with(trace::Watch { exact: false }).with(shown),
     )?;
-    println!("{}", serde_json::to_string_pretty(&Plan::draw(seed, seconds))?);
-    let verdict = run::seed(seed, seconds, false);
+    if setup.regions {
+        println!("{}", serde_json::to_string_pretty(&regions::Plan::draw(seed, setup.seconds))?);
+    } else {
+        println!("{}", serde_json::to_string_pretty(&Plan::draw(seed, setup.seconds))?);
+    }
+    let verdict = run::seed(seed, setup, false);
     println!("{}", serde_json::to_string_pretty(&verdict)?);
     if let (Some(path), Some(history)) = (history, &verdict.history) {
         write(history, path)?;

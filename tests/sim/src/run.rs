@@ -41,6 +41,26 @@ const SCAN_WITHIN_MS: u64 = 120_000;
 /// Whether replicas agree is looked at so often, ms: each tick divides it.
 const LOOK_MS: u64 = 20;
 
+/// What each seed simulates.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Setup {
+    /// Simulated seconds of load for each seed.
+    #[arg(long, default_value_t = 60)]
+    pub seconds: u64,
+    /// Two data regions and a witness instead of one cluster.
+    #[arg(long)]
+    pub regions: bool,
+}
+
+impl Setup {
+    /// The arguments that ask for it.
+    #[must_use]
+    pub fn arguments(self) -> Vec<String> {
+        let regions = self.regions.then(|| "--regions".to_owned());
+        ["--seconds".to_owned(), self.seconds.to_string()].into_iter().chain(regions).collect()
+    }
+}
+
 /// What became of the faults of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kind {
@@ -117,6 +137,8 @@ pub struct Verdict {
     pub changes: BTreeMap<String, usize>,
     /// What became of the faults.
     pub faults: BTreeMap<String, Kind>,
+    /// With regions: how often each thing happened.
+    pub happened: BTreeMap<String, u64>,
 }
 
 thread_local! {
@@ -137,12 +159,18 @@ pub fn keep_panics() {
 
 /// Runs a seed on a thread of its own.
 #[must_use]
-pub fn seed(seed: u64, seconds: u64, exact: bool) -> Verdict {
+pub fn seed(seed: u64, Setup { seconds, regions }: Setup, exact: bool) -> Verdict {
     let thread = std::thread::Builder::new().name(format!("seed-{seed}")).spawn(move || {
         // Before anything else: the first hash map of the thread draws its keys.
         entropy::own(seed);
         trace::begin(exact);
-        let run = || Run::new(seed, seconds).map(Run::run);
+        let run = || {
+            if regions {
+                Ok(crate::regions::run(seed, seconds))
+            } else {
+                Run::new(seed, seconds).map(Run::run)
+            }
+        };
         let failed = |why: String| Verdict { seed, failures: vec![why], ..Verdict::default() };
         match std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)) {
             Ok(Ok(verdict)) => verdict,

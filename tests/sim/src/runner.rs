@@ -1,6 +1,7 @@
 //! Many seeds on a few threads, with progress, a summary and a ledger.
 
-use crate::run::{Kind, Verdict};
+use crate::regions;
+use crate::run::{Kind, Setup, Verdict};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
@@ -19,8 +20,8 @@ pub struct Work {
     pub to: u64,
     /// Threads.
     pub jobs: usize,
-    /// Simulated seconds of load.
-    pub seconds: u64,
+    /// What each seed simulates.
+    pub setup: Setup,
     /// No seed is begun after so long.
     pub budget: Option<Duration>,
     /// Each seed is run twice, and must give the same trace.
@@ -62,8 +63,12 @@ pub struct Summary {
     agreed_after_ms: Vec<u64>,
     faults: BTreeMap<String, Kind>,
     changes: BTreeMap<String, usize>,
+    /// With regions: how often each thing happened, and in how many seeds.
+    happened: BTreeMap<String, (u64, u64)>,
 }
 
+/// So many seeds with regions must have shown all of [`regions::NEEDED`].
+const ENOUGH_SEEDS: u64 = 20;
 /// Between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(10);
 
@@ -79,11 +84,11 @@ pub fn run(mut work: Work) -> anyhow::Result<Summary> {
     std::thread::scope(|scope| {
         for _ in 0..work.jobs {
             let (tell, next) = (tell.clone(), &next);
-            let (to, seconds, budget, twice) = (work.to, work.seconds, work.budget, work.twice);
+            let (to, setup, budget, twice) = (work.to, work.setup, work.budget, work.twice);
             scope.spawn(move || {
                 while budget.is_none_or(|budget| began.elapsed() < budget) {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= to || tell.send(one(seed, seconds, twice)).is_err() {
+                    if seed >= to || tell.send(one(seed, setup, twice)).is_err() {
                         return;
                     }
                 }
@@ -95,7 +100,7 @@ pub fn run(mut work: Work) -> anyhow::Result<Summary> {
             if let Some(ledger) = &mut work.ledger {
                 writeln!(ledger, "{}", serde_json::to_string(&verdict)?)?;
             }
-            summary.add(&verdict, work.seconds);
+            summary.add(&verdict, work.setup);
             if shown.elapsed() > PROGRESS {
                 shown = Instant::now();
                 say(&summary.line(began.elapsed()));
@@ -109,11 +114,11 @@ pub fn run(mut work: Work) -> anyhow::Result<Summary> {
 
 /// A seed in a process of its own: what libraries count for the whole process, tokio's task numbers
 /// among them, begins again with it, and a process that aborts fails its seed alone.
-fn one(seed: u64, seconds: u64, twice: bool) -> Verdict {
+fn one(seed: u64, setup: Setup, twice: bool) -> Verdict {
     let how = How { exact: twice, ..How::default() };
-    let mut verdict = child(seed, seconds, how);
+    let mut verdict = child(seed, setup, how);
     if twice {
-        let again = child(seed, seconds, how);
+        let again = child(seed, setup, how);
         let whole = |it: &Verdict| (it.hash, it.simulated_ms, it.failures.clone(), it.void.clone());
         let is_same = whole(&again) == whole(&verdict);
         // What a seed finds is asked elsewhere.
@@ -121,7 +126,7 @@ fn one(seed: u64, seconds: u64, twice: bool) -> Verdict {
         if !is_same {
             let text = format!("not the same again: {:x} and {:x}", verdict.hash, again.hash);
             verdict.failures.push(text);
-            verdict.failures.extend(first_difference(seed, seconds));
+            verdict.failures.extend(first_difference(seed, setup));
         }
     }
     verdict
@@ -137,14 +142,14 @@ pub struct How<'a> {
 }
 
 /// Runs a seed in a process of its own.
-pub fn child(seed: u64, seconds: u64, how: How<'_>) -> Verdict {
+pub fn child(seed: u64, setup: Setup, how: How<'_>) -> Verdict {
     let failed = |why: String| Verdict { seed, failures: vec![why], ..Verdict::default() };
     let program = match std::env::current_exe() {
         Ok(program) => program,
         Err(error) => return failed(format!("cannot find this program: {error}")),
     };
     let mut command = Command::new(program);
-    command.arg("one").arg(seed.to_string()).arg("--seconds").arg(seconds.to_string());
+    command.arg("one").arg(seed.to_string()).args(setup.arguments());
     if how.exact {
         command.arg("--exact");
     }
@@ -160,14 +165,14 @@ pub fn child(seed: u64, seconds: u64, how: How<'_>) -> Verdict {
 }
 
 /// Where two runs of a seed part.
-fn first_difference(seed: u64, seconds: u64) -> Vec<String> {
+fn first_difference(seed: u64, setup: Setup) -> Vec<String> {
     let path =
         |part: u32| std::env::temp_dir().join(format!("hapax-sim-{}-{seed}-{part}", std::process::id()));
     let texts = [1, 2].map(|part| {
         let path = path(part);
         let mut how = How { exact: true, ..How::default() };
         how.events = Some(&path);
-        let _verdict = child(seed, seconds, how);
+        let _verdict = child(seed, setup, how);
         let text = std::fs::read_to_string(&path).unwrap_or_default();
         // It is scratch; what cannot be removed is left.
         let _removed = std::fs::remove_file(&path);
@@ -184,7 +189,7 @@ fn say(text: &str) {
 }
 
 impl Summary {
-    fn add(&mut self, verdict: &Verdict, seconds: u64) {
+    fn add(&mut self, verdict: &Verdict, setup: Setup) {
         self.seeds += 1;
         self.void += u64::from(!verdict.void.is_empty());
         self.starved += u64::from(verdict.is_starved);
@@ -202,6 +207,10 @@ impl Summary {
         }
         for (kind, count) in &verdict.changes {
             *self.changes.entry(kind.clone()).or_default() += count;
+        }
+        for (what, count) in &verdict.happened {
+            let (sum, seeds) = self.happened.entry(what.clone()).or_default();
+            (*sum, *seeds) = (*sum + count, *seeds + u64::from(*count > 0));
         }
         self.answered += verdict.answered;
         self.unknown += verdict.unknown;
@@ -232,8 +241,8 @@ impl Summary {
         for complaint in &verdict.complaints {
             say(&format!("  {complaint}"));
         }
-        let seed = verdict.seed;
-        say(&format!("  again: cd tests/sim && cargo run --release -- replay {seed} --seconds {seconds}"));
+        let (seed, setup) = (verdict.seed, setup.arguments().join(" "));
+        say(&format!("  again: cd tests/sim && cargo run --release -- replay {seed} {setup}"));
     }
 
     fn line(&self, elapsed: Duration) -> String {
@@ -254,11 +263,39 @@ impl Summary {
     /// their only shard had a leader for less than 3 s at a time.
     #[must_use]
     pub fn is_void(&self) -> bool {
-        self.seeds == self.starved || self.void > 0 || self.starved > 1 + self.seeds / 200
+        self.seeds == self.starved
+            || self.void > 0
+            || self.starved > 1 + self.seeds / 200
+            || !self.missing().is_empty()
+    }
+
+    /// What never happened in many seeds with regions.
+    fn missing(&self) -> Vec<&'static str> {
+        let is_due = !self.happened.is_empty() && self.seeds >= ENOUGH_SEEDS;
+        let is_missing = |what: &&str| is_due && self.happened.get(*what).is_none_or(|(sum, _)| *sum == 0);
+        regions::NEEDED.into_iter().filter(is_missing).collect()
+    }
+
+    fn tell_of_regions(&self) {
+        say(&format!("{:<32}{:>9}{:>9}", "what happened", "times", "seeds"));
+        for (what, (sum, seeds)) in &self.happened {
+            say(&format!("{what:<32}{sum:>9}{seeds:>9}"));
+        }
+        self.missing().iter().for_each(|what| say(&format!("void: never happened: {what}")));
+        let slowest = |spans: &[u64]| spans.iter().max().copied().unwrap_or(0);
+        say(&format!(
+            "at worst, both regions served {} ms after the heal, and agreed {} ms after the load; failed: {:?}",
+            slowest(&self.served_after_ms),
+            slowest(&self.agreed_after_ms),
+            self.failed
+        ));
     }
 
     /// Says what came of it.
     pub fn tell(&mut self) {
+        if !self.happened.is_empty() {
+            return self.tell_of_regions();
+        }
         let worst = |spans: &mut Vec<u64>| {
             spans.sort_unstable();
             let at = |part: usize| {

@@ -19,6 +19,9 @@ use xxhash_rust::xxh3::Xxh3;
 const LEAD: &str = "hapax_raft::shard::replica::become_leader";
 const JUMPS: &str = "log time continues after a cold start";
 
+/// Where it says that a feed scans, because its log is purged.
+const FEED: &str = "hapax_raft::regions::feed_source";
+
 /// Hosts that are told apart: they are numbered from 1 as they were registered, which is the last part
 /// of the address that the simulation gives them.
 const HOSTS: usize = 16;
@@ -66,6 +69,7 @@ struct Thread {
     on: bool,
     exact: bool,
     jumps: Vec<Jump>,
+    scans: u64,
     hash: Xxh3,
     ways: Ways,
     /// What each place in the code says, so that it is formatted once.
@@ -128,6 +132,12 @@ pub fn jumps() -> Vec<Jump> {
     THREAD.with(|thread| thread.borrow().jumps.clone())
 }
 
+/// How often a feed has begun to scan.
+#[must_use]
+pub fn scans() -> u64 {
+    THREAD.with(|thread| thread.borrow().scans)
+}
+
 /// Looks at the events of the network, and of the product where asked.
 #[derive(Clone, Copy, Debug)]
 pub struct Watch {
@@ -139,7 +149,7 @@ pub struct Watch {
 impl<S: Subscriber> tracing_subscriber::Layer<S> for Watch {
     fn on_event(&self, event: &Event<'_>, _: tracing_subscriber::layer::Context<'_, S>) {
         let target = event.metadata().target();
-        if target.starts_with("turmoil") || target == LEAD {
+        if target.starts_with("turmoil") || [LEAD, FEED].contains(&target) {
             look(event);
         }
     }
@@ -163,7 +173,7 @@ impl Subscriber for Watch {
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         let target = metadata.target();
-        let product = target == LEAD || (self.exact && target.starts_with("hapax"));
+        let product = [LEAD, FEED].contains(&target) || (self.exact && target.starts_with("hapax"));
         metadata.is_event() && (target.starts_with("turmoil") || product)
     }
 
@@ -187,6 +197,11 @@ impl Subscriber for Watch {
 impl Thread {
     fn take(&mut self, event: &Event<'_>) {
         let metadata = event.metadata();
+        if metadata.target() == FEED {
+            let mut message = Message(String::new());
+            event.record(&mut message);
+            self.scans += u64::from(message.0.contains("scans"));
+        }
         if metadata.target() == LEAD {
             let mut jump = JumpFields::default();
             event.record(&mut jump);

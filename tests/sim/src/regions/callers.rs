@@ -1,0 +1,356 @@
+//! A shop whose callers retry their orders in either region, and do their effects in a ledger.
+//!
+//! Contract: an effect needs an acknowledged mark. A doubt is resolved by the ledger, which from then on refuses that token and
+//! all before it, as a payment provider would after a cancellation.
+
+use super::history::{Event, Fact, Key, Kind, Span};
+use super::plan::Plan;
+use super::site::{Counts, hosts};
+use crate::clock::ClientClock;
+use crate::entropy::Seeded;
+use crate::network::SimNetwork;
+use crate::random::Random;
+use crate::trace;
+use hapax_client::env::{Clock as _, Env};
+use hapax_client::{Client, ClientConfig};
+use hapax_core::command::ForgetMode;
+use hapax_core::policy::PolicyRule;
+use hapax_core::reply::{Granted, InDoubtReply};
+use hapax_core::request::{ClaimAsk, CompleteAsk, ForgetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
+use hapax_core::{
+    Address, Ask, Basis, Fields, LogTime, Metadata, Outcome, OutcomeClass, Payload, Policy, PolicyTable,
+    Reason, Reply, Request, Revision, Token,
+};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+const CALLERS: u64 = 8;
+const ENTITIES: u64 = 6;
+/// The kinds of new orders, as often as they are drawn.
+const KINDS: [Kind; 8] = {
+    use Kind::{Brief, Dated, Entity, Private, Undated};
+    [Dated, Dated, Undated, Undated, Entity, Private, Private, Brief]
+};
+/// A brief order is retried for so long, ms: for less than it is remembered, whatever the clocks say.
+const BRIEF_RETRIES_MS: u64 = 8_000;
+
+/// The policies of all regions.
+#[must_use]
+pub fn policies() -> PolicyTable {
+    let default = Policy { lease_min_ms: 100, ..Policy::default() };
+    let policy =
+        Policy { retention_success_ms: 2_000, memory_ms: 10_000, abandoned_ms: 12_000, ..default.clone() };
+    PolicyTable { default, rules: vec![PolicyRule { tenant: "acme/brief".into(), operation: None, policy }] }
+}
+
+fn address((kind, number): Key) -> Address {
+    let tenant = if kind == Kind::Brief { "acme/brief" } else { "acme" };
+    hapax_client::address(tenant, "pay", format!("{kind:?}-{number}")).expect("its parts are valid")
+}
+
+/// The key that an address of the shop stands for.
+#[must_use]
+pub fn key_of(address: &Address) -> Option<Key> {
+    let (kind, number) = str::from_utf8(address.key()).ok()?.split_once('-')?;
+    Some((KINDS.into_iter().find(|it| format!("{it:?}") == kind)?, number.parse().ok()?))
+}
+
+/// A result as text.
+#[must_use]
+pub fn text(result: &Payload) -> String {
+    result.kept().map(|bytes| String::from_utf8_lossy(bytes.as_slice()).into_owned()).unwrap_or_default()
+}
+
+fn success(result: &str) -> Outcome {
+    Outcome { class: OutcomeClass::Success, result: result.into(), metadata: Metadata::default() }
+}
+
+fn reason() -> Reason {
+    Reason::new("the shop says so").expect("it is short")
+}
+
+fn now_ms() -> u64 {
+    ClientClock.boot_ms()
+}
+
+/// One request, the same in each retry.
+#[derive(Clone, Copy, Debug)]
+struct Order {
+    key: Key,
+    revision: Option<u64>,
+    first_sent: Option<LogTime>,
+    made_ms: u64,
+}
+
+/// What the ledger has of one request.
+#[derive(Debug, Default)]
+struct Account {
+    /// The result of its last run.
+    result: Option<String>,
+    /// No token up to this one may run it.
+    fence: Token,
+}
+
+/// What the callers and the run share.
+#[derive(Debug, Default)]
+pub struct Shop {
+    /// The callers use so many regions: one until there is a route, and none when they rest.
+    pub regions: Cell<usize>,
+    /// Callers in the middle of an order.
+    pub busy: Cell<usize>,
+    /// By region, when the last claim was sent that was granted through it, ms.
+    pub granted_ms: Cell<[u64; 2]>,
+    /// What they have heard and done.
+    pub events: RefCell<Vec<Event>>,
+    /// Their replies by kind.
+    pub counts: Counts,
+    orders: RefCell<Vec<Order>>,
+    ledger: RefCell<BTreeMap<(Key, Option<u64>), Account>>,
+    /// Completions that are yet to be forgotten.
+    private: RefCell<Vec<(Order, Token, String)>>,
+}
+
+/// Runs the callers for ever.
+pub async fn run(plan: Rc<Plan>, shop: Rc<Shop>) -> turmoil::Result {
+    for number in 0..CALLERS {
+        let name = format!("caller-{number}");
+        let mut random = Random::of(plan.seed, &name);
+        let env = Env::new(ClientClock, Seeded::new(random.next_u64()), SimNetwork);
+        let clients = [connect(&plan, 0, &env).await, connect(&plan, 1, &env).await];
+        let caller =
+            Caller { shop: Rc::clone(&shop), clients, random, skew_ms: plan.skew_ms(&name), region: 0 };
+        tokio::task::spawn_local(Box::pin(caller.run()));
+    }
+    std::future::pending().await
+}
+
+async fn connect(plan: &Plan, region: usize, env: &Env) -> Client {
+    let mut config = ClientConfig::new(hosts(plan, region).map(|host| format!("{host}:7401")));
+    config.timeout = Duration::from_millis(700);
+    config.retry_backoff = (Duration::from_millis(100), Duration::from_millis(400));
+    loop {
+        match Client::connect_in(config.clone(), env.clone()).await {
+            Ok(client) => return client,
+            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
+    }
+}
+
+struct Caller {
+    shop: Rc<Shop>,
+    clients: [Client; 2],
+    random: Random,
+    /// How far its wall clock is off.
+    skew_ms: i64,
+    /// The region that it calls next.
+    region: usize,
+}
+
+impl Caller {
+    async fn run(mut self) {
+        loop {
+            self.think(200).await;
+            if self.shop.regions.get() == 0 {
+                continue;
+            }
+            self.shop.busy.set(self.shop.busy.get() + 1);
+            if self.random.permille(150) {
+                self.region = self.random.index(self.shop.regions.get());
+            }
+            if self.random.permille(100) {
+                self.forget().await;
+            } else {
+                let order = self.choose();
+                self.claim(order).await;
+            }
+            self.shop.busy.set(self.shop.busy.get() - 1);
+        }
+    }
+
+    async fn think(&mut self, up_to_ms: u64) {
+        tokio::time::sleep(Duration::from_millis(self.random.between(1, up_to_ms))).await;
+    }
+
+    /// A recent order, an older one, or a new one.
+    fn choose(&mut self) -> Order {
+        let mut orders = self.shop.orders.borrow_mut();
+        let back = 1 + [self.random.index(10), self.random.index(120)][self.random.index(2)];
+        let is_due = |it: &&Order| it.key.0 != Kind::Brief || now_ms() < it.made_ms + BRIEF_RETRIES_MS;
+        if let Some(order) = orders.iter().nth_back(back - 1).filter(is_due)
+            && self.random.permille(650)
+        {
+            return *order;
+        }
+        let (kind, number) = (KINDS[self.random.index(KINDS.len())], orders.len() as u64);
+        // Its first sendings may have been lost, long ago.
+        let age_ms =
+            if kind == Kind::Dated && self.random.permille(400) { self.random.below(120_000) } else { 0 };
+        let first_sent = LogTime(ClientClock.wall_ms().saturating_add_signed(self.skew_ms) - age_ms);
+        let order = Order {
+            key: (kind, if kind == Kind::Entity { self.random.below(ENTITIES) } else { number }),
+            revision: (kind == Kind::Entity).then_some(number),
+            first_sent: (kind != Kind::Undated).then_some(first_sent),
+            made_ms: now_ms(),
+        };
+        orders.push(order);
+        order
+    }
+
+    fn note(&self, order: Order, span: Span, fact: Fact) {
+        let event = Event { key: order.key, revision: order.revision, span, fact };
+        trace::note(&format!("{event:?}"));
+        tracing::debug!(target: "shop", region = self.region, ?event);
+        self.shop.events.borrow_mut().push(event);
+    }
+
+    fn announce(&self, order: Order, fact: Fact) {
+        self.note(order, Span { from_ms: now_ms(), to_ms: now_ms() }, fact);
+    }
+
+    /// Sends a call, after an error again in the other region. Returns the reply, its span, and whether it is stale.
+    async fn call(&mut self, order: Order, ask: Ask) -> Option<(Reply, Span, bool)> {
+        let from_ms = now_ms();
+        for _ in 0..2 {
+            let request = Request { not_after: None, ask: ask.clone() };
+            let answer = Box::pin(self.clients[self.region].send(request)).await;
+            tracing::debug!(target: "shop", region = self.region, ?order, verb = ask.name(), ?answer);
+            let Ok(answer) = answer else {
+                self.shop.counts.add("replies: error", 1);
+                self.region = (self.region + 1) % self.shop.regions.get().max(1);
+                continue;
+            };
+            let span = Span { from_ms, to_ms: now_ms() };
+            let is_stale = answer.witness.is_some_and(|witness| witness.basis == Basis::Stale);
+            let label = if is_stale { ", stale" } else { "" };
+            self.shop.counts.add(&format!("replies: {}{label}", answer.reply.name()), 1);
+            // A doubt that begins with the claim itself is a placeholder.
+            if let (Reply::InDoubt(doubt), Some(witness)) = (&answer.reply, answer.witness) {
+                let is_new = witness.basis == Basis::Applied && doubt.since == witness.time;
+                self.shop.counts.add("placeholders", u64::from(is_new));
+            }
+            if is_stale && !matches!(answer.reply, Reply::Replayed(_)) {
+                self.note(order, span, Fact::Stale(answer.reply.name().to_owned()));
+            }
+            return Some((answer.reply, span, is_stale));
+        }
+        None
+    }
+
+    async fn claim(&mut self, order: Order) {
+        let ask = ClaimAsk {
+            address: address(order.key),
+            fingerprint: Some(hapax_client::fingerprint::bytes(b"the request")),
+            fields: Fields::default(),
+            nonce: self.clients[0].env().nonce().expect("seeded randomness does not fail"),
+            lease_ms: Some(self.random.between(500, 3_000)),
+            wait_ms: 0,
+            first_sent: order.first_sent,
+            label: None,
+            trace: None,
+            value: None,
+            revision: order.revision.and_then(|number| Revision::new(number, None).ok()),
+            mark: self.random.permille(400),
+        };
+        match self.call(order, Ask::Claim(ask)).await {
+            Some((Reply::Granted(granted), span, _)) => self.hold(order, &granted, span).await,
+            Some((Reply::Replayed(replayed), span, is_stale)) => {
+                let fact = if is_stale { Fact::ReplayedStale } else { Fact::Replayed };
+                self.note(order, span, fact(text(&replayed.result)));
+            }
+            // Other doubts are left to the end of their gap.
+            Some((Reply::InDoubt(doubt), ..)) if self.random.permille(400) => {
+                self.resolve(order, &doubt).await
+            }
+            _ => {}
+        }
+    }
+
+    /// Marks, runs and completes; or releases, or dies on the way.
+    async fn hold(&mut self, order: Order, granted: &Granted, claimed: Span) {
+        let (address, token) = (address(order.key), granted.token);
+        self.note(order, claimed, Fact::Granted(token.as_u64()));
+        let mut granted_ms = self.shop.granted_ms.get();
+        granted_ms[self.region] = claimed.from_ms;
+        self.shop.granted_ms.set(granted_ms);
+        match self.random.below(20) {
+            0 | 1 => return,
+            2 | 3 => {
+                self.call(order, Ask::Release(ReleaseAsk { address, token, reason: None })).await;
+                return;
+            }
+            4 => self.think(2_000).await,
+            _ => {}
+        }
+        let mark = RenewAsk {
+            address: address.clone(),
+            token,
+            seq: 1,
+            lease_ms: None,
+            checkpoint: None,
+            mark: true,
+        };
+        if !granted.marked
+            && !matches!(self.call(order, Ask::Renew(mark)).await, Some((Reply::Renewed(_), ..)))
+        {
+            return;
+        }
+        let result = format!("{:?} by {token}", order.key);
+        match self.shop.ledger.borrow_mut().entry((order.key, order.revision)).or_default() {
+            account if token > account.fence => account.result = Some(result.clone()),
+            _ => return,
+        }
+        self.note(order, claimed, Fact::Ran);
+        match self.random.below(20) {
+            0 => return,
+            1 => self.think(3_000).await,
+            _ => {}
+        }
+        self.announce(order, Fact::Completing(result.clone()));
+        let complete = CompleteAsk { address, token, outcome: success(&result), retention_ms: None };
+        if let Some((Reply::Completed(_) | Reply::AlreadyCompleted, span, _)) =
+            self.call(order, Ask::Complete(complete)).await
+        {
+            self.note(order, span, Fact::Acknowledged(result.clone()));
+            self.shop
+                .private
+                .borrow_mut()
+                .extend((order.key.0 == Kind::Private).then_some((order, token, result)));
+        }
+    }
+
+    async fn resolve(&mut self, order: Order, doubt: &InDoubtReply) {
+        let order = Order { revision: doubt.revision, ..order };
+        let result = {
+            let mut ledger = self.shop.ledger.borrow_mut();
+            let account = ledger.entry((order.key, order.revision)).or_default();
+            account.fence = account.fence.max(doubt.token);
+            account.result.clone()
+        };
+        result.iter().for_each(|result| self.announce(order, Fact::Resolving(result.clone())));
+        let (address, outcome) = (address(order.key), result.as_deref().map(success));
+        let ask = ResolveAsk { address, token: doubt.token, outcome, retention_ms: None, reason: reason() };
+        if let (Some((Reply::Resolved, span, _)), Some(result)) =
+            (self.call(order, Ask::Resolve(ask)).await, result)
+        {
+            self.note(order, span, Fact::Acknowledged(result));
+        }
+    }
+
+    /// Erases or resets one of the last private results.
+    async fn forget(&mut self) {
+        let count = self.shop.private.borrow().len();
+        let Some(chosen) = count.checked_sub(1 + self.random.index(6)) else { return };
+        let (order, token, result) = self.shop.private.borrow_mut().remove(chosen);
+        let mode = [ForgetMode::Erase, ForgetMode::Reset][self.random.index(2)];
+        self.announce(order, Fact::Forgetting);
+        if mode == ForgetMode::Reset {
+            self.announce(order, Fact::Resetting);
+        }
+        let ask = ForgetAsk { address: address(order.key), token, mode, force: false, reason: reason() };
+        if let Some((Reply::Forgotten, span, _)) = self.call(order, Ask::Forget(ask)).await {
+            self.note(order, span, Fact::Forgotten(result));
+        }
+    }
+}

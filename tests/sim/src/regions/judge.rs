@@ -1,0 +1,178 @@
+//! The judge of R1 to R7.
+//!
+//! Contract: it knows the promises and nothing of the product. Callers do an effect only under an acknowledged mark, and resolve
+//! doubts by the ledger: so a key runs twice only if the regions have let it.
+
+use super::history::{Ending, Event, Fact, History, Key, Kind, Span, Stored};
+use std::collections::BTreeMap;
+
+/// Every broken promise; each begins with its name.
+#[must_use]
+pub fn judge(history: &History) -> Vec<String> {
+    let mut found = one_home(history);
+    found.extend(disagreement(&history.endings));
+    let mut by_key: BTreeMap<Key, Vec<&Event>> = BTreeMap::new();
+    history.events.iter().for_each(|event| by_key.entry(event.key).or_default().push(event));
+    for (key, events) in by_key {
+        let story = Story { history, key, events, stored: history.endings[0].records.get(&key) };
+        let broken = [story.tokens(), story.runs(), story.replays(), story.results(), story.forgets()];
+        found.extend(
+            broken.into_iter().flatten().map(|text| format!("{text}: {key:?}, at last {:?}", story.stored)),
+        );
+    }
+    found
+}
+
+/// R1, by what the shards would have done, and by what callers heard.
+fn one_home(history: &History) -> Vec<String> {
+    let grants = || history.events.iter().filter_map(|event| Some((token(event)?, event.span)));
+    let mut found = Vec::new();
+    for (generation, turn) in &history.turns {
+        for (earlier, old) in history.turns.range(..generation) {
+            if old.region != turn.region && old.open.to_ms > turn.open.from_ms {
+                found.push(format!("R1: generation {earlier} serves beside {generation}: {old:?}, {turn:?}"));
+            }
+        }
+        let first = grants().filter(|(token, _)| *token >= turn.floor).map(|(_, span)| span.to_ms).min();
+        let is_late = |span: &Span| first.is_some_and(|first| span.from_ms > first.max(turn.open.from_ms));
+        if let Some((token, span)) = grants().find(|(token, span)| *token < turn.floor && is_late(span)) {
+            found
+                .push(format!("R1: token {token} at {span:?} is below the floor of generation {generation}"));
+        }
+    }
+    found
+}
+
+/// R6: how the regions differ, or what the end of the gap has left.
+#[must_use]
+pub fn disagreement([a, b]: &[Ending; 2]) -> Option<String> {
+    if let Some(key) =
+        a.records.keys().chain(b.records.keys()).find(|key| a.records.get(key) != b.records.get(key))
+    {
+        return Some(format!(
+            "R6: the regions differ: {key:?}, {:?} and {:?}",
+            a.records.get(key),
+            b.records.get(key)
+        ));
+    }
+    let (key, stored) = a.records.iter().find(|(_, stored)| stored.is_placeholder)?;
+    Some(format!("R6: a placeholder is left: {key:?}, {stored:?}"))
+}
+
+fn token(event: &Event) -> Option<u64> {
+    if let Fact::Granted(token) = event.fact { Some(token) } else { None }
+}
+
+/// All that is known of one key.
+struct Story<'a> {
+    history: &'a History,
+    key: Key,
+    events: Vec<&'a Event>,
+    stored: Option<&'a Stored>,
+}
+
+impl Story<'_> {
+    fn has(&self, fact: &Fact) -> bool {
+        self.events.iter().any(|event| event.fact == *fact)
+    }
+
+    fn had_gap(&self, from_ms: u64, to_ms: u64) -> bool {
+        self.history.gaps.iter().any(|gap| gap.from_ms <= to_ms && from_ms <= gap.to_ms)
+    }
+
+    fn keeps(&self, result: &str) -> bool {
+        let mut results = self.stored.iter().flat_map(|it| it.losers.iter().chain([&it.result]));
+        results.any(|kept| kept.as_deref() == Some(result))
+    }
+
+    /// R2.
+    fn tokens(&self) -> Option<String> {
+        let grants = || self.events.iter().filter_map(|event| Some((token(event)?, event.span)));
+        grants().find_map(|(later, span)| {
+            let (earlier, _) = grants().find(|(token, it)| it.to_ms < span.from_ms && *token >= later)?;
+            Some(format!("R2: token {later} at {span:?} follows {earlier}"))
+        })
+    }
+
+    /// R3, R4, and of R6 that each second run is listed.
+    fn runs(&self) -> Option<String> {
+        let runs: Vec<&&Event> = self.events.iter().filter(|event| event.fact == Fact::Ran).collect();
+        let (first, second) = runs.iter().enumerate().find_map(|(i, second)| {
+            Some((runs[..i].iter().find(|first| first.revision == second.revision)?.span, second))
+        })?;
+        let ran = format!("revision {:?} ran at {first:?} and {:?}", second.revision, second.span);
+        let has_gap = |span: Span| self.had_gap(span.from_ms, span.to_ms);
+        let is_listed = self.history.endings.iter().all(|ending| ending.listed.contains(&self.key));
+        if self.has(&Fact::Resetting) {
+            None
+        } else if !has_gap(first) && !has_gap(second.span) {
+            Some(format!("R3: without a gap, {ran}"))
+        } else if self.key.0 != Kind::Undated {
+            Some(format!("R4: with first_sent, {ran}"))
+        } else if !is_listed || self.stored.is_none_or(|it| it.losers.len() + 1 < runs.len()) {
+            Some(format!("R6: not each of {} runs is listed; {ran}", runs.len()))
+        } else {
+            None
+        }
+    }
+
+    /// R5.
+    fn replays(&self) -> Option<String> {
+        self.events.iter().enumerate().find_map(|(i, event)| match &event.fact {
+            Fact::Stale(reply) => Some(format!("R5: a standby answered {reply} itself at {:?}", event.span)),
+            Fact::Replayed(result) | Fact::ReplayedStale(result) => {
+                let is_sent = |it: &&Event| {
+                    it.revision == event.revision
+                        && matches!(&it.fact, Fact::Completing(sent) | Fact::Resolving(sent) if sent == result)
+                };
+                (!self.events[..i].iter().any(is_sent)).then(|| format!("R5: {result:?} was never sent"))
+            }
+            _ => None,
+        })
+    }
+
+    /// R6: each acknowledged result is kept, superseded or in a conflict, and `current` has not fallen.
+    fn results(&self) -> Option<String> {
+        if self.key.0 == Kind::Brief || self.has(&Fact::Forgetting) {
+            return None;
+        }
+        self.events.iter().find_map(|event| {
+            let (Fact::Acknowledged(result) | Fact::Replayed(result) | Fact::ReplayedStale(result)) =
+                &event.fact
+            else {
+                return None;
+            };
+            let is_kept = match event.revision {
+                Some(revision) => self.stored.is_some_and(|it| it.current >= Some(revision)),
+                None => self.keeps(result),
+            };
+            (!is_kept).then(|| format!("R6: {result:?}, acknowledged at {:?}, is lost", event.span))
+        })
+    }
+
+    /// R7. A resolve may write the result again, and over a gap a forget takes effect when it arrives.
+    fn forgets(&self) -> Option<String> {
+        self.events.iter().find_map(|forget| {
+            let Fact::Forgotten(result) = &forget.fact else { return None };
+            if self.has(&Fact::Resolving(result.clone())) {
+                return None;
+            }
+            let is_back = |event: &&&Event| {
+                let trails_ms = match &event.fact {
+                    Fact::Replayed(it) if it == result => 0,
+                    Fact::ReplayedStale(it) if it == result => self.history.stale_ms,
+                    _ => return false,
+                };
+                event.span.from_ms > forget.span.to_ms + trails_ms
+                    && !self.had_gap(forget.span.from_ms, event.span.to_ms)
+            };
+            let replay = self.events.iter().find(is_back).map(|event| event.span);
+            (replay.is_some() || self.keeps(result)).then(|| {
+                format!("R7: {result:?}, forgotten at {:?}, is back; replayed: {replay:?}", forget.span)
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,105 @@
+//! Histories that the judge must reject, each beside one that it must accept.
+
+use super::super::history::Turn;
+use super::*;
+
+fn span(from_ms: u64, to_ms: u64) -> Span {
+    Span { from_ms, to_ms }
+}
+
+/// The facts of one key, 10 ms apart, and its record in both regions.
+fn told(kind: Kind, facts: &[Fact], stored: &Stored) -> History {
+    let key = (kind, 1);
+    let event = |(at, fact): (u64, &Fact)| Event {
+        key,
+        revision: (kind == Kind::Entity).then_some(5),
+        span: span(at * 10, at * 10 + 1),
+        fact: fact.clone(),
+    };
+    let listed = stored.losers.iter().map(|_| key).collect();
+    let ending = Ending { records: [(key, stored.clone())].into(), listed };
+    let events = (0..).zip(facts).map(event).collect();
+    History { events, endings: [ending.clone(), ending], ..History::default() }
+}
+
+fn with_gap(history: History) -> History {
+    History { gaps: vec![span(5, 100)], ..history }
+}
+
+fn kept(result: &str) -> Stored {
+    Stored { result: Some(result.into()), ..Stored::default() }
+}
+
+fn broken(history: &History) -> String {
+    judge(history).iter().map(|text| &text[..2]).collect()
+}
+
+#[test]
+fn two_homes_at_once_break_r1() {
+    let mut history = told(Kind::Dated, &[], &Stored::default());
+    history.turns.insert(1, Turn { region: 0, floor: 0, open: span(0, 50) });
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(51, 90) });
+    assert_eq!(broken(&history), "");
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(49, 90) });
+    assert_eq!(broken(&history), "R1");
+}
+
+#[test]
+fn a_token_that_falls_breaks_r2_and_below_a_floor_r1() {
+    let grants = |a, b| told(Kind::Dated, &[Fact::Granted(a), Fact::Granted(b)], &Stored::default());
+    assert_eq!(broken(&grants(7, 107)), "");
+    assert_eq!(broken(&grants(7, 7)), "R2");
+    let mut history = grants(107, 7);
+    history.events[1].key.1 = 2;
+    assert_eq!(broken(&history), "");
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(0, 90) });
+    assert_eq!(broken(&history), "R1");
+}
+
+#[test]
+fn a_second_run_needs_a_gap_no_first_sent_and_a_listed_conflict() {
+    let (twice, conflict) = ([Fact::Ran, Fact::Ran], Stored { losers: vec![None], ..Stored::default() });
+    let mut listed = with_gap(told(Kind::Undated, &twice, &conflict));
+    assert_eq!(broken(&listed), "");
+    listed.endings[1].listed.clear();
+    assert_eq!(broken(&listed), "R6");
+    assert_eq!(broken(&told(Kind::Undated, &twice, &conflict)), "R3");
+    assert_eq!(broken(&with_gap(told(Kind::Dated, &twice, &conflict))), "R4");
+    assert_eq!(broken(&with_gap(told(Kind::Undated, &twice, &Stored::default()))), "R6");
+    assert_eq!(broken(&with_gap(told(Kind::Undated, &[Fact::Ran, Fact::Ran, Fact::Ran], &conflict))), "R6");
+    assert_eq!(broken(&told(Kind::Private, &[Fact::Ran, Fact::Resetting, Fact::Ran], &conflict)), "");
+}
+
+#[test]
+fn a_standby_that_invents_an_answer_breaks_r5() {
+    let (sent, replay) = (Fact::Completing("a".into()), Fact::ReplayedStale("a".into()));
+    assert_eq!(broken(&told(Kind::Dated, &[sent.clone(), replay.clone()], &kept("a"))), "");
+    assert_eq!(broken(&told(Kind::Dated, &[replay, sent], &kept("a"))), "R5");
+    assert_eq!(broken(&told(Kind::Dated, &[Fact::Stale("granted".into())], &kept("a"))), "R5");
+}
+
+#[test]
+fn a_lost_result_a_fallen_revision_a_difference_and_a_placeholder_break_r6() {
+    let acknowledged = [Fact::Acknowledged("a".into())];
+    let mut history =
+        told(Kind::Undated, &acknowledged, &Stored { losers: vec![Some("a".into())], ..kept("b") });
+    assert_eq!(broken(&history), "");
+    history.endings[1].records.clear();
+    assert_eq!(broken(&history), "R6");
+    assert_eq!(broken(&told(Kind::Undated, &acknowledged, &kept("b"))), "R6");
+    let at = |current| told(Kind::Entity, &acknowledged, &Stored { current: Some(current), ..kept("b") });
+    assert_eq!([broken(&at(6)), broken(&at(4))], ["", "R6"]);
+    assert_eq!(broken(&told(Kind::Dated, &[], &Stored { is_placeholder: true, ..Stored::default() })), "R6");
+}
+
+#[test]
+fn a_forgotten_result_that_comes_back_breaks_r7() {
+    let facts = [Fact::Completing("a".into()), Fact::Forgetting, Fact::Forgotten("a".into())];
+    assert_eq!(broken(&told(Kind::Private, &facts, &Stored::default())), "");
+    assert_eq!(broken(&with_gap(told(Kind::Private, &facts, &kept("a")))), "R7");
+    let facts = [&facts[..], &[Fact::ReplayedStale("a".into())]].concat();
+    let replayed = told(Kind::Private, &facts, &Stored::default());
+    assert_eq!(broken(&replayed), "R7");
+    assert_eq!(broken(&History { stale_ms: 20, ..replayed.clone() }), "");
+    assert_eq!(broken(&with_gap(replayed)), "");
+}

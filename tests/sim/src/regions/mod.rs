@@ -1,0 +1,206 @@
+//! One seed with regions, from its beginning to its verdict: two data regions, mostly a witness, and one route.
+//!
+//! Contract: the shop works before the route is added, and through the faults. After the heal, claims must be granted through
+//! both regions, the gap must close, and both must agree once the shop rests. Then R1 to R7 are judged.
+
+mod callers;
+mod history;
+mod judge;
+mod plan;
+mod site;
+mod watch;
+
+pub use plan::Plan;
+
+use crate::run::Verdict;
+use crate::trace;
+use callers::{Shop, key_of};
+use hapax_core::regions::orders::RouteChange;
+use history::{Fact, History, Key, Kind};
+use parking_lot::Mutex;
+use plan::{NAMES, WITNESS};
+use site::{Site, prefix};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+use watch::Watch;
+
+/// What many seeds must have shown, or they prove too little.
+pub const NEEDED: [&str; 8] = [
+    "orders: handover",
+    "homes with a gap",
+    "placeholders",
+    "second runs",
+    "conflicts",
+    "scans of a purged feed",
+    "replies: replayed, stale",
+    "replies: forgotten",
+];
+/// How long each wait for the regions may take, ms.
+const WITHIN_MS: u64 = 60_000;
+/// How often a wait looks at its condition, ms: each tick divides it.
+const LOOK_MS: u64 = 500;
+/// How often the operator acknowledges the conflicts of entities, ms: their later revisions wait for that.
+const ACKNOWLEDGE_MS: u64 = 3_000;
+/// The failures of a seed that are shown.
+const FAILURES_MAX: usize = 6;
+
+/// Runs a seed on this thread.
+#[must_use]
+pub fn run(seed: u64, seconds: u64) -> Verdict {
+    let (plan, shop) = (Rc::new(Plan::draw(seed, seconds)), Rc::<Shop>::default());
+    let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
+    let mut run = Run { plan, shop, site, watch, verdict: Verdict { seed, ..Verdict::default() } };
+    match run.phases() {
+        Ok(history) => run.sum_up(&history),
+        Err(error) => run.verdict.failures.push(format!("{error:#}")),
+    }
+    let Run { site, mut verdict, .. } = run;
+    verdict.failures.truncate(FAILURES_MAX);
+    (verdict.simulated_ms, verdict.delivered) = (site.now_ms(), trace::ways().delivered());
+    drop(site);
+    (verdict.hash, verdict.events, verdict.cpu_ms) = (trace::hash(), trace::events(), crate::judge::cpu_ms());
+    verdict
+}
+
+struct Run {
+    plan: Rc<Plan>,
+    shop: Rc<Shop>,
+    site: Site,
+    watch: Watch,
+    verdict: Verdict,
+}
+
+impl Run {
+    fn phases(&mut self) -> anyhow::Result<History> {
+        self.shop.regions.set(1);
+        self.require("no claim is granted without a route", |run| run.shop.events.borrow().len() > 40)?;
+        self.add_route()?;
+        self.shop.regions.set(2);
+        let (began, plan) = (self.site.now_ms(), Rc::clone(&self.plan));
+        for planned in plan.blows.iter().filter(|it| it.at_ms < plan.faults_ms) {
+            self.step_to(began + planned.at_ms)?;
+            self.site.strike(*planned, self.watch.home());
+        }
+        self.step_to(began + plan.faults_ms)?;
+        self.site.heal();
+        let healed = self.site.now_ms();
+        let serves = |run: &Self| run.shop.granted_ms.get().iter().all(|sent| *sent > healed);
+        if !self.wait(|run| Ok(serves(run)))? {
+            self.verdict.failures.push("the route does not serve again through both regions".to_owned());
+        }
+        self.verdict.served_after_ms = self.site.now_ms() - healed;
+        self.wait(|run| Ok(run.watch.unsettled(&plan).is_none()))?;
+        self.shop.regions.set(0);
+        self.require("a call outlived its deadline", |run| run.shop.busy.get() == 0)?;
+        self.converge()
+    }
+
+    fn add_route(&mut self) -> anyhow::Result<()> {
+        let witness = (self.plan.nodes[WITNESS] > 0).then(|| NAMES[WITNESS].to_owned());
+        let add = RouteChange::Add { standby: NAMES[1].to_owned(), witness, settings: self.plan.settings };
+        let is_added = self.wait(|run| {
+            let is_added = run.site.counts.all().get("orders: route_add") > Some(&0);
+            if !is_added && run.site.now_ms().is_multiple_of(4 * LOOK_MS) {
+                run.site.order(0, add.clone());
+            }
+            Ok(is_added)
+        })?;
+        anyhow::ensure!(is_added, "the route cannot be added");
+        self.require("the standby does not get the route", |run| run.watch.unsettled(&run.plan).is_none())
+    }
+
+    /// Waits until the regions agree, and collects all that the judge needs.
+    fn converge(&mut self) -> anyhow::Result<History> {
+        let (rested, mut endings) = (self.site.now_ms(), Default::default());
+        self.wait(|run| {
+            endings = watch::endings(&run.site, &run.plan)?;
+            Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
+        })?;
+        self.verdict.agreed_after_ms = self.site.now_ms() - rested;
+        self.verdict.failures.extend(self.watch.unsettled(&self.plan));
+        for (region, ending) in endings.iter_mut().enumerate() {
+            ending.listed = self.listed(region)?;
+        }
+        let settings = self.plan.settings;
+        Ok(History {
+            events: self.shop.events.take(),
+            turns: self.watch.turns.clone(),
+            gaps: self.watch.gaps.clone(),
+            stale_ms: settings.max_stale_ms + settings.max_skew_ms,
+            endings,
+        })
+    }
+
+    /// The conflicts that a region lists.
+    fn listed(&mut self, region: usize) -> anyhow::Result<BTreeSet<Key>> {
+        let listed: Arc<Mutex<Option<BTreeSet<Key>>>> = Arc::default();
+        self.wait(|run| {
+            let slot = Arc::clone(&listed);
+            run.site.spawn(region, |node| async move {
+                if let Ok(all) = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await {
+                    *slot.lock() = Some(all.iter().filter_map(|it| key_of(&it.address)).collect());
+                }
+            });
+            Ok(listed.lock().is_some())
+        })?;
+        let listed = listed.lock().take();
+        listed.ok_or_else(|| anyhow::anyhow!("{} does not list its conflicts", NAMES[region]))
+    }
+
+    fn acknowledge(&mut self) {
+        let counts = self.site.counts.clone();
+        self.site.spawn(self.watch.home(), |node| async move {
+            let all = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await.unwrap_or_default();
+            for conflict in all.iter().filter(|it| matches!(key_of(&it.address), Some((Kind::Entity, _)))) {
+                for run in &conflict.others.losers {
+                    let done =
+                        Box::pin(node.regions().acknowledge(conflict.address.clone(), run.token)).await;
+                    counts.add("orders: ack", u64::from(done == Ok(true)));
+                }
+            }
+        });
+    }
+
+    fn step_to(&mut self, until_ms: u64) -> anyhow::Result<()> {
+        while self.site.now_ms() < until_ms {
+            self.site.step()?;
+            self.watch.look(&self.site, &self.plan);
+            if self.shop.regions.get() == 2 && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS) {
+                self.acknowledge();
+            }
+        }
+        Ok(())
+    }
+
+    /// Steps until something holds; returns whether it came true in time.
+    fn wait(&mut self, mut holds: impl FnMut(&mut Self) -> anyhow::Result<bool>) -> anyhow::Result<bool> {
+        for _ in 0..WITHIN_MS / LOOK_MS {
+            self.step_to((self.site.now_ms() + 1).next_multiple_of(LOOK_MS))?;
+            if holds(self)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn require(&mut self, otherwise: &str, holds: impl Fn(&Self) -> bool) -> anyhow::Result<()> {
+        anyhow::ensure!(self.wait(|run| Ok(holds(run)))?, "{otherwise}");
+        Ok(())
+    }
+
+    fn sum_up(&mut self, history: &History) {
+        self.verdict.failures.extend(judge::judge(history));
+        self.verdict.operations = history.events.len() as u64;
+        let runs = history.events.iter().filter(|it| it.fact == Fact::Ran && it.key.0 == Kind::Undated);
+        let runs: Vec<Key> = runs.map(|event| event.key).collect();
+        let counts = &self.site.counts;
+        counts.add("second runs", (runs.len() - runs.iter().collect::<BTreeSet<_>>().len()) as u64);
+        counts.add("homes", history.turns.len() as u64);
+        counts.add("homes with a gap", self.watch.with_gap.len() as u64);
+        counts.add("conflicts", history.endings[0].listed.len() as u64);
+        counts.add("copies dropped by a shard", self.watch.emptied);
+        counts.add("scans of a purged feed", trace::scans());
+        self.verdict.happened = counts.all().into_iter().chain(self.shop.counts.all()).collect();
+    }
+}

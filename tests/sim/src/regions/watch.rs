@@ -1,0 +1,140 @@
+//! What the shards of the data regions have applied: who would grant at each tick, and the records at the end.
+
+use super::callers::{key_of, text};
+use super::history::{Ending, Span, Stored, Turn};
+use super::plan::{NAMES, Plan};
+use super::site::{Site, prefix};
+use crate::clock::EPOCH_MS;
+use hapax_core::regions::{Duty, RouteTable, ShardRoute};
+use hapax_core::{LogTime, Record, State};
+use hapax_store::records::{PageSize, ShardRecords};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// More than a shard ever has.
+const ALL: PageSize = PageSize { rows: 1 << 20, bytes: 1 << 30 };
+
+/// The route as the shards have had it.
+#[derive(Debug, Default)]
+pub struct Watch {
+    /// By generation.
+    pub turns: BTreeMap<u64, Turn>,
+    /// When a shard would have granted with an open gap.
+    pub gaps: Vec<Span>,
+    /// The generations that have served with one.
+    pub with_gap: BTreeSet<u64>,
+    /// How often a shard has begun to drop its copy.
+    pub emptied: u64,
+    /// By region and shard, the newest table that any replica has applied.
+    tables: BTreeMap<(usize, u32), Arc<RouteTable>>,
+    /// By data region, how far its slowest wall clock is off, ms.
+    slowest_ms: [i64; 2],
+    tick_ms: u64,
+}
+
+/// The records of each running replica in the data regions, with region and shard.
+fn replicas(site: &Site, plan: &Plan) -> Vec<((usize, u32), Arc<ShardRecords>)> {
+    let mut all = Vec::new();
+    for member in site.members.iter().filter(|member| member.region < 2) {
+        let Some(node) = member.machine.node() else { continue };
+        let records =
+            |shard| Some(((member.region, shard), Arc::clone(&node.replicas().of(shard)?.state().records)));
+        all.extend((0..plan.shards[member.region]).filter_map(records));
+    }
+    all
+}
+
+impl Watch {
+    /// Nothing was seen so far.
+    #[must_use]
+    pub fn new(plan: &Plan) -> Self {
+        let slowest =
+            |region| super::site::hosts(plan, region).map(|host| plan.skew_ms(&host)).min().unwrap_or(0);
+        Self { slowest_ms: [0, 1].map(slowest), tick_ms: plan.tick_ms, ..Self::default() }
+    }
+
+    /// The region of the highest generation that has served.
+    #[must_use]
+    pub fn home(&self) -> usize {
+        self.turns.last_key_value().map_or(0, |(_, turn)| turn.region)
+    }
+
+    /// Looks at all shards, after each tick.
+    pub fn look(&mut self, site: &Site, plan: &Plan) {
+        let is_emptying = |table: &RouteTable| table.routes.iter().any(|it| it.duty == Duty::Emptying);
+        for (shard, records) in replicas(site, plan) {
+            let Some(table) = records.applied().routes.table.clone() else { continue };
+            let known = self.tables.entry(shard).or_default();
+            if table.version > known.version {
+                self.emptied += u64::from(is_emptying(&table) && !is_emptying(known));
+                *known = table;
+            }
+        }
+        let now = site.now_ms();
+        let moment = Span { from_ms: now, to_ms: now };
+        for ((region, _), table) in &self.tables {
+            let Some(ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else { continue };
+            if (EPOCH_MS + now).saturating_add_signed(self.slowest_ms[*region]) >= held.horizon.0 {
+                continue;
+            }
+            let turn = Turn { region: *region, floor: table.floor.as_u64(), open: moment };
+            self.turns.entry(held.generation).or_insert(turn).open.to_ms = now;
+            if gap.is_some() {
+                self.with_gap.insert(held.generation);
+                match self.gaps.last_mut().filter(|last| last.to_ms + self.tick_ms >= now) {
+                    Some(last) => last.to_ms = now,
+                    None => self.gaps.push(moment),
+                }
+            }
+        }
+    }
+
+    /// The first shard that is neither home without a gap nor the standby of that home, if there is one.
+    #[must_use]
+    pub fn unsettled(&self, plan: &Plan) -> Option<String> {
+        let mut shards = (0..2).flat_map(|region| (0..plan.shards[region]).map(move |shard| (region, shard)));
+        shards.find_map(|(region, shard)| {
+            let route = self.tables.get(&(region, shard)).and_then(|table| table.routes.first());
+            let is_settled = route.is_some_and(|route| match route.duty {
+                Duty::Home(_) => region == self.home() && route.gap.is_none(),
+                Duty::Standby(_) => region != self.home(),
+                _ => false,
+            });
+            let shown = route.map(|it| (it.generation, it.duty, it.gap));
+            (!is_settled)
+                .then(|| format!("R6: shard {shard} of {} has not settled: {shown:?}", NAMES[region]))
+        })
+    }
+}
+
+/// The records of both data regions, each shard's from the replica that has applied most.
+///
+/// # Errors
+/// When a store cannot be read.
+pub fn endings(site: &Site, plan: &Plan) -> anyhow::Result<[Ending; 2]> {
+    let mut all = replicas(site, plan);
+    all.sort_by_key(|(_, records)| records.applied().position.map(|position| position.index));
+    let (mut endings, now) = (<[Ending; 2]>::default(), LogTime(EPOCH_MS + site.now_ms()));
+    for ((region, _), records) in all.into_iter().collect::<BTreeMap<_, _>>() {
+        let (page, _) = records.scan_page(&prefix().ranges(), None, ALL)?;
+        anyhow::ensure!(page.next.is_none(), "a shard has more records than one page");
+        let rows = page.rows.iter();
+        let rows =
+            rows.filter_map(|(address, record)| Some((key_of(address)?, stored(&*record.settle(now)?))));
+        endings[region].records.extend(rows);
+    }
+    Ok(endings)
+}
+
+fn stored(record: &Record) -> Stored {
+    let losers = record.conflicts().into_iter().flat_map(|conflicts| &conflicts.losers);
+    Stored {
+        token: record.token.as_u64(),
+        vector: record.ancestry().vector.0.map(hapax_core::Token::as_u64),
+        state: record.state.kind().name(),
+        result: if let State::Completed(it) = &record.state { Some(text(&it.outcome.result)) } else { None },
+        current: record.revisions().and_then(|revisions| revisions.current),
+        is_placeholder: record.gap_doubt().is_some() && record.conflicts().is_none(),
+        losers: losers.map(|run| run.outcome.as_ref().map(|outcome| text(&outcome.result))).collect(),
+    }
+}
