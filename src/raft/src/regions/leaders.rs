@@ -81,7 +81,7 @@ impl Regions {
         Err(no_leader())
     }
 
-    /// Commits commands in a shard, and returns their replies unless one is an error.
+    /// Commits commands in a shard, and returns each distinct reply once, unless one is an error.
     pub(super) async fn commit(
         self: &Arc<Self>,
         shard: u32,
@@ -127,7 +127,7 @@ impl ReplySink for Collect {
     }
 }
 
-/// Proposes commands about routes, and returns their replies unless one is an error.
+/// Proposes commands about routes, and returns each distinct reply once, unless one is an error.
 pub(super) async fn commit_here(
     regions: &Regions,
     replica: &Replica,
@@ -166,16 +166,18 @@ pub(super) async fn commit_here(
         .submit((0..).zip(commands).map(queued).collect())
         .map_err(|(_, refusal)| indefinite(refusal))?;
     drop(caller);
-    let mut replies = Vec::with_capacity(count);
-    while replies.len() < count {
-        replies.extend(answers.recv().await.ok_or_else(confused)?);
+    let (mut replies, mut answered) = (Vec::new(), 0);
+    while answered < count {
+        for (_, answer) in answers.recv().await.ok_or_else(confused)? {
+            answered += 1;
+            match answer.reply {
+                Reply::Error(refusal) => return Err(indefinite(refusal)),
+                reply if replies.contains(&reply) => {}
+                reply => replies.push(reply),
+            }
+        }
     }
-    replies.sort_unstable_by_key(|(id, _)| *id);
-    let reply = |(_, answer): (u64, Answer)| match answer.reply {
-        Reply::Error(refusal) => Err(indefinite(refusal)),
-        reply => Ok(reply),
-    };
-    replies.into_iter().map(reply).collect()
+    Ok(replies)
 }
 
 async fn publish(
