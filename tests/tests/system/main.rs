@@ -34,6 +34,7 @@ mod operating;
 mod power_cut;
 mod recovering;
 mod reference;
+mod region_walkthrough;
 mod restarting;
 mod revisions;
 mod running;
