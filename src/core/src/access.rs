@@ -263,7 +263,7 @@ impl Access {
         &self,
         principal: &Principal,
         role: Role,
-        prefix: &crate::regions::Prefix,
+        prefix: &crate::route::Prefix,
     ) -> Result<(), Refusal> {
         let Some(clients) = &self.clients else { return Ok(()) };
         let client = clients.get(principal.as_str()).ok_or_else(unlisted)?;

@@ -36,6 +36,7 @@ pub mod reply;
 pub mod request;
 mod resolution;
 pub mod revision;
+pub mod route;
 pub mod shard_state;
 pub mod text;
 pub mod time;

@@ -3,11 +3,13 @@
 //! A record is stored as of its last change. Its state at a log time τ follows from that and τ alone (see
 //! [`Record::settle`]): a deadline takes effect as soon as it passes, whether or not anything was written or reclaimed.
 
+pub mod ancestry;
 mod bytes;
 mod expiry;
 mod history;
 mod show;
 
+pub use ancestry::Ancestry;
 pub use expiry::Settled;
 pub use history::{History, Success};
 pub use show::ViewLevel;
@@ -19,7 +21,6 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::policy::Terms;
-use crate::regions::Ancestry;
 pub use crate::resolution::Resolution;
 use crate::tagged;
 use crate::text::{Label, Principal, Reason, Trace};

@@ -8,16 +8,16 @@
 //! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `merge` (records of the other
 //! region). [`votes`] has the rules by which a home is chosen, and [`orders`] what operators ask.
 
-pub mod ancestry;
 pub(crate) mod apply;
 mod gap;
 mod merge;
 pub mod orders;
-pub mod route;
 pub mod table;
 pub mod verb;
 pub mod votes;
 
+pub use crate::record::ancestry;
+pub use crate::route;
 pub use ancestry::{Ancestry, Conflicts, Dot, Run, Suspect, Vector};
 pub use gap::{GapReply, gap_reply};
 pub use route::{Prefix, Route, RouteSettings, Side};

@@ -132,7 +132,7 @@ impl Policies {
 
     /// The policies under a prefix, as a table that says nothing about other tenants.
     #[must_use]
-    pub fn under(&self, prefix: &crate::regions::Prefix) -> PolicyTable {
+    pub fn under(&self, prefix: &crate::route::Prefix) -> PolicyTable {
         let root = prefix.as_str();
         let mut scopes = std::collections::BTreeSet::new();
         for (tenant, policies) in &self.tenants {

@@ -4,7 +4,7 @@
 //! many there are. The result depends only on the stored record and τ, and [`Record::settle`] is idempotent, so it
 //! does not matter whether a replica has already reclaimed or shrunk what a deadline ended.
 //!
-//! A record with a [conflict](crate::regions::Conflicts) lapses, but does not expire.
+//! A record with a [conflict](super::ancestry::Conflicts) lapses, but does not expire.
 
 use super::{Claimed, Completed, InDoubt, Open, OpenCause, Record, Spent, State};
 use crate::bytes::Blob;

@@ -204,7 +204,13 @@ impl Coordinator {
 
     /// Changes one route, if it is still there.
     pub(super) async fn update_entry(&self, id: u64, change: impl FnOnce(&mut Entry)) -> Result<(), Refusal> {
-        self.update(|ledger| Ok(ledger.entry_mut(id).map(change).unwrap_or_default())).await
+        let changed = |ledger: &mut Ledger| {
+            if let Some(entry) = ledger.entry_mut(id) {
+                change(entry);
+            }
+            Ok(())
+        };
+        self.update(changed).await
     }
 
     /// Stores a generation that another region has seen.

@@ -8,7 +8,7 @@ mod conflicts;
 use crate::audit::Audit;
 use crate::service::{NodeService, Service as _};
 use crate::telemetry::inspect::region_address;
-use crate::telemetry::report::RegionQuestion;
+use crate::telemetry::report::{Pair, RegionQuestion};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hapax_core::regions::Prefix;
@@ -53,10 +53,35 @@ pub(crate) async fn answer(
     caller: &Caller,
 ) -> Result<Blob, Refusal> {
     let answering = Box::pin(carry_out(node, question, caller));
-    match audit.filter(|_| *question != RegionQuestion::Status) {
-        Some(audit) => audit.region_order(question, caller, answering).await,
+    match audit.zip(audited(question)) {
+        Some((audit, line)) => audit.region_order(line, caller, answering).await,
         None => answering.await,
     }
+}
+
+/// The verb and the fields of a question's line in the audit log, if it has one.
+fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str, String)>)> {
+    let of_run = |pair: &Pair, key_hex: &str, token: &u64| {
+        let (tenant, operation) = (pair.tenant.clone(), pair.operation.clone());
+        vec![
+            ("tenant", tenant),
+            ("operation", operation),
+            ("key_hex", key_hex.to_owned()),
+            ("token", token.to_string()),
+        ]
+    };
+    Some(match question {
+        RegionQuestion::Status => return None,
+        RegionQuestion::Change { route, change } => (
+            change.name(),
+            vec![("tenant", route.to_string()), ("change", serde_json::json!(change).to_string())],
+        ),
+        RegionQuestion::Conflicts { under, .. } => ("conflicts", vec![("tenant", under.to_string())]),
+        RegionQuestion::Conflict { pair, key_hex, token } => ("conflict", of_run(pair, key_hex, token)),
+        RegionQuestion::Ack { pair, key_hex, token, reason } => {
+            ("ack", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
+        }
+    })
 }
 
 async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> Result<Blob, Refusal> {

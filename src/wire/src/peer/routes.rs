@@ -48,7 +48,7 @@ tagged!(Task {
 /// The result of a [`Task`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RoutesReply {
-    /// One reply for each command.
+    /// Each distinct reply once. A long list of one-byte replies would exceed the memory that a decoder allows its frame.
     Replies(Vec<Reply>),
     /// What the shard has.
     Facts(ShardFacts),

@@ -3,12 +3,12 @@
 //! Contract: it lasts across incarnations, and for at least the route's grace after the last change: a record that is absent
 //! by then stays as a tombstone, which callers cannot tell from no record.
 
-use super::route::Side;
 use crate::bytes::Blob;
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::limits;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::record::{Record, Settled, Spent, State};
+use crate::route::Side;
 use crate::text::Principal;
 use crate::time::LogTime;
 use crate::token::Token;
@@ -50,12 +50,12 @@ impl Vector {
         self.of(dot.side) >= dot.at
     }
 
-    pub(super) fn join(self, other: Self) -> Self {
+    pub(crate) fn join(self, other: Self) -> Self {
         Self([self.0[0].max(other.0[0]), self.0[1].max(other.0[1])])
     }
 
     /// Adds a change at `position`, and returns it.
-    pub(super) fn advance(&mut self, side: Side, position: Token) -> Dot {
+    pub(crate) fn advance(&mut self, side: Side, position: Token) -> Dot {
         let own = &mut self.0[side.index()];
         *own = position.max(Token::from(own.as_u64().saturating_add(1)));
         Dot { side, at: *own }
@@ -133,7 +133,7 @@ pub struct Run {
 
 impl Conflicts {
     /// Adds a run, or what is newer about a known one.
-    pub(super) fn add(&mut self, mut run: Run) {
+    pub(crate) fn add(&mut self, mut run: Run) {
         let is_same = |known: &Run| {
             known.token == run.token && known.ending.zip(run.ending).is_none_or(|(a, b)| a == b)
         };
@@ -203,7 +203,7 @@ impl Record {
     }
 
     /// The record without all that callers could see. It is the same whether or not the record was shrunk before.
-    pub(super) fn tombstone(&self) -> Self {
+    pub(crate) fn tombstone(&self) -> Self {
         let (completed_at, forgotten_at) = (LogTime::ZERO, LogTime::ZERO);
         Self {
             fingerprint: Fingerprint::EMPTY,
@@ -227,7 +227,7 @@ impl Record {
     }
 
     /// How it ended, and the digest of its outcome.
-    pub(super) fn ending(&self) -> Option<(OutcomeClass, [u8; 16])> {
+    pub(crate) fn ending(&self) -> Option<(OutcomeClass, [u8; 16])> {
         match &self.state {
             State::Completed(completed) => Some((completed.outcome.class, completed.digest)),
             State::Spent(spent) => spent.class.map(|class| (class, spent.digest)),
@@ -262,7 +262,7 @@ impl Record {
 
 impl State {
     /// The recovery point of an attempt that has not ended.
-    pub(super) fn checkpoint(&self) -> Option<&Blob> {
+    pub(crate) fn checkpoint(&self) -> Option<&Blob> {
         match self {
             Self::Claimed(claimed) => Some(&claimed.checkpoint),
             Self::Open(open) => Some(&open.checkpoint),
@@ -272,7 +272,7 @@ impl State {
     }
 
     /// Whether an attempt that has not ended is marked.
-    pub(super) fn is_marked(&self) -> bool {
+    pub(crate) fn is_marked(&self) -> bool {
         match self {
             Self::Claimed(claimed) => claimed.marked,
             Self::Open(open) => open.marked,
