@@ -134,7 +134,9 @@ fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
             ancestry.granted = dot;
         }
         let current = |record: &Record| record.revisions().and_then(|it| it.current);
-        if current(record) != before.and_then(current) {
+        // The outcome of a placeholder is no run of this region.
+        let is_placeholder = ancestry.suspect.is_some_and(|suspect| suspect.is_placeholder);
+        if current(record) != before.and_then(current) && !is_placeholder {
             ancestry.current = Some(dot);
         }
     }

@@ -82,9 +82,12 @@ impl<'a> Version<'a> {
 
     /// The same, or a revision has succeeded here of which the other side does not know.
     fn may_have_run_any(&self, other: &Self) -> bool {
+        self.may_have_run(other) || self.has_unseen_success(other)
+    }
+
+    fn has_unseen_success(&self, other: &Self) -> bool {
         let has_current = self.record.revisions().is_some_and(|it| it.current.is_some());
-        let is_unknown = self.ancestry.current.is_some_and(|dot| !other.ancestry.vector.has_seen(dot));
-        self.may_have_run(other) || (has_current && is_unknown)
+        has_current && self.ancestry.current.is_some_and(|dot| !other.ancestry.vector.has_seen(dot))
     }
 }
 
@@ -119,9 +122,13 @@ fn local_wins(local: &Version<'_>, incoming: &Version<'_>) -> bool {
 fn is_conflict(a: &Version<'_>, b: &Version<'_>) -> bool {
     let is_same_revision = a.record.revisions().map(|it| it.last) == b.record.revisions().map(|it| it.last);
     // A placeholder with an outcome says how the other side's attempt ended.
-    let is_resolved =
-        |it: &Version<'_>| it.is_placeholder() && it.record.ending().is_some() && is_same_revision;
-    if a.record.token == b.record.token || is_resolved(a) || is_resolved(b) {
+    let is_resolved = |it: &Version<'_>, other: &Version<'_>| {
+        it.is_placeholder()
+            && it.record.ending().is_some()
+            && is_same_revision
+            && !it.has_unseen_success(other)
+    };
+    if a.record.token == b.record.token || is_resolved(a, b) || is_resolved(b, a) {
         return a.record.ending().zip(b.record.ending()).is_some_and(|(a, b)| a != b);
     }
     a.may_have_run_any(b) && b.may_have_run_any(a)
