@@ -148,6 +148,11 @@ impl Turn<'_> {
     fn note_progress(&self, entry: &mut Entry) {
         if let Some(Heard { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
+            // A forced region has extensions that no other voter has stored. With a witness they are assumed
+            // instead: a home that answers but cannot ask would otherwise put off its own failover for ever.
+            if entry.route.witness.is_none() {
+                entry.vote.learn(report.vote.of(self.side.other()));
+            }
             if entry.has_lost_votes {
                 entry.stood = entry.stood.max(report.vote.of(self.side).generation);
             }
