@@ -30,6 +30,8 @@ fn main() -> Result<()> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut bugs = Bug::all()?;
     let copy = copy(&bugs)?;
+    // The simulator is no part of the workspace: `.ci/run` runs it with these.
+    bugs.retain(|bug| !bug.suite.starts_with("hapax-sim/"));
     bugs.retain(|bug| names.is_empty() || names.contains(&bug.name));
     ensure!(names.is_empty() || bugs.len() == names.len(), "there is no such bug");
     let suites = build(&copy, &bugs)?;
