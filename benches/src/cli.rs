@@ -4,6 +4,7 @@ mod curves;
 mod gateway;
 mod load;
 mod peers;
+mod regions;
 mod size;
 
 use anyhow::{Context as _, Result, bail};
@@ -82,6 +83,17 @@ Examples:
   hapax-bench gateway
   hapax-bench gateway --nodes 3 --workers 8")]
     Gateway(gateway::GatewayArgs),
+    /// Measure what a route costs its home, and how far the standby lags
+    ///
+    /// An unrouted cluster and the home of a route get the same load of new keys in turn; each round is a row. The standby
+    /// and a witness run on this machine too, and take processor time from the home. Exit status 1 when an answer was wrong,
+    /// 2 when something could not be run.
+    #[command(after_help = "\
+Examples:
+  hapax-bench regions --json regions.json
+  hapax-bench regions --rate 2000
+      the same rate for both, which compares the times of claims while cores are left for the standby")]
+    Regions(regions::RegionsArgs),
     /// Fill a cluster, and measure what its size costs
     ///
     /// Compares rate, p99, disk and memory of the empty cluster with those at a tenth of the records and at all of them.
@@ -129,6 +141,7 @@ impl Command {
             Self::Peers(args) => args.run().await,
             Self::Curves(args) => args.run().await,
             Self::Gateway(args) => args.run().await,
+            Self::Regions(args) => args.run().await,
             Self::Size(args) => args.run().await,
         }
     }

@@ -6,6 +6,7 @@
 //! - [`scenario`]: such a load on Hapax, by one of the ways that users take.
 //! - [`peers`]: the same load on the stores that people use for this today, side by side.
 //! - [`gateway`]: what the gateway adds to a request.
+//! - [`regions`]: what a route costs its home.
 //! - [`curves`]: how it scales, in tables and drawings.
 //! - [`size`]: what many records cost.
 //! - [`servers`]: the processes under load, and what they use of the machine.
@@ -18,6 +19,7 @@ pub mod gateway;
 pub mod load;
 pub mod micro;
 pub mod peers;
+pub mod regions;
 pub mod scenario;
 pub mod servers;
 pub mod size;

@@ -3,6 +3,7 @@
 mod load;
 mod peers;
 mod program;
+mod regions;
 mod scenario;
 mod servers;
 mod size;

@@ -206,6 +206,12 @@ impl TestCluster {
         self.addr(i, 31)
     }
 
+    /// Where other regions reach node `i`, if it is configured as part of one.
+    #[must_use]
+    pub fn region_addr(&self, i: usize) -> String {
+        self.addr(i, 41)
+    }
+
     fn addr(&self, i: usize, offset: usize) -> String {
         format!("{}:{}", self.spec.host(i), usize::from(self.ports.base()) + offset + i)
     }

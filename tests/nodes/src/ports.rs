@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result, bail};
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 
-/// Ports in a block: clients at 1–7, peers at 11–17, metrics at 21–27, the HTTP API at 31–37, as `hapax dev` lays them out.
+/// Ports in a block: clients at 1–7, peers at 11–17, metrics at 21–27, the HTTP API at 31–37, as `hapax dev` lays them out;
+/// other regions at 41–47.
 pub const BLOCK: u16 = 48;
 const FIRST: u16 = 10_000;
 const BLOCKS: u16 = 208;
