@@ -22,6 +22,7 @@ mod protection;
 mod quota_count;
 mod quotas;
 mod reads;
+mod regions;
 mod released_key;
 mod requests;
 mod retries;

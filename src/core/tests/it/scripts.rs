@@ -12,7 +12,7 @@ use hapax_core::command::{
     Batch, Claim, Command, Complete, Correction, FORMAT, Forget, ForgetMode, Release, Renew, Resolve, Verb,
     Verdict, VerdictComplete,
 };
-use hapax_core::policy::{Mode, OnLapse};
+use hapax_core::policy::{Mode, OnGap, OnLapse};
 use hapax_core::portable::{PortableCompleted, PortableDoubt, PortableRequest, PortableSpent, PortableState};
 use hapax_core::request::ImportAsk;
 use hapax_core::{
@@ -21,21 +21,21 @@ use hapax_core::{
 };
 use std::error::Error;
 
-type Failure = Box<dyn Error>;
+pub(crate) type Failure = Box<dyn Error>;
 
-struct Script {
+pub(crate) struct Script {
     state: ShardState,
     records: Map,
     now: u64,
     policy: Policy,
-    tokens: Vec<Token>,
+    pub(crate) tokens: Vec<Token>,
     last: Option<Command>,
     /// The key of commands that name none.
-    key: String,
+    pub(crate) key: String,
 }
 
 impl Script {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             state: ShardState::new(0, 0),
             records: Map::default(),
@@ -47,7 +47,7 @@ impl Script {
         }
     }
 
-    fn token(&self, name: &str) -> Result<Token, Failure> {
+    pub(crate) fn token(&self, name: &str) -> Result<Token, Failure> {
         let number: usize = name.strip_prefix('t').ok_or("a token is called t1, t2, …")?.parse()?;
         match number {
             0 => Ok(Token::NONE),
@@ -75,7 +75,7 @@ impl Script {
         Ok(tell::reply(&replies[0], &self.tokens))
     }
 
-    fn verb(&self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<Verb, Failure> {
+    pub(crate) fn verb(&self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<Verb, Failure> {
         Ok(match name {
             "claim" => Verb::Claim(self.claim(args)?),
             "import" => self.import(args)?,
@@ -164,7 +164,7 @@ impl Script {
             terms: self.policy.terms(),
             revision: Revision::optional(number(args, "revision")?, number(args, "expect")?)?,
             mark: args.next_pos() == Some("mark"),
-            on_gap: None,
+            on_gap: self.policy.on_gap,
         })
     }
 
@@ -215,7 +215,7 @@ impl Script {
     }
 
     /// Sets policy fields for the claims to come.
-    fn set_policy(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<(), Failure> {
+    pub(crate) fn set_policy(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<(), Failure> {
         while let Some((name, value)) = args.next_key() {
             let policy = &mut self.policy;
             match name {
@@ -231,6 +231,15 @@ impl Script {
                         "always_in_doubt" => OnLapse::AlwaysInDoubt,
                         "always_takeover" => OnLapse::AlwaysTakeover,
                         _ => return Err("no such on_lapse".into()),
+                    }
+                }
+                "on_gap" => {
+                    policy.on_gap = match value {
+                        "default" => None,
+                        "in_doubt" => Some(OnGap::InDoubt),
+                        "refuse" => Some(OnGap::Refuse),
+                        "grant" => Some(OnGap::Grant),
+                        _ => return Err("no such on_gap".into()),
                     }
                 }
                 "mode" => {
@@ -338,7 +347,7 @@ fn letter(name: &str) -> u8 {
 }
 
 /// A sum of parts: `30s`, `1h30m`.
-fn duration(text: &str) -> Result<u64, Failure> {
+pub(crate) fn duration(text: &str) -> Result<u64, Failure> {
     let mut total = 0;
     let mut rest = text;
     while !rest.is_empty() {

@@ -136,7 +136,7 @@ fn state(view: &View, tokens: &[Token]) -> String {
     line
 }
 
-fn token(token: Token, tokens: &[Token]) -> String {
+pub(crate) fn token(token: Token, tokens: &[Token]) -> String {
     match tokens.iter().position(|known| *known == token) {
         Some(i) => format!("t{}", i + 1),
         None => token.to_string(),
@@ -147,7 +147,7 @@ fn checkpoint(bytes: &Blob) -> String {
     if bytes.is_empty() { String::new() } else { format!(" checkpoint={:?}", text(bytes)) }
 }
 
-fn result(payload: &Payload) -> String {
+pub(crate) fn result(payload: &Payload) -> String {
     match payload {
         Payload::Kept(bytes) => format!("{:?}", text(bytes)),
         Payload::Omitted(omitted) => format!("({} bytes, omitted)", omitted.length),
