@@ -24,6 +24,7 @@ mod records_memory;
 mod records_merges;
 mod records_overlay;
 mod records_reclaim;
+mod records_regions;
 mod records_reopen;
 mod records_replaced;
 mod records_restart;

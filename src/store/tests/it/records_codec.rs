@@ -174,7 +174,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Compares with the file of golden values, one `name hex` a line. With `UPDATE_GOLDEN` set, writes it again.
-fn golden(file: &str, values: &[(&str, Vec<u8>)]) {
+pub(crate) fn golden(file: &str, values: &[(&str, Vec<u8>)]) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(file);
     let found: String = values.iter().map(|(name, bytes)| format!("{name} {}\n", hex(bytes))).collect();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {

@@ -27,7 +27,7 @@ fn filled(home: &Home, big_results: bool) -> Replica {
     replica
 }
 
-fn chunks(shard: &ShardRecords) -> Vec<Bytes> {
+pub(crate) fn chunks(shard: &ShardRecords) -> Vec<Bytes> {
     shard.view().expect("a view").chunks().map(|chunk| chunk.expect("a chunk")).collect()
 }
 

@@ -5,7 +5,7 @@
 use hapax_core::command::{Claim, Complete, FORMAT, Release, Renew};
 use hapax_core::{
     Address, Batch, Blob, Command, Fields, Fingerprint, Key, LogTime, Metadata, Nonce, Operation, Outcome,
-    OutcomeClass, Policy, Principal, Record, Reply, ShardState, Tenant, Terms, Token, Verb, apply_batch,
+    OutcomeClass, Policy, Principal, Record, Reply, ShardState, Tenant, Terms, Token, Verb, apply_routed,
 };
 use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{GroupId, LogPosition};
@@ -170,9 +170,11 @@ pub(crate) fn apply_entry(
     batch: &Batch,
     index: u64,
 ) -> Vec<Reply> {
+    let mut routes = shard.applied().routes;
     let mut changes = shard.begin();
-    let replies = apply_batch(state, batch, index, &mut changes).expect("the entry applies");
-    changes.commit(meta_of(state));
+    let replies =
+        apply_routed((state, &mut routes), batch, index, &mut changes, |_, _| ()).expect("the entry applies");
+    changes.commit(AppliedMeta { routes, ..meta_of(state) });
     replies
 }
 
@@ -184,7 +186,7 @@ pub(crate) fn meta_of(state: &ShardState) -> AppliedMeta {
         epoch: state.epoch,
         membership: vec![1, 2, 3].into(),
         format: FORMAT,
-        routes: Default::default(),
+        routes: hapax_core::regions::ShardRoutes::default(),
     }
 }
 
