@@ -2,7 +2,10 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test says what went wrong by failing")]
 
 use hapax_tls::authority::Authority;
-use hapax_tls::{Credentials, Files, Identity, Kind, Peer, Port, TimeProvider, Tls, UnixTime, refusal_of};
+use hapax_tls::{
+    Credentials, Files, Identity, Kind, Peer, Port, RegionAuthorities, TimeProvider, Tls, UnixTime,
+    refusal_of,
+};
 use rustls::crypto::ring::default_provider;
 use std::io;
 use std::sync::Arc;
@@ -235,4 +238,96 @@ fn a_certificate_with_two_names_has_none() {
     assert!(Identity::of(certificate(&[one, "hapax://x"]).der()).is_none());
     assert!(Identity::of(certificate(&["hapax://x", one]).der()).is_none());
     assert!(Identity::of(certificate(&[]).der()).is_none());
+}
+
+/// A node that trusts this authority for the region with this cluster id.
+fn trusting(own: &Files, cluster: [u8; 16], authority: &Authority) -> Tls {
+    let (tls, mut regions) = (tls(own), RegionAuthorities::default());
+    regions.add(cluster, authority.pem().as_bytes()).unwrap();
+    tls.set_regions(regions);
+    tls
+}
+
+/// Like [`meet`], on the region port: who each side has found, if it has accepted the other.
+async fn meet_region(dials: &Tls, cluster: [u8; 16], accepts: &Tls) -> (Option<Peer>, Option<Peer>) {
+    let (here, there) = duplex(4096);
+    let dialling = async {
+        let mut stream = dials.dial_region(cluster, here).await.ok()?;
+        stream.read_u8().await.ok()?;
+        Some(stream.peer().unwrap())
+    };
+    let accepting = async {
+        let mut stream = accepts.accept_region(there).await.ok()?;
+        stream.write_all(b"!").await.unwrap();
+        stream.flush().await.unwrap();
+        Some(stream.peer().unwrap())
+    };
+    tokio::join!(dialling, accepting)
+}
+
+/// A node's certificate for `cluster`, from an authority that was made for the cluster [`OTHER`].
+fn signed_for(cluster: [u8; 16], authority: &Authority) -> Files {
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let (mut params, mut issuer) = (rcgen::CertificateParams::default(), rcgen::CertificateParams::default());
+    let identity = Identity { cluster, kind: Kind::Node, name: "node-1".to_owned() };
+    params.subject_alt_names = vec![rcgen::SanType::URI(identity.to_string().try_into().unwrap())];
+    issuer.distinguished_name.push(rcgen::DnType::CommonName, format!("Hapax {}", "08".repeat(16)));
+    let issuer = rcgen::Issuer::new(issuer, rcgen::KeyPair::from_pem(&authority.key_pem()).unwrap());
+    let certificate = params.signed_by(&key, &issuer).unwrap().pem().into();
+    Files { ca: authority.pem().into(), certificate, key: key.serialize_pem().into() }
+}
+
+#[tokio::test]
+async fn the_region_port_admits_only_nodes_of_a_trusted_region() {
+    let (own, theirs) = (Authority::new(CLUSTER, NOW_S).unwrap(), Authority::new(OTHER, NOW_S).unwrap());
+    let eu = trusting(&files(&own, Kind::Node, "eu-1"), OTHER, &theirs);
+    for admitted in [files(&theirs, Kind::Node, "node-1"), signed_for(OTHER, &theirs)] {
+        let (dialled, accepted) = meet_region(&trusting(&admitted, CLUSTER, &own), CLUSTER, &eu).await;
+        assert_eq!(
+            dialled.unwrap().identity,
+            Identity { cluster: CLUSTER, kind: Kind::Node, name: "eu-1".to_owned() }
+        );
+        assert_eq!(accepted.unwrap().identity.cluster, OTHER);
+        assert!(meet_region(&eu, OTHER, &trusting(&admitted, CLUSTER, &own)).await.0.is_some());
+    }
+    for (who, refused) in [
+        ("a foreign authority", files(&Authority::new(OTHER, NOW_S).unwrap(), Kind::Node, "node-1")),
+        ("a client", files(&theirs, Kind::Client, "payments")),
+        ("a node of another cluster", signed_for([9; 16], &theirs)),
+        ("the own authority", files(&own, Kind::Node, "eu-2")),
+    ] {
+        let other = trusting(&refused, CLUSTER, &own);
+        assert!(matches!(meet_region(&other, CLUSTER, &eu).await, (None, None)), "{who} is accepted");
+        assert!(matches!(meet_region(&eu, OTHER, &other).await, (None, None)), "{who} is dialled");
+    }
+}
+
+#[tokio::test]
+async fn the_authority_of_a_region_counts_on_no_other_port() {
+    let (own, theirs) = (Authority::new(CLUSTER, NOW_S).unwrap(), Authority::new(OTHER, NOW_S).unwrap());
+    let eu = trusting(&files(&own, Kind::Node, "eu-1"), OTHER, &theirs);
+    // It names this cluster, and accepts its nodes, so only this side can refuse.
+    let member = tls(&Files { ca: own.pem().into(), ..signed_for(CLUSTER, &theirs) });
+    assert!(meet(&member, Port::Peer, &eu, Port::Peer).await.1.is_err());
+
+    let us = trusting(&files(&theirs, Kind::Node, "us-1"), CLUSTER, &own);
+    for port in [Port::Peer, Port::Client, Port::Http] {
+        let (here, there) = duplex(4096);
+        let dialling = async { us.dial_region(CLUSTER, here).await.map(drop) };
+        let (_, accepted) = tokio::join!(dialling, async { eu.accept(port, there).await.map(drop) });
+        assert!(accepted.is_err(), "{port:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_region_that_is_removed_is_no_longer_trusted() {
+    let (own, theirs) = (Authority::new(CLUSTER, NOW_S).unwrap(), Authority::new(OTHER, NOW_S).unwrap());
+    let eu = trusting(&files(&own, Kind::Node, "eu-1"), OTHER, &theirs);
+    let us = trusting(&files(&theirs, Kind::Node, "us-1"), CLUSTER, &own);
+    let peer = meet_region(&us, CLUSTER, &eu).await.1.unwrap();
+    assert!(eu.still_trusts_region(&peer) && !eu.still_trusts(&peer));
+    eu.set_regions(RegionAuthorities::default());
+    assert!(!eu.still_trusts_region(&peer));
+    assert!(matches!(meet_region(&us, CLUSTER, &eu).await, (None, None)));
+    assert!(RegionAuthorities::default().add(OTHER, b"nothing").is_err());
 }
