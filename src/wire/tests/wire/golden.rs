@@ -76,7 +76,8 @@ fn every_golden_file_belongs_to_a_sample() {
 fn every_kind_of_message_has_a_sample() {
     let seen: BTreeSet<u8> = samples::all().iter().map(|(_, sample)| sample.frame()[4]).collect();
     let handshake = [kind::PEER_HELLO, kind::PEER_WELCOME];
-    let known = [ToServer::KINDS, ToClient::KINDS, PeerBody::KINDS, &handshake].concat();
+    let regions = [kind::REGION_HELLO, kind::REGION_REQUEST, kind::REGION_RESPONSE];
+    let known = [ToServer::KINDS, ToClient::KINDS, PeerBody::KINDS, &handshake, &regions].concat();
     let known: BTreeSet<u8> = known.into_iter().collect();
     assert_eq!(seen, known);
 }

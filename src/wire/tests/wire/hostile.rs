@@ -9,6 +9,7 @@ use bytes::BytesMut;
 use hapax_core::{ErrorCode, Reply};
 use hapax_wire::client::{Answer, Calls, Hello, Table, ToClient, ToServer};
 use hapax_wire::peer::{PeerFrame, PeerHello, PeerWelcome};
+use hapax_wire::region::{RegionHello, RegionRequest, RegionResponse};
 use hapax_wire::{Frame, Message, MessageFault, kind, limits};
 use proptest::prelude::{any, prop_assert, prop_assert_eq, proptest};
 
@@ -35,6 +36,7 @@ pub(crate) fn take_everywhere(frame: &Frame) {
         again(Sample::PeerWelcome(message.clone()), &mut |out| message.put(out).unwrap());
     }
     let _ = PeerFrame::take(frame);
+    let _ = (RegionHello::take(frame), RegionRequest::take(frame), RegionResponse::take(frame));
 }
 
 fn frame(kind: u8, body: &[u8]) -> Frame {

@@ -7,6 +7,7 @@ mod golden;
 mod hostile;
 mod negotiation;
 mod previous;
+mod regions;
 mod revisions;
 mod round_trip;
 mod samples;

@@ -1,7 +1,7 @@
 //! One fixed example of every message, of every verb asked and of every reply: the golden bytes are
 //! theirs, and the hostile tests start from them.
 
-use crate::{founding, revisions};
+use crate::{founding, regions, revisions};
 use bytes::BytesMut;
 use hapax_core::command::ForgetMode;
 use hapax_core::record::Resolution;
@@ -39,6 +39,7 @@ use hapax_wire::peer::{
     ContentAsk, ContentReply, HttpAsk, HttpReply, NodeSite, SitesAsk, SitesReply, TelemetryAsk,
     TelemetryReply,
 };
+use hapax_wire::region::{RegionHello, RegionRequest, RegionResponse};
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use hapax_wire::{ClusterId, Message, Versions};
 
@@ -50,6 +51,9 @@ pub(crate) enum Sample {
     PeerHello(PeerHello),
     PeerWelcome(PeerWelcome),
     Peer(PeerFrame),
+    RegionHello(RegionHello),
+    RegionRequest(RegionRequest),
+    RegionResponse(RegionResponse),
 }
 
 impl Sample {
@@ -62,6 +66,9 @@ impl Sample {
             Self::PeerHello(message) => message.put(&mut out),
             Self::PeerWelcome(message) => message.put(&mut out),
             Self::Peer(message) => message.put(&mut out),
+            Self::RegionHello(message) => message.put(&mut out),
+            Self::RegionRequest(message) => message.put(&mut out),
+            Self::RegionResponse(message) => message.put(&mut out),
         }
         .unwrap();
         out
@@ -75,6 +82,9 @@ impl Sample {
             Self::PeerHello(_) => PeerHello::take(frame).map(Self::PeerHello),
             Self::PeerWelcome(_) => PeerWelcome::take(frame).map(Self::PeerWelcome),
             Self::Peer(_) => PeerFrame::take(frame).map(Self::Peer),
+            Self::RegionHello(_) => RegionHello::take(frame).map(Self::RegionHello),
+            Self::RegionRequest(_) => RegionRequest::take(frame).map(Self::RegionRequest),
+            Self::RegionResponse(_) => RegionResponse::take(frame).map(Self::RegionResponse),
         }
     }
 }
@@ -106,6 +116,7 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(bodies().into_iter().map(|(name, body)| {
         (format!("peer_{name}"), Sample::Peer(PeerFrame { rpc: 0x0102_0304_0506_0708, body }))
     }));
+    all.extend(regions::all());
     all
 }
 
@@ -355,7 +366,7 @@ fn peer_welcome() -> PeerWelcome {
     PeerWelcome { version: 1, cluster: None, node: 2, name: "node-2".into() }
 }
 
-fn refusal() -> Refusal {
+pub(crate) fn refusal() -> Refusal {
     Refusal {
         code: ErrorCode::NotLeader,
         definite: true,

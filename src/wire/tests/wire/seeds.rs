@@ -25,10 +25,10 @@ fn seeds() -> Seeds {
     for (name, sample) in samples::all() {
         let frame = sample.frame();
         let handshake = matches!(frame[4], kind::HELLO | kind::WELCOME | kind::ERROR)
-            || matches!(sample, Sample::PeerHello(_) | Sample::PeerWelcome(_));
+            || matches!(sample, Sample::PeerHello(_) | Sample::PeerWelcome(_) | Sample::RegionHello(_));
         let target = match sample {
             _ if handshake => "handshake",
-            Sample::Peer(_) => "peer_frame",
+            Sample::Peer(_) | Sample::RegionRequest(_) | Sample::RegionResponse(_) => "peer_frame",
             _ => "client_frame",
         };
         let input = [&frame[4..5], &frame[12..]].concat();
@@ -60,7 +60,7 @@ fn bad() -> Vec<(&'static str, &'static str, Vec<u8>)> {
         ("client_frame", "bad_length", [&[STREAM][..], &header_of(u32::MAX, 4, 1)].concat()),
         ("peer_frame", "bad_endless_beats", beats),
         ("peer_frame", "bad_entry_length", entry),
-        ("peer_frame", "bad_unknown_kind", [&[200][..], &7_u64.to_le_bytes()].concat()),
+        ("peer_frame", "bad_unknown_kind", [&[199][..], &7_u64.to_le_bytes()].concat()),
         ("handshake", "bad_form", [&[STREAM][..], &header_of(0, 1, 2)].concat()),
         ("handshake", "bad_over_limit", [&[STREAM][..], &header_of(4096, 1, 1)].concat()),
         ("handshake", "bad_long_name", [&[kind::HELLO, 1, 1, 0, 65][..], &[b'n'; 65], &[0]].concat()),

@@ -1,4 +1,4 @@
-//! What travels: frames between clients and nodes, between nodes, and handshakes.
+//! What travels: frames between clients and nodes, between nodes, between regions, and handshakes.
 //!
 //! An input that begins with 0 is, behind that byte, a stream of frames as a socket brings it: its
 //! checksums are checked. Any other first byte is the kind of a frame, and the rest its body: a
@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use hapax_wire::client::{Error, Hello, ToClient, ToServer, Welcome};
 use hapax_wire::limits::{CLIENT_FRAME_BYTES, HANDSHAKE_BYTES, HEADER_BYTES, PEER_FRAME_BYTES};
 use hapax_wire::peer::{PeerBody, PeerFrame, PeerHello, PeerWelcome};
+use hapax_wire::region::{RegionHello, RegionRequest, RegionResponse};
 use hapax_wire::{Decoder, EncodeFault, Frame, FrameFault, Message, MessageFault, Versions};
 use std::fmt::Debug;
 
@@ -21,9 +22,9 @@ pub(super) fn client_frame(input: &[u8]) -> usize {
     frames.iter().map(|frame| to_server(frame) + to_client(frame)).sum()
 }
 
-/// Frames between nodes.
+/// Frames between nodes, of one cluster or of two regions.
 pub(super) fn peer_frame(input: &[u8]) -> usize {
-    frames(input, PEER_FRAME_BYTES).iter().map(peer).sum()
+    frames(input, PEER_FRAME_BYTES).iter().map(|frame| peer(frame) + region(frame)).sum()
 }
 
 /// The first frames of any connection.
@@ -36,6 +37,7 @@ pub(super) fn handshake(input: &[u8]) -> usize {
         taken += again(peer_hello, PeerHello::take, |message, out| message.put(out));
         taken += again(Welcome::take(frame), Welcome::take, |message, out| message.put(out));
         taken += again(PeerWelcome::take(frame), PeerWelcome::take, |message, out| message.put(out));
+        taken += again(RegionHello::take(frame), RegionHello::take, |message, out| message.put(out));
         taken += again(Error::take(frame), Error::take, |message, out| message.put(out));
     }
     taken
@@ -70,6 +72,11 @@ fn peer(frame: &Frame) -> usize {
         return 0;
     }
     again(taken, PeerFrame::take, |message, out| message.put(out))
+}
+
+fn region(frame: &Frame) -> usize {
+    again(RegionRequest::take(frame), RegionRequest::take, |message, out| message.put(out))
+        + again(RegionResponse::take(frame), RegionResponse::take, |message, out| message.put(out))
 }
 
 /// Two sides agree on a version that both speak, or on none, whoever asks.
