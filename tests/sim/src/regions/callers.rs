@@ -36,6 +36,9 @@ const KINDS: [Kind; 8] = {
 /// A brief order is retried for so long, ms: for less than it is remembered, whatever the clocks say.
 const BRIEF_RETRIES_MS: u64 = 8_000;
 
+/// How long a claim with the mark is valid, ms.
+const MARK_WITHIN_MS: u64 = 3_000;
+
 /// The policies of all regions.
 #[must_use]
 pub fn policies() -> PolicyTable {
@@ -211,15 +214,19 @@ impl Caller {
 
     /// Sends a call, after an error again in the other region. Returns the reply, its span, and whether it is stale.
     async fn call(&mut self, order: Order, ask: Ask) -> Option<(Reply, Span, bool)> {
-        let from_ms = now_ms();
+        let (from_ms, marks) = (now_ms(), matches!(ask, Ask::Claim(ClaimAsk { mark: true, .. })));
+        let not_after = marks.then(|| LogTime(ClientClock.wall_ms() + MARK_WITHIN_MS));
         for _ in 0..2 {
-            let request = Request { not_after: None, ask: ask.clone() };
+            let request = Request { not_after, ask: ask.clone() };
             let answer = Box::pin(self.clients[self.region].send(request)).await;
             tracing::debug!(target: "shop", region = self.region, ?order, verb = ask.name(), ?answer);
-            let Ok(answer) = answer else {
-                self.shop.counts.add("replies: error", 1);
-                self.region = (self.region + 1) % self.shop.regions.get().max(1);
-                continue;
+            let answer = match answer {
+                Ok(answer) => answer,
+                Err(error) => {
+                    self.shop.counts.add(&format!("errors: {}", error.code().name()), 1);
+                    self.region = (self.region + 1) % self.shop.regions.get().max(1);
+                    continue;
+                }
             };
             let span = Span { from_ms, to_ms: now_ms() };
             let is_stale = answer.witness.is_some_and(|witness| witness.basis == Basis::Stale);

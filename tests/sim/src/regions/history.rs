@@ -119,6 +119,8 @@ pub struct History {
     pub gaps: Vec<Span>,
     /// By how much a stale replay may trail, ms.
     pub stale_ms: u64,
+    /// How long a tombstone lasts at least, ms.
+    pub grace_ms: u64,
     /// Both data regions, after all has healed.
     pub endings: [Ending; 2],
 }

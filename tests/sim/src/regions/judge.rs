@@ -150,11 +150,17 @@ impl Story<'_> {
         })
     }
 
+    /// Whether the tombstone of a reset may have ended in a gap, before it was shipped.
+    fn outlives_grace(&self, forget: Span) -> bool {
+        let ended_ms = forget.from_ms + self.history.grace_ms;
+        self.has(&Fact::Resetting) && self.had_gap(ended_ms, ended_ms + self.history.grace_ms)
+    }
+
     /// R7. A resolve may write the result again, and over a gap a forget takes effect when it arrives.
     fn forgets(&self) -> Option<String> {
         self.events.iter().find_map(|forget| {
             let Fact::Forgotten(result) = &forget.fact else { return None };
-            if self.has(&Fact::Resolving(result.clone())) {
+            if self.has(&Fact::Resolving(result.clone())) || self.outlives_grace(forget.span) {
                 return None;
             }
             let is_back = |event: &&&Event| {

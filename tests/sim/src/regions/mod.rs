@@ -128,6 +128,7 @@ impl Run {
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
+            grace_ms: settings.grace_ms - settings.max_skew_ms,
             endings,
         })
     }
