@@ -6,6 +6,7 @@ pub mod chaos;
 pub mod inject;
 pub mod power;
 pub mod previous;
+pub mod regions;
 pub mod rot;
 pub mod shop;
 pub mod subject;

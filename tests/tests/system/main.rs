@@ -35,6 +35,7 @@ mod power_cut;
 mod recovering;
 mod reference;
 mod region_walkthrough;
+mod regions;
 mod restarting;
 mod revisions;
 mod running;
