@@ -100,6 +100,21 @@ async fn the_home_continues_without_either_voter_and_nothing_fails_over_without_
     world.finish()
 }
 
+/// The old home hears of the candidate through the witness, and must leave it the time until the end of the gap.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/run full"]
+async fn an_operator_fails_over_from_a_live_home_that_cannot_be_drained() -> Result<()> {
+    let world = start(3).await?;
+    world.add(RouteSettings { max_skew_ms: 1_500, ..short() }).await?;
+    world.cut(EU, US);
+    world.insist(US, FAILOVER).await?;
+    keep(&world.client(US, WITHIN)?, "after").await?;
+    world.heal();
+    ensure!(world.steady().await? == US);
+    replays_itself(&world.client(EU, WITHIN)?, "after").await?;
+    world.finish()
+}
+
 /// The nodes of a shard, among five.
 fn group(map: &hapax_client::map::Map, shard: u32) -> BTreeSet<usize> {
     let has = |id| map.replicas_on(id).any(|(row, _)| row.shard == shard);
