@@ -106,6 +106,8 @@ pub struct Ending {
     pub records: BTreeMap<Key, Stored>,
     /// The conflicts that it lists to an operator.
     pub listed: BTreeSet<Key>,
+    /// The records whose last change in this region was made while it was the standby.
+    pub changed_as_standby: BTreeSet<Key>,
 }
 
 /// A whole run.

@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub fn judge(history: &History) -> Vec<String> {
     let mut found = one_home(history);
     found.extend(disagreement(&history.endings));
+    let changed = history.endings.iter().flat_map(|ending| &ending.changed_as_standby);
+    found.extend(changed.map(|key| format!("R5: a standby has made a change of its own: {key:?}")));
     let mut by_key: BTreeMap<Key, Vec<&Event>> = BTreeMap::new();
     history.events.iter().for_each(|event| by_key.entry(event.key).or_default().push(event));
     for (key, events) in by_key {

@@ -114,7 +114,7 @@ impl Run {
     fn converge(&mut self) -> anyhow::Result<History> {
         let (rested, mut endings) = (self.site.now_ms(), Default::default());
         self.wait(|run| {
-            endings = watch::endings(&run.site, &run.plan)?;
+            endings = watch::endings(&run.site, &run.plan, &run.watch)?;
             Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
         })?;
         self.verdict.agreed_after_ms = self.site.now_ms() - rested;

@@ -9,6 +9,7 @@ use hapax_core::regions::{Duty, RouteTable, ShardRoute};
 use hapax_core::{LogTime, Record, State};
 use hapax_store::records::{PageSize, ShardRecords};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// More than a shard ever has.
@@ -27,6 +28,8 @@ pub struct Watch {
     pub emptied: u64,
     /// By region and shard, the newest table that any replica has applied.
     tables: BTreeMap<(usize, u32), Arc<RouteTable>>,
+    /// By region, shard and generation, the positions of its log that it has applied as a standby.
+    followed: BTreeMap<((usize, u32), u64), Range<u64>>,
     /// By data region, how far its slowest wall clock is off, ms.
     slowest_ms: [i64; 2],
     tick_ms: u64,
@@ -63,7 +66,14 @@ impl Watch {
     pub fn look(&mut self, site: &Site, plan: &Plan) {
         let is_emptying = |table: &RouteTable| table.routes.iter().any(|it| it.duty == Duty::Emptying);
         for (shard, records) in replicas(site, plan) {
-            let Some(table) = records.applied().routes.table.clone() else { continue };
+            let meta = records.applied();
+            let Some(table) = meta.routes.table.clone() else { continue };
+            if let Some(ShardRoute { duty: Duty::Standby(_), generation, .. }) = table.routes.first() {
+                let index = meta.position.map_or(0, |position| position.index);
+                let next = meta.routes.token_after(meta.epoch, index).as_u64();
+                let followed = self.followed.entry((shard, *generation)).or_insert(next..next);
+                followed.end = followed.end.max(next);
+            }
             let known = self.tables.entry(shard).or_default();
             if table.version > known.version {
                 self.emptied += u64::from(is_emptying(&table) && !is_emptying(known));
@@ -111,17 +121,23 @@ impl Watch {
 ///
 /// # Errors
 /// When a store cannot be read.
-pub fn endings(site: &Site, plan: &Plan) -> anyhow::Result<[Ending; 2]> {
+pub fn endings(site: &Site, plan: &Plan, watch: &Watch) -> anyhow::Result<[Ending; 2]> {
     let mut all = replicas(site, plan);
     all.sort_by_key(|(_, records)| records.applied().position.map(|position| position.index));
     let (mut endings, now) = (<[Ending; 2]>::default(), LogTime(EPOCH_MS + site.now_ms()));
-    for ((region, _), records) in all.into_iter().collect::<BTreeMap<_, _>>() {
+    for (shard @ (region, _), records) in all.into_iter().collect::<BTreeMap<_, _>>() {
         let (page, _) = records.scan_page(&prefix().ranges(), None, ALL)?;
         anyhow::ensure!(page.next.is_none(), "a shard has more records than one page");
         let rows = page.rows.iter();
         let rows =
             rows.filter_map(|(address, record)| Some((key_of(address)?, stored(&*record.settle(now)?))));
-        endings[region].records.extend(rows);
+        for (key, stored) in rows {
+            let mut followed = watch.followed.range((shard, 0)..=(shard, u64::MAX));
+            if followed.any(|(_, positions)| positions.contains(&stored.vector[region])) {
+                endings[region].changed_as_standby.insert(key);
+            }
+            endings[region].records.insert(key, stored);
+        }
     }
     Ok(endings)
 }

@@ -17,7 +17,7 @@ fn told(kind: Kind, facts: &[Fact], stored: &Stored) -> History {
         fact: fact.clone(),
     };
     let listed = stored.losers.iter().map(|_| key).collect();
-    let ending = Ending { records: [(key, stored.clone())].into(), listed };
+    let ending = Ending { records: [(key, stored.clone())].into(), listed, ..Ending::default() };
     let events = (0..).zip(facts).map(event).collect();
     History { events, endings: [ending.clone(), ending], ..History::default() }
 }
@@ -71,7 +71,10 @@ fn a_second_run_needs_a_gap_no_first_sent_and_a_listed_conflict() {
 }
 
 #[test]
-fn a_standby_that_invents_an_answer_breaks_r5() {
+fn a_standby_that_invents_an_answer_or_a_change_breaks_r5() {
+    let mut changed = told(Kind::Dated, &[], &kept("a"));
+    changed.endings[1].changed_as_standby.insert((Kind::Dated, 1));
+    assert_eq!(broken(&changed), "R5");
     let (sent, replay) = (Fact::Completing("a".into()), Fact::ReplayedStale("a".into()));
     assert_eq!(broken(&told(Kind::Dated, &[sent.clone(), replay.clone()], &kept("a"))), "");
     assert_eq!(broken(&told(Kind::Dated, &[replay, sent], &kept("a"))), "R5");
