@@ -129,7 +129,8 @@ pub struct Refusal {
     pub definite: bool,
     /// A description for people; never contains any of a payload.
     pub text: String,
-    /// The field at fault, for [`ErrorCode::Invalid`] and [`ErrorCode::TooLarge`].
+    /// The field at fault, for [`ErrorCode::Invalid`] and [`ErrorCode::TooLarge`]. For
+    /// [`ErrorCode::Unavailable`], `gap` or `conflict` if only this key is held back, since it may have run in another region.
     pub field: Option<String>,
     /// The leader, for [`ErrorCode::NotLeader`].
     pub hint: Option<LeaderHint>,

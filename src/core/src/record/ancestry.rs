@@ -84,6 +84,8 @@ pub struct Ancestry {
     pub granted: Dot,
     /// The change that last moved its `current` revision.
     pub current: Option<Dot>,
+    /// The change that last replaced its checkpoint.
+    pub progress: Option<Dot>,
     /// Its vector at its last forget, which has dropped the results of all runs granted up to there.
     pub forgotten: Vector,
     /// Set if a gap has put its token in doubt.
@@ -101,6 +103,8 @@ pub struct Suspect {
     pub is_vouched: bool,
     /// The route whose drained feed ends the doubt; 0 if only a resolve does.
     pub route: u64,
+    /// When its request was first sent; zero if an open record has made it suspect. A gap may turn out to be lasting later.
+    pub first_sent: LogTime,
 }
 
 /// The runs that lost a merge, until an operator has acknowledged them.
@@ -127,6 +131,8 @@ pub struct Run {
     pub revisions: Option<(u64, Option<u64>)>,
     /// How it ended, and the digest of its outcome.
     pub ending: Option<(OutcomeClass, [u8; 16])>,
+    /// Whether a resolve has decided how it ended.
+    pub is_verdict: bool,
     /// Its outcome, unless that has expired, was forgotten or does not fit.
     pub outcome: Option<Outcome>,
 }
@@ -175,6 +181,7 @@ impl Record {
                 kept_until: LogTime::ZERO,
                 granted,
                 current: None,
+                progress: None,
                 forgotten: Vector::default(),
                 suspect: None,
                 conflicts: None,
@@ -245,6 +252,7 @@ impl Record {
             since: self.state.since(),
             revisions: self.revisions().map(|it| (it.last, it.current)),
             ending: self.ending(),
+            is_verdict: self.resolution.as_ref().is_some_and(|it| it.token == self.token),
             outcome: if let State::Completed(it) = &self.state { Some(it.outcome.clone()) } else { None },
         }
     }

@@ -4,7 +4,8 @@
 //! gaps, and records the change in the record's ancestry.
 
 use super::ancestry::{Ancestry, Vector};
-use super::table::{Admission, Duty, RouteTable, ShardRoute};
+use super::route::Side;
+use super::table::{Admission, Duty, Gap, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
 use super::{gap, merge};
 use crate::command::{Command, Forget, ForgetMode, Verb};
@@ -71,6 +72,13 @@ pub(crate) fn may_change_ancestry(record: &Record, verb: &Verb) -> bool {
     }
 }
 
+/// A refusal of one key that may have run. Its field tells it from an outage, in which a middleware may run a request unprotected.
+pub(super) fn held_back(field: &str, text: &str) -> Transition {
+    let refusal =
+        Refusal { field: Some(field.to_owned()), ..Refusal::definite(ErrorCode::Unavailable, text) };
+    Transition::keep(Reply::Error(refusal))
+}
+
 pub(super) fn unavailable(text: &str) -> Transition {
     Transition::keep(Reply::Error(Refusal::definite(ErrorCode::Unavailable, text)))
 }
@@ -88,14 +96,14 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         Verb::Claim(claim) => match (decided(), found.and_then(Record::conflicts)) {
             (Transition { reply: Reply::Granted(_), change: Change::Put(_) }, Some(_)) => {
                 let text = "the key may have run in two regions: see `hapax region conflicts`";
-                gap::unless_observed(claim, unavailable(text))
+                gap::unless_observed(claim, held_back("conflict", text))
             }
             (decided, _) => gap::check(decided, (claim, &command.address), found, site),
         },
         Verb::Forget(forget) => forgotten(decided(), forget, found, site),
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
         Verb::Complete(complete) => gap::confirm(decided(), complete.token, found),
-        Verb::Region(RegionVerb::Clear(token)) => gap::clear(*token, found, site),
+        Verb::Region(RegionVerb::Clear(token)) => gap::clear((*token, &command.address), found, site),
         Verb::Region(RegionVerb::Acknowledge(token)) => acknowledge(*token, found),
         _ => decided(),
     };
@@ -139,6 +147,14 @@ fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
         if current(record) != before.and_then(current) && !is_placeholder {
             ancestry.current = Some(dot);
         }
+        let checkpoint = record.state.checkpoint();
+        let earlier = before.and_then(|before| before.state.checkpoint());
+        if checkpoint.zip(earlier).is_some_and(|(now, earlier)| now != earlier) {
+            ancestry.progress = Some(dot);
+        }
+    } else if is_new_token {
+        // Should it get a route again, this region is the first home.
+        ancestry.granted = ancestry.vector.advance(Side::First, record.token);
     }
     record.routed = Some(ancestry);
 }
@@ -154,10 +170,18 @@ fn forgotten(decided: Transition, forget: &Forget, found: Option<&Record>, site:
     if decided.reply != Reply::Forgotten {
         return decided;
     }
-    let Some(found) = found else {
-        let is_open = site.route.is_some_and(|route| route.gap.is_some());
-        return if is_open { unavailable("the record may be in the gap of its route") } else { decided };
+    // The result that the caller wants gone may still arrive, under a token that is not known here.
+    let may_be_in = |gap: Gap| {
+        found.is_none_or(|record| {
+            let is_placeholder = record.ancestry().suspect.is_some_and(|suspect| suspect.is_placeholder);
+            let is_old = record.token < gap.floor && forget.mode == ForgetMode::Erase;
+            record.state.checkpoint().is_some() && (is_placeholder || is_old)
+        })
     };
+    if site.route.and_then(|route| route.gap).is_some_and(may_be_in) {
+        return held_back(gap::FIELD, "the record may be in the gap of its route");
+    }
+    let Some(found) = found else { return decided };
     if site.route.is_none() && (found.routed.is_none() || forget.mode == ForgetMode::Reset) {
         return decided;
     }

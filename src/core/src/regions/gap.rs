@@ -5,7 +5,7 @@
 //! holder does not, since a later attempt may have run in the gap.
 
 use super::ancestry::{Ancestry, Suspect};
-use super::apply::{Site, unavailable};
+use super::apply::{Site, held_back, unavailable};
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
 use crate::command::{Claim, Verb};
@@ -22,6 +22,8 @@ use crate::verbs::claim::shadow;
 
 /// A `first_sent` that is further in the future is wrong, perhaps in its unit, and clears no claim; ms.
 const AHEAD_MAX_MS: u64 = 60_000;
+/// The field of a refusal that a gap causes.
+pub(super) const FIELD: &str = "gap";
 const REFUSAL: &str = "the request may have run in a region that has failed: see `hapax region status`";
 const DOUBT_REASON: &str = "it may have run in another region";
 
@@ -74,8 +76,8 @@ pub(super) fn check(
         if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
     match claim.on_gap.unwrap_or(by_lapse) {
         OnGap::Grant => take_over(granted, record),
-        OnGap::Refuse => unless_observed(claim, unavailable(REFUSAL)),
-        OnGap::InDoubt => unless_observed(claim, doubt(record, found, route, now)),
+        OnGap::Refuse => unless_observed(claim, held_back(FIELD, REFUSAL)),
+        OnGap::InDoubt => unless_observed(claim, doubt((claim, record), found, route, now)),
     }
 }
 
@@ -109,7 +111,12 @@ fn take_over(granted: &Granted, record: &Record) -> Transition {
 
 /// Puts a lapsed claim in doubt under its own token, so that its holder can still complete; or else the record that the claim
 /// would be granted, as a placeholder.
-fn doubt(granted: &Record, found: Option<&Record>, route: u64, now: LogTime) -> Transition {
+fn doubt(
+    (claim, granted): (&Claim, &Record),
+    found: Option<&Record>,
+    route: u64,
+    now: LogTime,
+) -> Transition {
     let last = found.filter(|found| found.incarnation == granted.incarnation);
     let open = last.and_then(|last| if let State::Open(open) = &last.state { Some(open) } else { None });
     let lapse = open.filter(|open| open.cause == OpenCause::Lapsed).map(|open| open.since);
@@ -124,7 +131,15 @@ fn doubt(granted: &Record, found: Option<&Record>, route: u64, now: LogTime) -> 
         marked,
     }));
     let is_vouched = open.is_none_or(|open| open.cause == OpenCause::Vouched);
-    let suspect = Some(Suspect { is_placeholder: lapse.is_none(), is_vouched, route });
+    let first_sent = claim
+        .first_sent
+        .filter(|sent| *sent <= now && !found.is_some_and(|it| matches!(it.state, State::Open(_))));
+    let suspect = Some(Suspect {
+        is_placeholder: lapse.is_none(),
+        is_vouched,
+        route,
+        first_sent: first_sent.unwrap_or_default(),
+    });
     let ancestry = match found {
         Some(found) => found.ancestry().into_owned(),
         None => Ancestry { vector: super::Vector::default(), ..record.ancestry().into_owned() },
@@ -155,7 +170,11 @@ pub(super) fn confirm(decided: Transition, token: Token, found: Option<&Record>)
 }
 
 /// Ends a doubt whose gap has closed: a placeholder is released, and a claim has lapsed again.
-pub(super) fn clear(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
+pub(super) fn clear(
+    (token, address): (Token, &Address),
+    found: Option<&Record>,
+    site: Site<'_>,
+) -> Transition {
     let Some(route) = site.route.filter(|route| route.gap.is_none()) else {
         return unavailable("the gap of the route is open");
     };
@@ -163,6 +182,12 @@ pub(super) fn clear(token: Token, found: Option<&Record>, site: Site<'_>) -> Tra
     let Some((record, suspect)) = doubtful.filter(|(_, suspect)| suspect.route == route.route.id) else {
         return Transition::keep(Reply::Ignored);
     };
+    // The other region may have lost what it ran, although it has shipped all that it has.
+    if gaps(site.table, address).any(|(_, gap)| suspect.first_sent < gap.end) {
+        let mut kept = record.clone();
+        kept.routed.iter_mut().for_each(|it| it.suspect = Some(Suspect { route: 0, ..suspect }));
+        return Transition::put(Reply::Ignored, kept);
+    }
     let (cause, since) = match (suspect.is_placeholder, suspect.is_vouched) {
         (false, _) => (OpenCause::Lapsed, record.state.since()),
         (true, false) => (OpenCause::Released, site.at.time),

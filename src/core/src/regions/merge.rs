@@ -7,6 +7,7 @@ use super::ancestry::{Ancestry, Conflicts, Dot};
 use super::apply::{Site, advance, unavailable};
 use super::table::Duty;
 use super::verb::Merge;
+use crate::bytes::Blob;
 use crate::policy::OnLapse;
 use crate::record::{InDoubt, OpenCause, Record, State};
 use crate::reply::Reply;
@@ -85,6 +86,10 @@ impl<'a> Version<'a> {
         self.may_have_run(other) || self.has_unseen_success(other)
     }
 
+    fn has_unseen_progress(&self, other: &Self) -> bool {
+        self.ancestry.progress.is_some_and(|dot| !other.ancestry.vector.has_seen(dot))
+    }
+
     fn has_unseen_success(&self, other: &Self) -> bool {
         let has_current = self.record.revisions().is_some_and(|it| it.current.is_some());
         has_current && self.ancestry.current.is_some_and(|dot| !other.ancestry.vector.has_seen(dot))
@@ -113,6 +118,8 @@ fn local_wins(local: &Version<'_>, incoming: &Version<'_>) -> bool {
     match (local.record.ending(), incoming.record.ending()) {
         (Some(_), _) => true,
         (None, Some(_)) => false,
+        // It never ran, so the other one has all that is known of the attempts: their checkpoint, their mark.
+        (None, None) if local.is_placeholder() != incoming.is_placeholder() => incoming.is_placeholder(),
         (None, None) if local.only_doubts(incoming) => false,
         (None, None) if local.record.token == incoming.record.token => true,
         (None, None) => runs_here || !runs_there,
@@ -161,9 +168,22 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
     }
     if loser.record.token == record.token {
         record.may_give_up &= loser.record.may_give_up;
+        // If the holder has moved its checkpoint in both regions, it has done so here last.
+        if loser.has_unseen_progress(winner) && !winner.has_unseen_progress(loser) {
+            ancestry.progress = loser.ancestry.progress;
+            set_checkpoint(&mut record.state, loser.record.state.checkpoint());
+        }
         if loser.record.state.is_marked() && !record.state.is_marked() {
             mark(&mut record);
             ancestry.suspect = None;
+        }
+        // A mark beside a checkpoint says that a part was done, whatever the holder has vouched for without knowing of it.
+        if let State::Open(open) = &mut record.state
+            && open.cause == OpenCause::Vouched
+            && open.marked
+            && !open.checkpoint.is_empty()
+        {
+            open.cause = OpenCause::Released;
         }
     }
     let mut conflicts: Conflicts = ancestry.conflicts.take().map(|it| *it).unwrap_or_default();
@@ -199,6 +219,18 @@ fn as_loser<'a>(loser: &Version<'a>, winner: &Version<'_>) -> Cow<'a, Record> {
     let (since, checkpoint) = (doubt.since, doubt.checkpoint.clone());
     let open = crate::record::Open { cause: OpenCause::Released, since, checkpoint, marked: false };
     Cow::Owned(loser.record.with_state(State::Open(open)))
+}
+
+fn set_checkpoint(state: &mut State, newer: Option<&Blob>) {
+    let own = match state {
+        State::Claimed(claimed) => &mut claimed.checkpoint,
+        State::Open(open) => &mut open.checkpoint,
+        State::InDoubt(doubt) => &mut doubt.checkpoint,
+        State::Completed(_) | State::Spent(_) => return,
+    };
+    if let Some(newer) = newer {
+        own.clone_from(newer);
+    }
 }
 
 /// Sets the mark that the holder has set in the other region. A claim that has lapsed without it is in doubt after all.

@@ -117,6 +117,8 @@ pub struct RouteStatus {
     pub gap_end_ms: Option<u64>,
     /// Whether the home serves without a second vote.
     pub is_forced: bool,
+    /// Whether the other data region has last reported other policies under the route.
+    pub policies_differ: bool,
     /// Whether this region was restored or recovered, and so must not vote.
     pub has_lost_votes: bool,
     /// Its records in doubt in this region; `None` while a shard has not reported.

@@ -38,8 +38,10 @@ pub enum Duty {
     Retired,
     /// It waits for the end of a lost home, and then serves without the route.
     Inheriting,
+    /// It only votes, and refuses the prefix. It has no side.
+    Witness,
 }
-tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(LogTime), 4 => Emptying, 5 => Retired, 6 => Inheriting });
+tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(LogTime), 4 => Emptying, 5 => Retired, 6 => Inheriting, 7 => Witness });
 
 /// One route in a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -97,6 +99,9 @@ impl ShardRoute {
             }
             Duty::Candidate | Duty::Inheriting => format!("route {prefix}: this region is becoming its home"),
             Duty::Standby(_) | Duty::Emptying => format!("route {prefix}: its home is the region {other}"),
+            Duty::Witness => {
+                format!("route {prefix}: this is its witness; call {}", self.route.regions.join(" or "))
+            }
             Duty::Retired => format!("route {prefix} was removed: its records are in the region {other}"),
         };
         Refusal::definite(ErrorCode::Unavailable, text)

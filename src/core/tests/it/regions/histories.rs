@@ -241,21 +241,22 @@ impl History {
                 };
                 world::resolve_to(record.token, run.map_or(Verdict::Release, done))
             }
-            (Event::Forget(_), _) if self.kind.has_forgets => {
-                self.forgotten.extend(results(&record).into_iter().map(|it| (home, address.clone(), it)));
-                world::forget(
-                    record.token,
-                    if (choice / 2).is_multiple_of(2) { ForgetMode::Erase } else { ForgetMode::Reset },
-                    true,
-                )
-            }
+            (Event::Forget(_), _) if self.kind.has_forgets => world::forget(
+                record.token,
+                if (choice / 2).is_multiple_of(2) { ForgetMode::Erase } else { ForgetMode::Reset },
+                true,
+            ),
             (Event::Acknowledge(_), Some(conflicts)) => {
                 RegionVerb::Acknowledge(conflicts.losers[0].token).on(address.clone())
             }
             _ => return,
         };
         let reply = self.send(home, &address, command);
-        assert!(matches!(reply, Reply::Resolved | Reply::Forgotten), "{reply:?}");
+        if reply == Reply::Forgotten {
+            self.forgotten.extend(results(&record).into_iter().map(|it| (home, address.clone(), it)));
+        }
+        let is_held_back = matches!(&reply, Reply::Error(refusal) if refusal.field.as_deref() == Some("gap"));
+        assert!(is_held_back || matches!(reply, Reply::Resolved | Reply::Forgotten), "{reply:?}");
     }
 
     fn happen(&mut self, event: Event) {

@@ -89,6 +89,26 @@ fn a_record_of_another_route_is_refused() {
 }
 
 #[test]
+fn a_gap_that_turns_out_to_be_lasting_keeps_the_doubts_of_its_time() {
+    for (first_sent, stays) in [(499, true), (500, false)] {
+        let mut pair = Pair::new(RouteSettings::default());
+        pair.wait(1_000);
+        pair.fail_over();
+        let claim = || claim_with(1, |claim| claim.first_sent = Some(LogTime(first_sent)));
+        assert_eq!(pair[US].apply(claim()).name(), "in_doubt");
+        pair.seal();
+        pair.ship(EU);
+        pair.close_gap();
+        let lasting_gaps =
+            vec![(Prefix::new("acme").unwrap(), Gap { end: LogTime(500), floor: Token::from(1) })];
+        let table = RouteTable { lasting_gaps, ..pair[US].table() };
+        pair[US].set_routes(table);
+        pair[US].clear();
+        assert_eq!(pair[US].apply(claim()).name(), if stays { "in_doubt" } else { "granted" });
+    }
+}
+
+#[test]
 fn a_gap_outlasts_its_route_for_retention_and_memory() {
     let mut region = Region::new(US, RouteSettings::default(), 0);
     let gap = Gap { end: LogTime(1_000), floor: Token::of_grant(1, 0, 0).unwrap() };
