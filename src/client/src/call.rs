@@ -194,6 +194,10 @@ impl Inner {
                     Attempt::Again(refusal.into())
                 }
             },
+            // It lasts until a region returns or an operator acts, and a timeout would hide it.
+            code if crate::error::is_held_back(code, refusal.field.as_deref()) => {
+                Attempt::Refused(refusal.into())
+            }
             ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::Deadline => {
                 Attempt::Again(refusal.into())
             }

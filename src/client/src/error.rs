@@ -16,6 +16,10 @@ pub struct Error {
     field: Option<String>,
 }
 
+pub(crate) fn is_held_back(code: ErrorCode, field: Option<&str>) -> bool {
+    code == ErrorCode::Unavailable && matches!(field, Some("gap" | "conflict"))
+}
+
 impl Error {
     pub(crate) fn definite(code: ErrorCode, text: impl Into<String>) -> Self {
         Self { code, definite: true, text: text.into(), field: None }
@@ -112,6 +116,13 @@ impl Error {
     #[must_use]
     pub fn field(&self) -> Option<&str> {
         self.field.as_deref()
+    }
+
+    /// Whether the cluster serves, but holds this key back: it may have run in another region. The request must not run,
+    /// even where an outage would let it.
+    #[must_use]
+    pub fn is_held_back(&self) -> bool {
+        is_held_back(self.code(), self.field())
     }
 }
 

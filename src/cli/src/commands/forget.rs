@@ -50,7 +50,13 @@ impl ForgetArgs {
         let answer =
             session.call(Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: false })).await?;
         match &answer.reply {
-            Reply::State(view) if view.state == StateKind::Absent => Ok(Found::Nothing(answer)),
+            Reply::State(view) if view.state == StateKind::Absent => {
+                // In the gap of a route the record may still arrive, which only a forget finds out. No record has this token.
+                match session.call(self.ask(globals, Token::from(u64::MAX))?).await {
+                    Err(error) if error.is_held_back() => Err(error.into()),
+                    _ => Ok(Found::Nothing(answer)),
+                }
+            }
             Reply::State(view) => Ok(Found::Token(self.token.unwrap_or(view.token))),
             other => anyhow::bail!("a get was answered with {}", other.name()),
         }

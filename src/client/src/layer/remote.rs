@@ -127,7 +127,10 @@ impl Route {
         let (address, redirect) = (&ask.address, &context.redirect(&ask.address));
         let deciding = Deciding { calls, claimant: &Remote { calls, ask }, address, redirect };
         let refusal = |error| Some(self.not_claimed(error).into_bytes());
-        let (reply, witness, response) = match deciding.decide().await {
+        let decided = deciding.decide().await;
+        let decided = decided
+            .or_else(|error| if error.is_held_back() { Ok(Decision::Undecided(error)) } else { Err(error) });
+        let (reply, witness, response) = match decided {
             Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted.into()), witness, None),
             Ok(Decision::Answer(reply, witness)) => {
                 (crate::Reply::from(reply.clone()).into(), witness, Some(replay::answer(reply, self)))

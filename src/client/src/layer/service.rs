@@ -277,10 +277,13 @@ impl Shared {
     }
 
     /// Whether a request may run although its claim failed. A process that shuts down refuses claims itself, which does
-    /// not mean that the cluster is unavailable.
+    /// not mean that the cluster is unavailable. Nor does a key that is held back.
     fn may_pass(&self, error: &Error) -> bool {
         let settings = &self.settings;
-        settings.pass_when_unavailable && is_away(error) && !settings.client.inner().executions.is_draining()
+        settings.pass_when_unavailable
+            && is_away(error)
+            && !error.is_held_back()
+            && !settings.client.inner().executions.is_draining()
     }
 
     /// Runs the request under its claim. The client gets the response only after the claim is completed or released.

@@ -133,3 +133,16 @@ async fn a_redirect_is_stored_under_such_a_policy() {
     }
     assert_eq!(shop.runs(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_is_held_back_is_asked_for_once_and_never_passes() {
+    for field in ["gap", "conflict"] {
+        let refusal = hapax_core::Refusal::definite(hapax_core::ErrorCode::Unavailable, "it may have run");
+        let refusal = hapax_core::Refusal { field: Some(field.to_owned()), ..refusal };
+        let node = move |_: &Seen| Act::Reply(Reply::Error(refusal.clone()));
+        let handler = |_| ready(StatusCode::CREATED.into_response());
+        let shop = Shop::over(node, IdempotencyLayer::pass_when_unavailable, handler).await;
+        assert_eq!(shop.send_order("k").await.status, 503);
+        assert_eq!((shop.runs(), claimed_times(&shop.world).len()), (0, 1));
+    }
+}
