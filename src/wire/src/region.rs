@@ -137,6 +137,8 @@ pub struct Report {
     pub time: LogTime,
     /// Whether it is home in the generation that it has promised.
     pub is_home: bool,
+    /// Whether it is a candidate that serves at the end, drained or not.
+    pub is_failing_over: bool,
     /// The number of its data shards.
     pub shards: u32,
     /// The highest generation of the other region of which it has every change.

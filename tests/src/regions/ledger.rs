@@ -134,6 +134,7 @@ mod tests {
             revision: None,
             current: None,
             result_base64: None,
+            is_verdict: false,
         };
         ConflictRow {
             tenant: String::new(),

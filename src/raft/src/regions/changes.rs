@@ -87,6 +87,7 @@ async fn add(
     if !coordinator.has_all_facts(&coordinator.facts.borrow()) {
         return Err(unavailable("not all shards have a leader"));
     }
+    reach_members(coordinator, &route, Side::First).await?;
     let store = |ledger: &mut Ledger| {
         let is_same = |it: &&Entry| Route { id, ..it.route.clone() } == route && !it.has_lost_votes;
         let id = match ledger.overlapping(prefix).filter(is_same) {
@@ -124,10 +125,22 @@ async fn add(
                 own.phase = Phase::Home(entry.vote.of(Side::First));
             }
         };
-        coordinator.update_entry(id, serve).await?;
+        coordinator
+            .update_entry(id, serve)
+            .await
+            .map_err(|refusal| Refusal { definite: false, ..refusal })?;
     }
     let is_enrolled = |ledger: &Ledger| ledger.entry(id)?.vote.is_enrolled.then_some(());
     coordinator.wait_for(TASK_TIMEOUT, is_enrolled).await.ok_or_else(|| continues("the route"))
+}
+
+/// Checks that a node of each other member answers.
+async fn reach_members(coordinator: &Coordinator, route: &Route, side: Side) -> Result<(), Refusal> {
+    for name in route.other_voters(side) {
+        let pinged = coordinator.regions.links_to(name, &route.prefix)?.votes.ping().await;
+        pinged.map_err(|refusal| unavailable(format!("region {name}: {}", refusal.text)))?;
+    }
+    Ok(())
 }
 
 /// Has all other members join a new route.
@@ -149,11 +162,10 @@ async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
 async fn abandon(coordinator: &Coordinator, entry: &Entry, why: Refusal) -> Refusal {
     let leaves = entry.route.other_voters(Side::First);
     let leaves = leaves.map(|name| ballots::ask(coordinator, entry, (name, RegionAsk::Leave), VOTE_TIMEOUT));
-    // A member that was never reached has not joined either.
-    let is_undone = join_all(leaves)
-        .await
-        .iter()
-        .all(|left| left.as_ref().err().is_none_or(|it| it.definite && why.definite));
+    // A member that forbids the prefix has not joined either.
+    let has_left =
+        |left: &Result<_, Refusal>| left.as_ref().err().is_none_or(|it| it.code == ErrorCode::Forbidden);
+    let is_undone = join_all(leaves).await.iter().all(has_left);
     let remove = |ledger: &mut Ledger| {
         ledger.entries.retain(|own| own.route.id != entry.route.id || own.phase != Phase::Adding);
         Ok(())
@@ -178,6 +190,13 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
                 "the gap is open: the other region would drop records that this one lacks",
             ));
         }
+        (Phase::Home(_), _)
+            if super::status::counts(coordinator, id).is_none_or(|(_, conflicts)| conflicts > 0) =>
+        {
+            return Err(unavailable(
+                "the route has conflicts, or a shard has not counted them: see `hapax region conflicts`",
+            ));
+        }
         (Phase::Home(_), _) => {}
         _ => {
             let home = route.region(entry.vote.last_home());
@@ -187,15 +206,10 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
         }
     }
     // Any reply will do: a member that has lost its votes refuses to vote, but can leave.
-    let others = entry.side.into_iter().flat_map(|side| route.other_voters(side));
-    for name in others {
-        let links = coordinator.regions.links_to(name, &route.prefix)?;
-        links
-            .votes
-            .ping()
-            .await
-            .map_err(|refusal| unavailable(format!("region {name}: {}", refusal.text)))?;
-    }
+    reach_members(coordinator, route, entry.side.unwrap_or(Side::First)).await?;
+    let is_cleared = |ledger: &Ledger| ledger.entry(id).is_none_or(|it| !it.must_clear).then_some(());
+    let clears = || unavailable("the doubts of the last gap are still being ended");
+    coordinator.wait_for(VOTE_TIMEOUT, is_cleared).await.ok_or_else(clears)?;
     coordinator.update_entry(id, |own| own.is_removing = matches!(own.phase, Phase::Home(_))).await?;
     wait_until_removed(coordinator, id).await
 }
@@ -214,7 +228,7 @@ async fn remove_alone(coordinator: &Coordinator, id: u64) -> Result<(), Refusal>
             Phase::Candidate { .. } | Phase::Standby | Phase::Emptying => entry.side.is_some(),
         };
         if may_be_deposed {
-            let gap = plan::assumed_extension(entry, 0, &known).gap(entry.route.settings.max_skew_ms);
+            let gap = plan::assumed_extension(entry, &known).gap(entry.route.settings.max_skew_ms);
             entry.phase = Phase::Inheriting(gap);
             ledger.next_floor = ledger.next_floor.max(gap.floor);
         } else {
@@ -278,7 +292,7 @@ fn check_handover(standby: &Report, home: &Report) -> Result<(), Refusal> {
     }
     if standby.policies != home.policies {
         return Err(invalid(
-            "the policies under the route differ between the regions: compare `hapax policy show`",
+            "the policies under the route differ between the regions: compare `hapax policy show`, or the configuration files",
         ));
     }
     match standby.lag_ms {
@@ -311,12 +325,15 @@ async fn fail_over(coordinator: &Coordinator, entry: &Entry, force: bool) -> Res
     let asked =
         join_all(entry.route.other_voters(side).map(|name| ballots::vote(coordinator, entry, name))).await;
     let has_second = asked.iter().any(Result::is_ok);
-    if !has_second && !force {
+    if !has_second && (!force || entry.route.witness.is_some()) {
         let why: Vec<&str> = asked.iter().filter_map(|it| Some(it.as_ref().err()?.text.as_str())).collect();
-        return Err(unavailable(format!(
-            "no second vote ({}); if they are down, and not forced, use --force",
-            why.join("; ")
-        )));
+        let advice = match entry.route.witness {
+            Some(_) => {
+                "a route with a witness cannot be forced, since the other two may be serving it. If both are destroyed, remove it with --force"
+            }
+            None => "if that region is not forced, use --force",
+        };
+        return Err(unavailable(format!("no second vote ({}); {advice}", why.join("; "))));
     }
     if !(side == Side::First
         || entry.vote.is_enrolled

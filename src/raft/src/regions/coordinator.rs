@@ -291,6 +291,7 @@ impl Coordinator {
             vote: entry.vote,
             time: self.regions.now(),
             is_home: matches!(entry.phase, super::ledger::Phase::Home(_)),
+            is_failing_over: entry.is_failing_over(),
             shards: context.shards,
             drained: entry.copy.drained,
             lag_ms: self.lag_ms(entry),

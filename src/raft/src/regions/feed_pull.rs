@@ -12,8 +12,8 @@ use super::{Regions, confused, unavailable};
 use crate::base::routes::RouteCount;
 use futures_util::future::{join, join_all};
 use hapax_core::regions::verb::Merge;
-use hapax_core::regions::{Gap, RegionVerb, Route};
-use hapax_core::{Address, Command, LogTime, Record, Refusal, Reply, Token};
+use hapax_core::regions::{Extension, RegionVerb, Route};
+use hapax_core::{Address, Command, LogTime, Record, Refusal, Reply};
 use hapax_wire::region::{Cursor, FeedBatch, Pull, RegionAsk, RegionReply, RouteRequest};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -156,9 +156,14 @@ impl Feeds<'_> {
     /// its feed will end with a seal.
     async fn note_loss(&self, seeded: LogTime) -> Result<(), Refusal> {
         let note = |ledger: &mut Ledger| {
-            if ledger.entry(self.route.id).is_some_and(|entry| !entry.is_drained()) {
-                let end = seeded.after(self.route.settings.max_skew_ms);
-                ledger.add_lasting_gap(&self.route.prefix, Gap { end, floor: Token::NONE });
+            if let Some(theirs) =
+                ledger.entry(self.route.id).filter(|entry| !entry.is_drained()).map(Entry::theirs)
+            {
+                // If this region is home, the other one has stopped at its horizon.
+                let is_home = ledger.entry(self.route.id).is_some_and(|entry| entry.gap.is_some());
+                let horizon = if is_home { theirs.horizon.min(seeded) } else { seeded };
+                let gap = Extension { horizon, ..theirs }.gap(self.route.settings.max_skew_ms);
+                ledger.add_lasting_gap(&self.route.prefix, gap);
             }
             Ok(())
         };

@@ -90,7 +90,8 @@ fn route_in<'a>(meta: &'a AppliedMeta, ask: &FeedPull) -> Result<&'a ShardRoute,
             Err(Refusal::definite(ErrorCode::Forbidden, "the sender is no data region of the route"))
         }
         Some(it)
-            if it.generation >= ask.generation && !matches!(it.duty, Duty::Retired | Duty::Inheriting) =>
+            if it.generation >= ask.generation
+                && !matches!(it.duty, Duty::Retired | Duty::Inheriting | Duty::Witness) =>
         {
             Ok(it)
         }

@@ -144,6 +144,22 @@ pub(super) async fn commit_here(
     {
         return Err(unavailable("the cluster has stopped, or a command is not about routes"));
     }
+    // One tenant may fill half of a queue, and several feeds share that.
+    let part_max = (regions.context().config.limits.queued_calls_per_shard / 8).max(1);
+    let (is_single, mut commands, mut replies) = (commands.len() == 1, commands.into_iter(), Vec::new());
+    while commands.len() > 0 {
+        let committed = commit_part(replica, commands.by_ref().take(part_max).collect(), &mut replies).await;
+        // Others of them may have been committed.
+        committed.map_err(|refusal| Refusal { definite: refusal.definite && is_single, ..refusal })?;
+    }
+    Ok(replies)
+}
+
+async fn commit_part(
+    replica: &Replica,
+    commands: Vec<Command>,
+    replies: &mut Vec<Reply>,
+) -> Result<(), Refusal> {
     let (sink, mut answers) = mpsc::unbounded_channel();
     let (caller, arrived) = (Caller::new(Principal::of_cluster(), Box::new(Collect(sink))), Instant::now());
     let queued = |(id, command): (u64, Command)| QueuedCall {
@@ -159,25 +175,20 @@ pub(super) async fn commit_here(
         work: Work::Command { command: Box::new(command), quota: QuotaLimits::default() },
     };
     let count = commands.len();
-    // Others of them may have been queued.
-    let indefinite = |refusal: Refusal| Refusal { definite: refusal.definite && count == 1, ..refusal };
-    replica
-        .queue()
-        .submit((0..).zip(commands).map(queued).collect())
-        .map_err(|(_, refusal)| indefinite(refusal))?;
+    replica.queue().submit((0..).zip(commands).map(queued).collect()).map_err(|(_, refusal)| refusal)?;
     drop(caller);
-    let (mut replies, mut answered) = (Vec::new(), 0);
+    let mut answered = 0;
     while answered < count {
         for (_, answer) in answers.recv().await.ok_or_else(confused)? {
             answered += 1;
             match answer.reply {
-                Reply::Error(refusal) => return Err(indefinite(refusal)),
+                Reply::Error(refusal) => return Err(refusal),
                 reply if replies.contains(&reply) => {}
                 reply => replies.push(reply),
             }
         }
     }
-    Ok(replies)
+    Ok(())
 }
 
 async fn publish(

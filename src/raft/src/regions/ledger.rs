@@ -185,6 +185,11 @@ impl Entry {
         self.shipped >= self.stood
     }
 
+    /// Whether it is a candidate that serves at the end, drained or not.
+    pub(super) fn is_failing_over(&self) -> bool {
+        matches!(self.phase, Phase::Candidate { cause, .. } if cause != Cause::Handover)
+    }
+
     /// Whether its feeds should run.
     pub(super) fn pulls(&self) -> bool {
         let takes = match self.phase {
@@ -221,6 +226,7 @@ impl Entry {
         let max_stale_ms = self.route.settings.max_stale_ms;
         let replays = self.has_shipped() && self.copy.reached > LogTime::ZERO && max_stale_ms > 0;
         let duty = match self.phase {
+            _ if self.side.is_none() => Duty::Witness,
             Phase::Adding => return None,
             Phase::Home(extension) => Duty::Home(extension),
             Phase::Candidate { .. } => Duty::Candidate,
@@ -233,7 +239,14 @@ impl Entry {
         let (route, generation) = (self.route.clone(), self.vote.promised);
         // In whole epochs, so that it does not change the table of a standby with each extension.
         let ceiling = Token::of_grant(self.ceiling().epoch(), 0, 0).unwrap_or_default();
-        Some(ShardRoute { route, side: self.side?, generation, duty, gap: self.gap, ceiling })
+        Some(ShardRoute {
+            route,
+            side: self.side.unwrap_or(Side::First),
+            generation,
+            duty,
+            gap: self.gap,
+            ceiling,
+        })
     }
 }
 
@@ -289,7 +302,12 @@ impl Ledger {
         table.lasting_gaps.iter().for_each(|(prefix, gap)| self.add_lasting_gap(prefix, *gap));
         for found in &table.routes {
             if self.overlapping(&found.route.prefix).is_none() {
-                let mut entry = Entry::new(found.route.clone(), Some(found.side), Extension::default(), now);
+                let mut entry = Entry::new(
+                    found.route.clone(),
+                    (found.duty != Duty::Witness).then_some(found.side),
+                    Extension::default(),
+                    now,
+                );
                 entry.lose_votes(now);
                 if found.duty == Duty::Retired {
                     entry.phase = Phase::Retired { is_empty: false };

@@ -182,7 +182,14 @@ impl Link {
 
     async fn dial(&self, address: &str) -> Result<Arc<Connection>, String> {
         let failed = |error: std::io::Error| {
-            hapax_tls::refusal_of(&error).map_or_else(|| error.to_string(), str::to_owned)
+            let why = hapax_tls::refusal_of(&error).map_or_else(|| error.to_string(), str::to_owned);
+            if self.security.tls().is_none() || error.kind() != std::io::ErrorKind::InvalidData {
+                return why;
+            }
+            let (here, there) = (&self.me.region, &self.name);
+            format!(
+                "{why}; check region.peers.{there}.cluster and regions/{there}.crt here, and those for {here} there"
+            )
         };
         let stream = hapax_host::net::connect(address).await.map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;

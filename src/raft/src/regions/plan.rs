@@ -17,6 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The oldest report on which a region deposes another, ms.
 const REPORT_AGE_MAX_MS: u64 = 1_000;
+/// How long a candidate may take after the end to get its extension, ms.
+const OPENING_MAX_MS: u64 = 3_000;
 
 /// What the coordinator knows beyond the ledger.
 #[derive(Clone, Debug, Default)]
@@ -118,10 +120,10 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
 }
 
 /// The last extension that a region may have had of which no voter is left: one made just now, in this token's epoch.
-pub(super) fn assumed_extension(entry: &Entry, generation: u64, known: &Known) -> Extension {
+pub(super) fn assumed_extension(entry: &Entry, known: &Known) -> Extension {
     let epoch = entry.ceiling().max(known.next_token).epoch().saturating_add(1).min(Token::EPOCH_MAX);
     let ceiling = Token::of_grant(epoch, 0, 0).unwrap_or_default().max(entry.ceiling());
-    Extension { generation, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
+    Extension { generation: 0, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
         .join(entry.theirs())
 }
 
@@ -148,8 +150,8 @@ impl Turn<'_> {
     fn note_progress(&self, entry: &mut Entry) {
         if let Some(Heard { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
-            // A forced region has extensions that no other voter has stored. With a witness they are assumed
-            // instead: a home that answers but cannot ask would otherwise put off its own failover for ever.
+            // A forced region has extensions that no other voter has stored. With a witness none is forced, and a home
+            // that answers but cannot ask must not put off its own failover for ever.
             if entry.route.witness.is_none() {
                 entry.vote.learn(report.vote.of(self.side.other()));
             }
@@ -211,11 +213,8 @@ impl Turn<'_> {
         if !has_promise {
             match self.route.reports().find(|report| report.vote.promised == generation) {
                 Some(report) => entry.vote.learn(report.vote.of(self.side.other())),
-                // Without a witness, this region has stored every extension that held.
-                None if entry.is_forced && entry.route.witness.is_none() => {}
-                None if entry.is_forced => {
-                    entry.vote.learn(assumed_extension(entry, generation - 1, self.known))
-                }
+                // Only a route without a witness is forced, so this region has stored every extension that held.
+                None if entry.is_forced => {}
                 None => return,
             }
             entry.phase = Phase::Candidate { cause, has_promise: true };
@@ -263,10 +262,16 @@ impl Turn<'_> {
         let second = witness.or(peer)?;
         let theirs = entry.theirs().join(second.vote.of(other));
         let is_enrolled = entry.vote.is_enrolled || second.vote.is_enrolled || self.side == Side::First;
-        // A candidate gets one horizon. After that the last home comes first.
         let has_candidate = entry.vote.promised > theirs.generation;
         let is_last_home = entry.vote.of(self.side).generation > theirs.generation;
-        let patience_ms = settings.horizon_ms + if is_last_home { 0 } else { settings.horizon_ms / 2 };
+        // A candidate gets one horizon; or the time to wait for the end, unless it has said that it needs none. After that the
+        // last home comes first.
+        let needs_no_end =
+            |it: Heard| it.report.vote.promised == entry.vote.promised && !it.report.is_failing_over;
+        let end_ms =
+            if self.route.peer.is_some_and(needs_no_end) { 0 } else { settings.max_skew_ms + OPENING_MAX_MS };
+        let patience_ms =
+            settings.horizon_ms + end_ms + if is_last_home { 0 } else { settings.horizon_ms / 2 };
         if entry.has_lost_votes
             || !is_enrolled
             || !self.known.has_listened

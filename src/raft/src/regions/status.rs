@@ -72,6 +72,9 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         lag_ms,
         gap_end_ms: entry.gap.filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),
         is_forced: entry.is_forced,
+        policies_differ: known
+            .peer
+            .is_some_and(|heard| heard.report.policies != coordinator.report(entry).policies),
         has_lost_votes: entry.has_lost_votes,
         in_doubt: counts.map(|(doubts, _)| doubts),
         conflicts: counts.map(|(_, conflicts)| conflicts),
@@ -87,7 +90,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
 }
 
 /// The records of a route in doubt and with a conflict, if all shards have reported them.
-fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
+pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
     let facts = coordinator.facts.borrow();
     coordinator.has_all_facts(&facts).then_some(())?;
     facts.values().try_fold((0, 0), |(doubts, conflicts), facts| {

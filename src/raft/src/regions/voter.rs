@@ -33,7 +33,11 @@ pub(super) async fn answer(
         other => other,
     };
     let Some(entry) = coordinator.entry(id).filter(|entry| entry.route.prefix == prefix) else {
-        let unknown = || unavailable(format!("it does not have this route {prefix}"));
+        let unknown = || {
+            unavailable(format!(
+                "it does not have this route {prefix}. If it was wiped, it grants those keys by itself: keep callers away from it"
+            ))
+        };
         return (ask == RegionAsk::Leave).then_some(RegionReply::Done).ok_or_else(unknown);
     };
     let sender = entry.route.side_of(from).filter(|side| Some(*side) != entry.side);
@@ -121,10 +125,14 @@ async fn join(
     route.settings.check()?;
     // A witness hears from both data regions.
     regions.peer(route.region(side.map_or(Side::Second, Side::other)), &prefix)?;
-    let has_records = || invalid(format!("it has records under {prefix}; a standby must begin without any"));
+    let has_records = || {
+        invalid(format!(
+            "it has records under {prefix}; a standby or a witness must begin without any: use a new cluster"
+        ))
+    };
     let is_new = coordinator.entry(id).is_none();
     // Before its shards refuse the prefix, which would interrupt the callers of those records.
-    if is_new && side.is_some() && chores::has_records(regions, &prefix).await? {
+    if is_new && chores::has_records(regions, &prefix).await? {
         return Err(has_records());
     }
     let add = |ledger: &mut Ledger| {

@@ -22,6 +22,7 @@ pub(super) fn page(node: &Node, found: Vec<Conflict>, has_more: bool, shown: Opt
                 token: run.token.to_string(),
                 state: run.state.name().to_owned(),
                 outcome: run.ending.map(|(class, _)| class.name().to_owned()),
+                is_verdict: run.is_verdict,
                 since_ms: run.since.0,
                 revision: run.revisions.map(|(last, _)| last.to_string()),
                 current: run.revisions.and_then(|(_, current)| current).map(|current| current.to_string()),

@@ -11,7 +11,7 @@ use crate::telemetry::inspect::region_address;
 use crate::telemetry::report::{Pair, RegionQuestion};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hapax_core::regions::Prefix;
+use hapax_core::regions::{Duty, Prefix, ShardRoute};
 use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Token};
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::cluster::map_edit::check_at_leader;
@@ -102,6 +102,12 @@ async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> R
                 .map(|text| cursor(text).ok_or(Invalid::new("after", "not the end of a page")))
                 .transpose()?;
             let found = regions.conflicts(under, after.as_ref(), PAGE_CONFLICTS_MAX).await?;
+            let table = node.context().routes.applied.table().unwrap_or_default();
+            let has_records = |it: &ShardRoute| it.route.prefix.overlaps(under) && it.duty != Duty::Witness;
+            if found.is_empty() && !table.routes.iter().any(has_records) {
+                let why = format!("this region has no records of a route {under}: see `hapax region status`");
+                return Err(Refusal::definite(ErrorCode::Invalid, why));
+            }
             let is_full = u32::try_from(found.len()) == Ok(PAGE_CONFLICTS_MAX);
             json(&conflicts::page(node, found, is_full, None))
         }

@@ -192,7 +192,16 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
 
 fn report() -> Report {
     let vote = Vote { promised: 3, accepted: [extension(3), extension(2)], is_enrolled: true };
-    Report { vote, time: TIME, is_home: false, shards: 4, drained: 2, lag_ms: Some(120), policies: 0xc0de }
+    Report {
+        vote,
+        time: TIME,
+        is_home: false,
+        shards: 4,
+        drained: 2,
+        lag_ms: Some(120),
+        policies: 0xc0de,
+        is_failing_over: false,
+    }
 }
 
 fn cursor() -> Cursor {
@@ -218,6 +227,7 @@ fn conflicts() -> Conflicts {
         revisions: Some((8, Some(7))),
         ending: Some((OutcomeClass::Rejected, [0xd1; 16])),
         outcome: Some(outcome()),
+        is_verdict: false,
     };
     Conflicts { losers: vec![loser], unlisted: 2 }
 }
@@ -250,8 +260,14 @@ fn record() -> Record {
         granted: Dot { side: Side::Second, at: token(2) },
         current: Some(Dot { side: Side::First, at: token(1) }),
         forgotten: Vector([token(0), Token::NONE]),
-        suspect: Some(Suspect { is_placeholder: true, is_vouched: false, route: 9 }),
+        suspect: Some(Suspect {
+            is_placeholder: true,
+            is_vouched: false,
+            route: 9,
+            first_sent: Default::default(),
+        }),
         conflicts: Some(Box::new(conflicts())),
+        progress: None,
     };
     let state =
         State::InDoubt(InDoubt { claimed_at: TIME, since: TIME, checkpoint: Blob::default(), marked: false });
@@ -283,6 +299,7 @@ fn status() -> RegionStatus {
         conflicts: Some(1),
         voters: vec![voter],
         feed_error: Some("cut".into()),
+        policies_differ: false,
     };
     let lasting_gaps = vec![LastingGap { prefix: Prefix::ALL, end_ms: TIME.0 }];
     RegionStatus { region: Some("eu".into()), routes: vec![route], lasting_gaps }

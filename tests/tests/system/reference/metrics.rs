@@ -123,6 +123,7 @@ fn of_region() -> Result<String> {
             error: None,
         }],
         feed_error: None,
+        policies_differ: false,
     };
     let mut added = Families::new();
     regions::of_routes(&[route], &[(Prefix::ALL, BTreeMap::new())].into(), &mut added);

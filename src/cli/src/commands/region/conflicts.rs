@@ -141,6 +141,7 @@ fn line(run: &RunRow, now_ms: u64) -> String {
     let parts = [
         run.region.clone(),
         Some(format!("{state} {}", second(run.since_ms, now_ms))),
+        run.is_verdict.then(|| "a verdict, perhaps on the other run".to_owned()),
         run.revision.as_ref().map(|it| format!("revision {it}")),
         run.current.as_ref().map(|it| format!("current {it}")),
         Some(format!("token {}", run.token)),

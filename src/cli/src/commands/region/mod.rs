@@ -74,7 +74,7 @@ enum RegionCommand {
         /// Take over this route
         #[arg(value_parser = prefix)]
         route: Prefix,
-        /// Serve without a second vote. Never force while the other region is forced
+        /// Serve a route that has no witness without a second vote. Never force while the other region is forced
         #[arg(long)]
         force: bool,
     },

@@ -117,6 +117,7 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
         TroubleKind::SilentVoter => "check that region, the link to it, region.peers and the authorities in regions/; \
              the home needs the vote of one other member"
             .to_owned(),
+        TroubleKind::Policies => "set the same policies in both regions: a failover does not check them".to_owned(),
         TroubleKind::Skew => "run NTP in all regions: beyond max_skew, two regions may grant at once".to_owned(),
         TroubleKind::Feed => "check the link, and that all shards of both regions have a leader; \
              a failover now loses what has not arrived"

@@ -502,7 +502,8 @@ impl Run<'_> {
             Reply::Spent(_) if self.args.revision.number().is_some() => None,
             Reply::InDoubt(it) => {
                 let text = "an earlier run was interrupted, crashed or lost its lease; its command may even be running still, \
-                            where `hapax run` was killed (SIGKILL). Find out what it did, then";
+                            where `hapax run` was killed (SIGKILL). After a failover it may instead have run in the other region, and \
+                            the doubt ends when that returns. Otherwise find out what it did, then";
                 Some(format!("{text}\n{}", self.to_resolve(it.token)))
             }
             Reply::Mismatch(_) => {

@@ -171,7 +171,16 @@ impl World {
                 }
                 let (vote, is_home, drained) =
                     (entry.vote, matches!(entry.phase, Phase::Home(_)), entry.copy.drained);
-                let report = Report { vote, time, is_home, shards: 1, drained, lag_ms: None, policies: 0 };
+                let report = Report {
+                    vote,
+                    time,
+                    is_home,
+                    shards: 1,
+                    drained,
+                    lag_ms: None,
+                    policies: 0,
+                    is_failing_over: entry.is_failing_over(),
+                };
                 self.send((to, from), route, Message::Voted(report));
             }
             Message::Voted(report) => {
@@ -447,17 +456,6 @@ fn a_forced_failover_covers_a_forced_turn_that_the_other_region_has_reported() {
     world.stand(US, ACME, Cause::Failover, true);
     world.until(|world| world.serves(US, ACME));
     assert!(world.has_gap(US));
-}
-
-#[test]
-fn a_forced_failover_without_its_witness_assumes_a_fresh_extension() {
-    let mut world = with_witness();
-    world.isolate(US);
-    world.run(120_000);
-    world.isolate(EU);
-    world.stand(US, ACME, Cause::Failover, true);
-    assert!(world.until(|world| world.serves(US, ACME)) >= HORIZON_MS + SKEW_MS);
-    assert_eq!(world.members[US].table.floor.epoch(), 1);
 }
 
 #[test]

@@ -81,6 +81,8 @@ pub enum TroubleKind {
     LostVotes,
     /// The home serves without a second vote.
     Forced,
+    /// The data regions have different policies under it.
+    Policies,
     /// A member does not vote.
     SilentVoter,
     /// A member's clock differs by more than half of `max_skew`.
@@ -147,6 +149,9 @@ fn of_route(route: &RouteStatus) -> Vec<Trouble> {
     }
     if route.is_forced {
         note(TroubleKind::Forced, "it is forced, and has no second vote".to_owned(), None);
+    }
+    if route.policies_differ {
+        note(TroubleKind::Policies, "the policies differ between its regions".to_owned(), None);
     }
     let limit_ms = route.settings.max_skew_ms;
     for voter in &route.voters {
@@ -222,6 +227,7 @@ mod tests {
             conflicts: Some(0),
             voters: vec![voter],
             feed_error: None,
+            policies_differ: false,
         };
         change(&mut route);
         let status = RegionStatus { routes: vec![route], ..RegionStatus::default() };

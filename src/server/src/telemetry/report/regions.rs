@@ -86,6 +86,8 @@ pub struct RunRow {
     pub state: String,
     /// `success`, `rejected` or `error`, if it has ended.
     pub outcome: Option<String>,
+    /// Whether a resolve has decided that: it may then describe the other run, and be no run of its own.
+    pub is_verdict: bool,
     /// When that state began.
     pub since_ms: u64,
     /// Its revision, in decimal.
