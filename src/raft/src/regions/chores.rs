@@ -92,7 +92,7 @@ pub(super) async fn sweep_page(
     let (page, meta) = leaders::read(move || {
         let (ranges, after) = (prefix.ranges(), after.as_ref().map(Address::canonical));
         let page = match chore {
-            Chore::Clear(_) => state.records.scan_doubts_at(&ranges, after, PAGE.rows, |_| true),
+            Chore::Clear(_) => state.records.scan_all_doubts(&ranges, after, PAGE.rows),
             Chore::Find | Chore::Drop(_) => state.records.scan_page(&ranges, after, PAGE),
         };
         page.inspect_err(|error| state.note(error)).map_err(|error| error.to_string())

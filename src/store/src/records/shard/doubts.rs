@@ -27,16 +27,40 @@ impl ShardRecords {
         limit: usize,
         is_wanted: impl Fn(&Address) -> bool,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
+        self.scan_index(prefixes, after, (limit, None), is_wanted)
+    }
+
+    /// The same with the records whose doubt begins later: those of another region may be ahead of this shard's log time.
+    ///
+    /// # Errors
+    /// As for [`ShardRecords::scan`].
+    pub fn scan_all_doubts(
+        &self,
+        prefixes: &[Vec<u8>],
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
+        self.scan_index(prefixes, after, (limit, Some(LogTime(u64::MAX))), |_| true)
+    }
+
+    fn scan_index(
+        &self,
+        prefixes: &[Vec<u8>],
+        after: Option<&[u8]>,
+        (limit, at): (usize, Option<LogTime>),
+        is_wanted: impl Fn(&Address) -> bool,
+    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
         let ranges = Ranges::new(prefixes, after);
         let (view, (chosen, next, applied)) = self.view_with(|state| {
             let mut chosen = Vec::new();
-            let last =
-                (1..).zip(state.doubt.within(&ranges, state.applied.time)).find(|(considered, address)| {
+            let last = (1..).zip(state.doubt.within(&ranges, at.unwrap_or(state.applied.time))).find(
+                |(considered, address)| {
                     if is_wanted(address) {
                         chosen.push(((*address).clone(), state.overlay.change(address)));
                     }
                     chosen.len() >= limit.max(1) || *considered >= CONSIDERED_MAX
-                });
+                },
+            );
             (chosen, last.map(|(_, address)| address.canonical().to_vec()), state.applied.clone())
         })?;
         let mut rows = Vec::with_capacity(chosen.len());
