@@ -151,7 +151,7 @@ mod tests {
         let route = json!({
             "route": "acme", "role": "home", "home": "eu", "standby": "us", "witness": "ap", "generation": 1,
             "settings": RouteSettings::default(), "is_serving": true, "horizon_left_ms": 9000, "lag_ms": 20,
-            "is_forced": false, "has_lost_votes": false, "conflicts": 0, "voters": [voter],
+            "is_forced": false, "has_lost_votes": false, "policies_differ": false, "conflicts": 0, "voters": [voter],
         });
         let status = serde_json::from_value(json!({"region": "eu", "routes": [route], "lasting_gaps": []}));
         let checks = Routes { status: Ok(status.unwrap()), policies: Ok(policies) }.checks(None);

@@ -17,7 +17,7 @@ fn failed_over(error: &str) -> RegionStatus {
     let route = json!({
         "route": "acme", "role": "home", "home": "eu", "standby": "us", "settings": RouteSettings::default(),
         "generation": 3, "is_serving": true, "horizon_left_ms": 9000, "gap_end_ms": NOW_MS, "is_forced": true,
-        "has_lost_votes": false, "in_doubt": 312, "conflicts": 0, "feed_error": error,
+        "has_lost_votes": false, "policies_differ": false, "in_doubt": 312, "conflicts": 0, "feed_error": error,
         "voters": [{"region": "us", "is_up": false, "error": error}],
     });
     let gaps = json!([{"prefix": "old", "end_ms": 0}]);
@@ -25,7 +25,7 @@ fn failed_over(error: &str) -> RegionStatus {
 }
 
 fn conflict(tenant: &str, key: &[u8]) -> ConflictRow {
-    let run = |region, token| json!({"region": region, "token": token, "state": "completed", "outcome": "success", "since_ms": NOW_MS});
+    let run = |region, token| json!({"region": region, "token": token, "state": "completed", "outcome": "success", "is_verdict": false, "since_ms": NOW_MS});
     serde_json::from_value(json!({
         "tenant": tenant, "operation": "pay", "key_hex": values::show_hex(key), "kept": run("eu", "9000"),
         "others": [run("us", "8113")], "unlisted": 2,
