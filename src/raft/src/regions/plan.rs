@@ -261,6 +261,9 @@ impl Turn<'_> {
         let (now, settings, other) = (self.known.now, entry.route.settings, self.side.other());
         let second = witness.or(peer)?;
         let theirs = entry.theirs().join(second.vote.of(other));
+        // The witness's report may be from just before the other region's first extension.
+        let newer = peer.map(|peer| peer.vote.of(other)).filter(|it| it.generation > theirs.generation);
+        let theirs = newer.map_or(theirs, |newer| theirs.join(newer));
         let is_enrolled = entry.vote.is_enrolled || second.vote.is_enrolled || self.side == Side::First;
         let has_candidate = entry.vote.promised > theirs.generation;
         let is_last_home = entry.vote.of(self.side).generation > theirs.generation;
