@@ -57,14 +57,15 @@ async fn without_a_witness_the_standby_takes_over_only_by_force() -> Result<()> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forced_standby_doubts_what_may_have_run_until_the_old_home_returns() -> Result<()> {
-    let world = start(3).await?;
+    let world = start(2).await?;
     let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
-    world.add(short()).await?;
+    world.add(RouteSettings { horizon_ms: 10_000, ..short() }).await?;
     let sent = LogTime(eu.env().wall_ms());
     let old_token = granted(&eu, &charge("old")?).await?;
+    // Without a witness, the home grants only up to its horizon after the cut.
     world.cut(EU, US);
     keep(&eu, "in the gap").await?;
-    [EU, AP].into_iter().try_for_each(|region| world.kill(region))?;
+    world.kill(EU)?;
     world.refuses(US, FAILOVER, "no second vote").await?;
     world.insist(US, FORCE).await?;
     let reply = us.claim(claim(&charge("in the gap")?).first_sent(sent)).await?.reply;
@@ -97,6 +98,19 @@ async fn the_home_continues_without_either_voter_and_nothing_fails_over_without_
         world.sees(standby, "two horizons pass", |it| it.lag_ms > Some(2 * short().horizon_ms)).await?;
     ensure!(route.role == RouteRole::Standby, "{route:?}");
     is_unavailable(&world, standby, "").await?;
+    world.finish()
+}
+
+/// The home may be serving with the witness.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_route_with_a_witness_cannot_be_forced_and_the_witness_grants_nothing() -> Result<()> {
+    let world = start(3).await?;
+    world.add(short()).await?;
+    keep(&world.client(EU, WITHIN)?, "before").await?;
+    world.isolate(US);
+    world.refuses(US, FORCE, "cannot be forced").await?;
+    let refused = world.client(AP, std::time::Duration::from_secs(2))?.claim(claim(&charge("before")?)).await;
+    ensure!(refused.is_err(), "{refused:?}");
     world.finish()
 }
 

@@ -45,7 +45,7 @@ async fn a_standby_with_records_is_refused_and_both_regions_serve_as_before() ->
     until("a definite refusal", WITHIN, async || {
         let changed = world.change(EU, world.addition(manual())).await;
         match changed.as_ref().err().and_then(|error| error.downcast_ref::<Error>()) {
-            Some(it) if it.is_definite() && it.text().contains("a standby must begin without any") => Ok(()),
+            Some(it) if it.is_definite() && it.text().contains("must begin without any") => Ok(()),
             _ => Err(format!("{changed:?}")),
         }
     })
