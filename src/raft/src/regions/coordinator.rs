@@ -24,6 +24,8 @@ use tokio::time::{Instant, sleep, timeout};
 const STEP_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new coordinator listens before it deposes a home.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a vote or a batch waits for the seals.
+pub(super) const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is known of another member of a route.
 #[derive(Clone, Debug, Default)]
@@ -329,6 +331,19 @@ impl Coordinator {
             self.has_all_facts(facts) && facts.values().all(|it| holds(&it.table))
         };
         self.until(within, async { facts.wait_for(holds).await.is_ok() }).await == Some(true)
+    }
+
+    /// Waits until a shard has heard of the generation that a route has promised by now. It has then sealed the earlier ones.
+    pub(super) async fn wait_for_generation(&self, id: u64, shard: u32) -> Result<(), Refusal> {
+        let promised = self.ledger.borrow().entry(id).map_or(0, |entry| entry.vote.promised);
+        let mut facts = self.facts.subscribe();
+        let has_heard = |facts: &BTreeMap<u32, ShardFacts>| {
+            facts.get(&shard).and_then(|it| it.table.by_id(id)).is_some_and(|it| it.generation >= promised)
+        };
+        match self.until(SEAL_TIMEOUT, async { facts.wait_for(has_heard).await.is_ok() }).await {
+            Some(true) => Ok(()),
+            _ => Err(unavailable(format!("shard {shard} has not taken generation {promised} yet"))),
+        }
     }
 
     /// Waits until all shards have the present table, or a later one.

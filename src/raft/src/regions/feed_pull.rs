@@ -214,9 +214,12 @@ impl Feeds<'_> {
             let merge = RegionVerb::Merge(Merge { route: route.id, record: Box::new(record) });
             by_shard.entry(address.shard(regions.context().shards)).or_default().push(merge.on(address));
         }
-        for replies in
-            join_all(by_shard.into_iter().map(|(shard, commands)| regions.commit(shard, commands))).await
-        {
+        let commit = async |(shard, commands)| {
+            // A shard that still takes itself for the home would merge what only the new home may.
+            self.coordinator.wait_for_generation(route.id, shard).await?;
+            regions.commit(shard, commands).await
+        };
+        for replies in join_all(by_shard.into_iter().map(commit)).await {
             if replies?.contains(&Reply::Changed) {
                 return Err(unavailable(
                     "a record has changed in both regions, and the home has yet to merge it",

@@ -4,7 +4,7 @@
 //! acts on the request.
 
 use super::changes::{self, CHANGE_TIMEOUT};
-use super::coordinator::Coordinator;
+use super::coordinator::{Coordinator, SEAL_TIMEOUT};
 use super::ledger::{Entry, Ledger, Phase};
 use super::{chores, invalid, unavailable};
 use hapax_core::regions::route::ROUTES_MAX;
@@ -14,8 +14,6 @@ use hapax_wire::region::{Ballot, Join, RegionAsk, RegionReply, RouteRequest};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a vote waits for the seals.
-const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a new standby waits until its shards refuse the prefix.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
