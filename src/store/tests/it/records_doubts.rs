@@ -57,3 +57,14 @@ fn records_in_doubt_that_are_not_wanted_are_not_read() {
     assert_eq!(page(&replica, Some(3_999), 10, |it| *it == wanted), (vec![wanted.clone()], None));
     assert_eq!(engine.rows_viewed() - before, 1);
 }
+
+#[test]
+fn a_doubt_that_begins_after_the_log_time_is_only_among_all_doubts() {
+    let mut replica = Home::memory(MemoryEngine::new(), SimDisk::new()).replica();
+    let index = replica.state.index + 1;
+    replica.apply(&batch(1, vec![claim(7, 8, 100)]));
+    replica.apply(&batch(1, vec![renew(7, token(index, 0), 1, 100, true)]));
+    assert_eq!(page(&replica, None, 10, |_| true), (Vec::new(), None));
+    let (all, _) = replica.shard.scan_all_doubts(&[Vec::new()], None, 10).expect("a page");
+    assert_eq!(all.rows.into_iter().map(|(address, _)| address).collect::<Vec<_>>(), [address(7)]);
+}

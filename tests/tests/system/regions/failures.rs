@@ -72,6 +72,11 @@ async fn a_forced_standby_doubts_what_may_have_run_until_the_old_home_returns() 
     ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
     ensure!(granted(&us, &charge("new")?).await? > old_token);
     world.sees(US, "a gap", |route| route.is_forced && route.gap_end_ms.is_some()).await?;
+    // An erase that found nothing would not keep the result from arriving.
+    for key in ["in the gap", "never seen"] {
+        let erase = ["forget", "payments.charge", key, "--tenant", "acme", "--reason", "a test"];
+        world.cluster(US).command().fails(&erase, "gap").await?;
+    }
     world.heal();
     world.launch_all().await?;
     world.steady().await?;

@@ -37,6 +37,17 @@ async fn records_from_before_and_after_the_route_are_copied_and_other_tenants_ar
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_batch_that_is_larger_than_the_queue_of_the_standby_arrives() -> Result<()> {
+    let standby = Spec::nodes(1).shards(1).extra("[limits]\nqueue_calls_per_shard = 64");
+    let world = World::start(program!(), vec![Spec::nodes(1).shards(1), standby], ROUND_TRIP).await?;
+    let (eu, names) = (world.client(EU, WITHIN)?, (0..20).map(|it| it.to_string()).collect::<Vec<_>>());
+    try_join_all(names.iter().map(|name| keep_many(&eu, name, 10))).await?;
+    world.add(manual()).await?;
+    ensure!(exports_agree(&world).await? == 200);
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_standby_with_records_is_refused_and_both_regions_serve_as_before() -> Result<()> {
     let world = start(2).await?;
     let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
