@@ -341,6 +341,16 @@ async fn fail_over(coordinator: &Coordinator, entry: &Entry, force: bool) -> Res
     {
         return Err(unavailable("the route was never added whole: its home may serve without a horizon"));
     }
+    // As a candidate it takes the rest from a region that answers and does not serve; a home is not deposed for that.
+    let other = entry.route.region(side.other());
+    let reports = entry.route.other_voters(side).zip(&asked);
+    let mut of_other = reports.filter(|(name, _)| *name == other).flat_map(|(_, report)| report);
+    if entry.copy.is_partial && of_other.all(|report| report.is_home) {
+        let prefix = &entry.route.prefix;
+        return Err(unavailable(format!(
+            "this region has no whole copy, and needs {other} for the rest. If {other} is gone for good, destroy it, and run `hapax region route remove {prefix} --force`"
+        )));
+    }
     let stand = |own: &mut Entry| {
         let is_under_way = match own.phase {
             Phase::Home(_) => has_second || own.is_forced,

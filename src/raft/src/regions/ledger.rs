@@ -65,6 +65,8 @@ pub(super) struct Copied {
     pub(super) reached: LogTime,
     /// It may hold records whose removal it has missed.
     pub(super) must_empty: bool,
+    /// It may lack records with changes of its own. It must not serve then: a new record's vector would pass for newer than theirs.
+    pub(super) is_partial: bool,
 }
 
 /// Where a region is in the life of a route. The order of the variants is frozen.
@@ -131,7 +133,8 @@ impl Entry {
             stood: u64::from(is_first),
             shipped: 0,
             peer_shards: 0,
-            copy: Copied { began: now, ..Copied::default() },
+            // The records may have changes of its side from an earlier route.
+            copy: Copied { began: now, is_partial: side == Some(Side::Second), ..Copied::default() },
             gap: None,
             must_clear: false,
             is_forced: false,
@@ -204,8 +207,14 @@ impl Entry {
     pub(super) fn restart_copy(&mut self, now: LogTime) {
         let is_home = matches!(self.phase, Phase::Home(_) | Phase::Adding);
         let drained = if is_home { self.copy.drained } else { 0 };
-        let number = self.copy.number + 1;
-        self.copy = Copied { number, began: now, drained, reached: LogTime::ZERO, must_empty: !is_home };
+        let (number, reached) = (self.copy.number + 1, LogTime::ZERO);
+        self.copy = Copied { number, began: now, drained, reached, must_empty: !is_home, ..self.copy };
+    }
+
+    /// The same, when records are gone or about to go.
+    pub(super) fn lose_records(&mut self, now: LogTime) {
+        self.restart_copy(now);
+        self.copy.is_partial |= self.copy.must_empty;
     }
 
     /// The highest token that either region may have granted.

@@ -5,7 +5,7 @@
 //!
 //! A change of the home:
 //! 1. The candidate promises itself a generation, and gets a second promise, which reports the other region's last extension.
-//! 2. It waits until it has drained that generation, or until its clock has reached the end of it.
+//! 2. It waits until it has drained that generation, or until its clock has reached the end of it. It never serves from a partial copy.
 //! 3. It has the ceilings of its other routes extended above that extension's ceiling, its floor.
 //! 4. It gets an extension. One table then raises a shard's tokens to the floor, and lets it serve.
 
@@ -83,7 +83,7 @@ impl KnownRoute {
 pub(super) fn step(ledger: &mut Ledger, known: &Known) {
     if known.data_seeded > ledger.data_seeded && !ledger.entries.is_empty() {
         ledger.data_seeded = known.data_seeded;
-        ledger.entries.iter_mut().for_each(|entry| entry.restart_copy(known.now));
+        ledger.entries.iter_mut().for_each(|entry| entry.lose_records(known.now));
     }
     let is_remembered = |gap: &Gap| !gap.end.after(known.memory_ms).has_passed_at(known.now);
     ledger.lasting_gaps.retain(|(_, gap)| is_remembered(gap));
@@ -161,6 +161,7 @@ impl Turn<'_> {
         }
         let Some(fed) = self.route.fed.filter(|fed| fed.copy == entry.copy.number) else { return };
         entry.copy.drained = entry.copy.drained.max(fed.sealed);
+        entry.copy.is_partial &= fed.reached == LogTime::ZERO;
         // Not with each batch: every change of the ledger is an entry in the log.
         if fed.reached >= entry.copy.reached.after(entry.route.settings.extension_interval_ms()) {
             entry.copy.reached = fed.reached;
@@ -225,7 +226,7 @@ impl Turn<'_> {
         let has_ended = cause != Cause::Handover && gap.end.has_passed_at(now);
         // A route whose voters are away must not keep this one waiting.
         let has_waited = entry.promised_at.after(settings.extension_interval_ms()).has_passed_at(now);
-        if !(entry.is_drained() || has_ended) {
+        if entry.copy.is_partial || !(entry.is_drained() || has_ended) {
             return;
         }
         let holds = self.extend(entry, floors, false);
@@ -247,8 +248,9 @@ impl Turn<'_> {
         let peer = self.route.peer.filter(is_fresh).map(|heard| heard.report);
         let witness = self.route.witness.filter(is_fresh).map(|heard| heard.report);
         let has_home = peer.is_some_and(|peer| peer.is_home && peer.vote.promised == entry.vote.promised);
-        if entry.copy.must_empty && entry.has_shipped() && has_home {
+        if entry.phase == Phase::Standby && entry.copy.must_empty && entry.has_shipped() && has_home {
             entry.phase = Phase::Emptying;
+            entry.lose_records(now);
         }
         if let Some(cause) = self.cause_to_stand(entry, peer, witness) {
             entry.vote.is_enrolled = true;

@@ -540,6 +540,55 @@ fn a_standby_that_lags_beyond_grace_drops_its_copy_only_beside_a_home() {
     world.until(|world| world.in_shard(US, ACME).unwrap().duty == Duty::Emptying);
 }
 
+/// us is made a candidate while eu is away, and must wait for it.
+fn assert_serves_only_with_a_whole_copy(mut world: World) {
+    world.isolate(EU);
+    world.run(HORIZON_MS);
+    world.stand(US, ACME, Cause::Failover, false);
+    world.assert_home_stays(None);
+    world.heal();
+    world.until(|world| world.serves(US, ACME));
+    assert!(!world.entry(US, ACME).copy.is_partial);
+}
+
+#[test]
+fn a_standby_serves_only_once_its_first_copy_is_whole() {
+    let mut world = with_witness();
+    world.members = Default::default();
+    (world.are_feeds_stuck, world.grants) = (true, BTreeMap::new());
+    world.add_route(ACME, EU, true);
+    assert_serves_only_with_a_whole_copy(world);
+}
+
+#[test]
+fn a_standby_that_has_dropped_its_copy_serves_only_once_the_new_one_is_whole() {
+    let mut world = with_witness();
+    world.entry(US, ACME).route.settings.grace_ms = 100_000;
+    world.are_feeds_stuck = true;
+    world.until(|world| world.in_shard(US, ACME).unwrap().duty == Duty::Emptying);
+    assert_serves_only_with_a_whole_copy(world);
+}
+
+#[test]
+fn a_standby_with_a_recovered_shard_serves_only_once_it_has_all_records_again() {
+    let mut world = with_witness();
+    let known = Known { now: world.clock(US), data_seeded: world.clock(US), ..Known::default() };
+    step(&mut world.members[US].ledger, &known);
+    assert_serves_only_with_a_whole_copy(world);
+}
+
+#[test]
+fn a_standby_that_still_has_its_old_copy_can_take_over() {
+    let mut world = with_witness();
+    let standby = world.entry(US, ACME);
+    (standby.route.settings.grace_ms, standby.route.settings.max_auto_lag_ms) = (20_000, 0);
+    world.isolate(EU);
+    world.run(30_000);
+    assert!(world.entry(US, ACME).copy.must_empty);
+    world.stand(US, ACME, Cause::Failover, false);
+    assert!(world.until(|world| world.serves(US, ACME)) <= 3_000 && world.has_gap(US));
+}
+
 #[test]
 fn the_ledger_has_its_golden_bytes() {
     let mut world = with_witness();
@@ -555,7 +604,7 @@ fn the_ledger_has_its_golden_bytes() {
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let golden = [
         "07080000090001010461636d6502657502757301026170fb1027fbd007fb60eafb3075fc005c2605",
-        "01020200000002030400010203040602000000060000000105000100000000",
+        "0102020000000203040001020304060200000006000000010105000100000000",
     ];
     assert_eq!(hex, golden.concat());
 }
