@@ -119,6 +119,8 @@ pub struct History {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
+    /// When a home had one, also while it could not serve.
+    pub undrained: Vec<Span>,
     /// By how much a stale replay may trail, ms.
     pub stale_ms: u64,
     /// How long a tombstone lasts at least, ms.

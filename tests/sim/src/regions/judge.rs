@@ -61,6 +61,10 @@ pub fn disagreement([a, b]: &[Ending; 2]) -> Option<String> {
     Some(format!("R6: a placeholder is left: {key:?}, {stored:?}"))
 }
 
+fn overlaps(spans: &[Span], from_ms: u64, to_ms: u64) -> bool {
+    spans.iter().any(|span| span.from_ms <= to_ms && from_ms <= span.to_ms)
+}
+
 fn token(event: &Event) -> Option<u64> {
     if let Fact::Granted(token) = event.fact { Some(token) } else { None }
 }
@@ -79,7 +83,7 @@ impl Story<'_> {
     }
 
     fn had_gap(&self, from_ms: u64, to_ms: u64) -> bool {
-        self.history.gaps.iter().any(|gap| gap.from_ms <= to_ms && from_ms <= gap.to_ms)
+        overlaps(&self.history.gaps, from_ms, to_ms)
     }
 
     fn keeps(&self, result: &str) -> bool {
@@ -155,7 +159,8 @@ impl Story<'_> {
     /// Whether the tombstone of a reset may have ended in a gap, before it was shipped.
     fn outlives_grace(&self, forget: Span) -> bool {
         let ended_ms = forget.from_ms + self.history.grace_ms;
-        self.has(&Fact::Resetting) && self.had_gap(ended_ms, ended_ms + self.history.grace_ms)
+        self.has(&Fact::Resetting)
+            && overlaps(&self.history.undrained, ended_ms, ended_ms + self.history.grace_ms)
     }
 
     /// R7. A resolve may write the result again, and over a gap a forget takes effect when it arrives.

@@ -127,6 +127,7 @@ impl Run {
             events: self.shop.events.take(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
+            undrained: self.watch.undrained.clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
             grace_ms: settings.grace_ms - settings.max_skew_ms,
             endings,

@@ -22,6 +22,8 @@ pub struct Watch {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
+    /// When a home had one, also while it could not serve.
+    pub undrained: Vec<Span>,
     /// The generations that have served with one.
     pub with_gap: BTreeSet<u64>,
     /// How often a shard has begun to drop its copy.
@@ -45,6 +47,14 @@ fn replicas(site: &Site, plan: &Plan) -> Vec<((usize, u32), Arc<ShardRecords>)> 
         all.extend((0..plan.shards[member.region]).filter_map(records));
     }
     all
+}
+
+/// Adds a moment to the last span, if that lasted until the tick before.
+fn extend(spans: &mut Vec<Span>, now_ms: u64, tick_ms: u64) {
+    match spans.last_mut().filter(|last| last.to_ms + tick_ms >= now_ms) {
+        Some(last) => last.to_ms = now_ms,
+        None => spans.push(Span { from_ms: now_ms, to_ms: now_ms }),
+    }
 }
 
 impl Watch {
@@ -84,6 +94,9 @@ impl Watch {
         let moment = Span { from_ms: now, to_ms: now };
         for ((region, _), table) in &self.tables {
             let Some(ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else { continue };
+            if gap.is_some() {
+                extend(&mut self.undrained, now, self.tick_ms);
+            }
             if (EPOCH_MS + now).saturating_add_signed(self.slowest_ms[*region]) >= held.horizon.0 {
                 continue;
             }
@@ -91,10 +104,7 @@ impl Watch {
             self.turns.entry(held.generation).or_insert(turn).open.to_ms = now;
             if gap.is_some() {
                 self.with_gap.insert(held.generation);
-                match self.gaps.last_mut().filter(|last| last.to_ms + self.tick_ms >= now) {
-                    Some(last) => last.to_ms = now,
-                    None => self.gaps.push(moment),
-                }
+                extend(&mut self.gaps, now, self.tick_ms);
             }
         }
     }
@@ -150,7 +160,8 @@ fn stored(record: &Record) -> Stored {
         state: record.state.kind().name(),
         result: if let State::Completed(it) = &record.state { Some(text(&it.outcome.result)) } else { None },
         current: record.revisions().and_then(|revisions| revisions.current),
-        is_placeholder: record.gap_doubt().is_some() && record.conflicts().is_none(),
+        // A doubt that has had a conflict waits for a resolve, also once that is acknowledged.
+        is_placeholder: record.gap_doubt().is_some_and(|suspect| suspect.route != 0),
         losers: losers.map(|run| run.outcome.as_ref().map(|outcome| text(&outcome.result))).collect(),
     }
 }
