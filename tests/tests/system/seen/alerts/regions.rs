@@ -20,10 +20,10 @@ pub(super) const ALERTS: [&str; 8] = [
     "HapaxRegionGapOpen",
     "HapaxRegionConflicts",
 ];
-const NAMES: [&str; 3] = ["eu", "us", "ap"];
+const NAMES: [&str; 2] = ["eu", "us"];
 const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Three clusters of one node, in the order of [`NAMES`].
+/// Two clusters of one node, in the order of [`NAMES`]: only a route without a witness can be forced.
 struct Regions {
     clusters: Vec<TestCluster>,
     /// Their files without `[region]`.
@@ -87,17 +87,17 @@ async fn granted(cluster: &TestCluster, key: &str) -> Result<Token> {
 #[ignore = "run by .ci/run full"]
 async fn a_clock_is_wrong_all_links_are_cut_and_both_regions_are_forced() -> Result<()> {
     let regions = Regions::start().await?;
-    let [eu, us, ap] = [0, 1, 2].map(|i| &regions.clusters[i]);
-    order(eu, "route add acme --standby us --witness ap").await?;
+    let [eu, us] = [0, 1].map(|i| &regions.clusters[i]);
+    order(eu, "route add acme --standby us").await?;
     granted(us, "forwarded").await?;
     let mut prometheus = Prometheus::start_for(&[("eu", eu), ("us", us)], None).await?;
     prometheus.all_hold(of_dashboards(|name| name == OF_REGIONS)?.into_iter().collect()).await?;
     lint(&us.metrics(0).await?, &us.path("scrape"))?;
     prometheus.silent(&ALERTS).await?;
 
-    ap.order_now(0, |orders| orders.clock.offset_ms = 1900).await?;
+    us.order_now(0, |orders| orders.clock.offset_ms = 1900).await?;
     prometheus.firing(&ALERTS[..1]).await?;
-    ap.order_now(0, |orders| orders.clock.offset_ms = 0).await?;
+    us.order_now(0, |orders| orders.clock.offset_ms = 0).await?;
 
     regions.restart(false).await?;
     prometheus.firing(&ALERTS[1..4]).await?;
