@@ -4,20 +4,21 @@
 //! doubts by the ledger: so a key runs twice only if the regions have let it.
 
 use super::history::{Ending, Event, Fact, History, Key, Kind, Span, Stored};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Every broken promise; each begins with its name.
 #[must_use]
 pub fn judge(history: &History) -> Vec<String> {
-    let mut found = one_home(history);
-    found.extend(disagreement(&history.endings));
+    let (mut found, lost_resets) = (one_home(history), lost_resets(history));
+    found.extend(disagreement(&history.endings, &lost_resets));
     let changed = history.endings.iter().flat_map(|ending| &ending.changed_as_standby);
     found.extend(changed.map(|key| format!("R5: a standby has made a change of its own: {key:?}")));
     let mut by_key: BTreeMap<Key, Vec<&Event>> = BTreeMap::new();
     history.events.iter().for_each(|event| by_key.entry(event.key).or_default().push(event));
     for (key, events) in by_key {
         let story = Story { history, key, events, stored: history.endings[0].records.get(&key) };
-        let broken = [story.tokens(), story.runs(), story.replays(), story.results(), story.forgets()];
+        let forgets = story.forgets().filter(|_| !lost_resets.contains(&key));
+        let broken = [story.tokens(), story.runs(), story.replays(), story.results(), forgets];
         found.extend(
             broken.into_iter().flatten().map(|text| format!("{text}: {key:?}, at last {:?}", story.stored)),
         );
@@ -45,12 +46,20 @@ fn one_home(history: &History) -> Vec<String> {
     found
 }
 
-/// R6: how the regions differ, or what the end of the gap has left.
+/// The keys with a reset whose tombstone may have ended in a gap, before it was shipped. Nothing is promised of such a reset.
+fn lost_resets(history: &History) -> BTreeSet<Key> {
+    let is_lost = |event: &&Event| {
+        let ended_ms = event.span.from_ms + history.grace_ms;
+        event.fact == Fact::Resetting && overlaps(&history.undrained, ended_ms, ended_ms + history.grace_ms)
+    };
+    history.events.iter().filter(is_lost).map(|event| event.key).collect()
+}
+
+/// R6: how the regions differ in a key that is not `exempt`, or what the end of the gap has left.
 #[must_use]
-pub fn disagreement([a, b]: &[Ending; 2]) -> Option<String> {
-    if let Some(key) =
-        a.records.keys().chain(b.records.keys()).find(|key| a.records.get(key) != b.records.get(key))
-    {
+pub fn disagreement([a, b]: &[Ending; 2], exempt: &BTreeSet<Key>) -> Option<String> {
+    let differs = |key: &&Key| a.records.get(key) != b.records.get(key) && !exempt.contains(key);
+    if let Some(key) = a.records.keys().chain(b.records.keys()).find(differs) {
         return Some(format!(
             "R6: the regions differ: {key:?}, {:?} and {:?}",
             a.records.get(key),
@@ -156,18 +165,11 @@ impl Story<'_> {
         })
     }
 
-    /// Whether the tombstone of a reset may have ended in a gap, before it was shipped.
-    fn outlives_grace(&self, forget: Span) -> bool {
-        let ended_ms = forget.from_ms + self.history.grace_ms;
-        self.has(&Fact::Resetting)
-            && overlaps(&self.history.undrained, ended_ms, ended_ms + self.history.grace_ms)
-    }
-
     /// R7. A resolve may write the result again, and over a gap a forget takes effect when it arrives.
     fn forgets(&self) -> Option<String> {
         self.events.iter().find_map(|forget| {
             let Fact::Forgotten(result) = &forget.fact else { return None };
-            if self.has(&Fact::Resolving(result.clone())) || self.outlives_grace(forget.span) {
+            if self.has(&Fact::Resolving(result.clone())) {
                 return None;
             }
             let is_back = |event: &&&Event| {

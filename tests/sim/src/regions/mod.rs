@@ -115,7 +115,11 @@ impl Run {
         let (rested, mut endings) = (self.site.now_ms(), Default::default());
         self.wait(|run| {
             endings = watch::endings(&run.site, &run.plan, &run.watch)?;
-            Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
+            Ok(run
+                .watch
+                .unsettled(&run.plan)
+                .or_else(|| judge::disagreement(&endings, &BTreeSet::new()))
+                .is_none())
         })?;
         self.verdict.agreed_after_ms = self.site.now_ms() - rested;
         self.verdict.failures.extend(self.watch.unsettled(&self.plan));

@@ -108,10 +108,11 @@ impl Plan {
         }
     }
 
-    /// How far a wall clock is off, ms: no two differ by more than `max_skew`, and many by just that.
+    /// How far a wall clock is off, ms: no two differ by more than `max_skew`, and many by just that. Hosts take turns
+    /// within a tick, so their clocks differ by up to one tick more.
     #[must_use]
     pub fn skew_ms(&self, clock: &str) -> i64 {
-        let (mut random, most) = (Random::of(self.seed ^ 1, clock), self.settings.max_skew_ms);
+        let (mut random, most) = (Random::of(self.seed ^ 1, clock), self.settings.max_skew_ms - self.tick_ms);
         let drawn = [0, most, random.below(most + 1)][random.index(3)];
         drawn.cast_signed() - (most / 2).cast_signed()
     }

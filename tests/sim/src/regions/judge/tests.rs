@@ -100,9 +100,10 @@ fn a_forgotten_result_that_comes_back_breaks_r7() {
     let facts = [Fact::Completing("a".into()), Fact::Forgetting, Fact::Forgotten("a".into())];
     assert_eq!(broken(&told(Kind::Private, &facts, &Stored::default())), "");
     assert_eq!(broken(&with_gap(told(Kind::Private, &facts, &kept("a")))), "R7");
-    let reset = with_gap(told(Kind::Private, &[&facts[..], &[Fact::Resetting]].concat(), &kept("a")));
+    let mut reset = with_gap(told(Kind::Private, &[&facts[..], &[Fact::Resetting]].concat(), &kept("a")));
+    reset.endings[1].records.clear();
     let within = |grace_ms| broken(&History { grace_ms, ..reset.clone() });
-    assert_eq!([within(90), within(70)], ["R7", ""]);
+    assert_eq!([within(80), within(60)], ["R6R7", ""]);
     let facts = [&facts[..], &[Fact::ReplayedStale("a".into())]].concat();
     let replayed = told(Kind::Private, &facts, &Stored::default());
     assert_eq!(broken(&replayed), "R7");
