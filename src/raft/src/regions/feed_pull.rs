@@ -1,7 +1,8 @@
 //! The receiving side of the feeds of a route: one for each shard of the other data region.
 //!
 //! Contract: a cursor, and the seal and time that go with it, count only after every record of its batch has committed here.
-//! Cursors are saved later still. A batch that comes again changes nothing, so losing them costs only time.
+//! Cursors are saved later still: a batch that comes again within the route's grace changes nothing. A seal counts only once the
+//! cursors after it are saved, so that no record of a drained generation comes again, when its tombstone may have ended.
 
 use super::coordinator::Coordinator;
 use super::feed_source::size_bytes;
@@ -18,9 +19,10 @@ use hapax_wire::region::{Cursor, FeedBatch, Pull, RegionAsk, RegionReply, RouteR
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::sleep;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::time::{sleep, timeout};
 
 /// How long the other region may take for a batch.
 pub(super) const PULL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -67,16 +69,18 @@ async fn follow_all(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refu
     let mut saved = saved.unwrap_or_else(|| (copy, vec![Cursor::default(); shards as usize]));
     let progress = saved.1.iter().map(|cursor| (cursor.clone(), Fed { copy, ..Fed::default() })).collect();
     let from = entry.route.region(entry.side.ok_or_else(confused)?.other());
-    let feeds = Feeds { coordinator, route: &entry.route, from, progress: Mutex::new(progress) };
+    let (progress, saved_seal, must_save) = (Mutex::new(progress), AtomicU64::new(0), Notify::new());
+    let feeds = Feeds { coordinator, route: &entry.route, from, progress, saved_seal, must_save };
     let save = async {
         loop {
-            sleep(SAVE_INTERVAL).await;
-            let cursors: Vec<Cursor> =
-                feeds.progress.lock().iter().map(|(cursor, _)| cursor.clone()).collect();
+            let _either = timeout(SAVE_INTERVAL, feeds.must_save.notified()).await;
+            let (cursors, fed): (Vec<Cursor>, Vec<Fed>) = feeds.progress.lock().iter().cloned().unzip();
             if cursors != saved.1 {
                 saved.1 = cursors;
                 register.write(regions, Some(&saved)).await?;
             }
+            feeds.saved_seal.store(fed.iter().map(|fed| fed.sealed).min().unwrap_or(0), Ordering::Relaxed);
+            feeds.report();
         }
     };
     tokio::select! {
@@ -92,6 +96,10 @@ struct Feeds<'a> {
     from: &'a str,
     /// What is committed, by source shard.
     progress: Mutex<Vec<(Cursor, Fed)>>,
+    /// The seal that all saved cursors are past.
+    saved_seal: AtomicU64,
+    /// Notified when all feeds have come to a later one.
+    must_save: Notify,
 }
 
 /// A batch, and when it was asked for.
@@ -174,27 +182,33 @@ impl Feeds<'_> {
         let FeedBatch { generation, records, next, end } = batch;
         self.coordinator.observe(self.route.id, generation).await?;
         self.merge(records).await?;
-        let least = {
+        {
             let mut progress = self.progress.lock();
             let (cursor, fed) = &mut progress[shard as usize];
             *cursor = next;
             if let Some(end) = end {
                 (fed.sealed, fed.reached) = (end.sealed, asked_at.after(end.held_ms));
             }
-            let lower = |a: Fed, b: Fed| Fed {
-                sealed: a.sealed.min(b.sealed),
-                reached: a.reached.min(b.reached),
-                ..a
-            };
-            progress.iter().map(|(_, fed)| *fed).reduce(lower)
-        };
+        }
+        self.coordinator.live.lock().entry(self.route.id).or_default().feed_errors.remove(&shard);
+        self.report();
+        Ok(())
+    }
+
+    /// Tells the coordinator how far all feeds have come.
+    fn report(&self) {
+        let lower =
+            |a: Fed, b: Fed| Fed { sealed: a.sealed.min(b.sealed), reached: a.reached.min(b.reached), ..a };
+        let Some(least) = self.progress.lock().iter().map(|(_, fed)| *fed).reduce(lower) else { return };
+        let sealed = least.sealed.min(self.saved_seal.load(Ordering::Relaxed));
+        if sealed < least.sealed {
+            self.must_save.notify_one();
+        }
         let mut live = self.coordinator.live.lock();
-        let live = live.entry(self.route.id).or_default();
-        live.feed_errors.remove(&shard);
-        if std::mem::replace(&mut live.fed, least).map(|fed| fed.sealed) != least.map(|fed| fed.sealed) {
+        let before = live.entry(self.route.id).or_default().fed.replace(Fed { sealed, ..least });
+        if before.map(|fed| fed.sealed) != Some(sealed) {
             self.coordinator.wake.notify_one();
         }
-        Ok(())
     }
 
     /// Commits records in the shards that they belong to here.
