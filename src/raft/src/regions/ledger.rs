@@ -203,18 +203,20 @@ impl Entry {
         takes && self.side.is_some() && self.peer_shards > 0
     }
 
-    /// Has its feeds begin again. A home keeps its copy, and what it has drained: it takes all records again, and merges them.
+    /// Has its feeds begin again. A home keeps its copy: it takes all records again, and merges them. What is drained stays so,
+    /// and a last home can thus take the route back after any time.
     pub(super) fn restart_copy(&mut self, now: LogTime) {
-        let is_home = matches!(self.phase, Phase::Home(_) | Phase::Adding);
-        let drained = if is_home { self.copy.drained } else { 0 };
+        let must_empty = !matches!(self.phase, Phase::Home(_) | Phase::Adding);
         let (number, reached) = (self.copy.number + 1, LogTime::ZERO);
-        self.copy = Copied { number, began: now, drained, reached, must_empty: !is_home, ..self.copy };
+        self.copy = Copied { number, began: now, reached, must_empty, ..self.copy };
     }
 
-    /// The same, when records are gone or about to go.
+    /// The same, when records are gone or about to go. Only a home serves on.
     pub(super) fn lose_records(&mut self, now: LogTime) {
         self.restart_copy(now);
-        self.copy.is_partial |= self.copy.must_empty;
+        if self.copy.must_empty {
+            (self.copy.drained, self.copy.is_partial) = (0, true);
+        }
     }
 
     /// The highest token that either region may have granted.
@@ -228,7 +230,7 @@ impl Entry {
         }
         self.step_down();
         (self.has_lost_votes, self.stood) = (true, self.stood.max(1));
-        self.restart_copy(now);
+        self.lose_records(now);
     }
 
     fn in_shards(&self) -> Option<ShardRoute> {

@@ -590,6 +590,26 @@ fn a_standby_that_still_has_its_old_copy_can_take_over() {
 }
 
 #[test]
+fn the_last_home_takes_the_route_back_also_after_more_than_the_grace() {
+    let mut world = with_witness();
+    world.stand(US, ACME, Cause::Handover, false);
+    world.until(|world| world.serves(US, ACME));
+    for member in [EU, US] {
+        let settings = &mut world.entry(member, ACME).route.settings;
+        (settings.grace_ms, settings.max_auto_lag_ms) = (20_000, 0);
+    }
+    world.are_feeds_stuck = true;
+    world.stand(EU, ACME, Cause::Handover, false);
+    world.until(|world| !world.serves(US, ACME));
+    world.isolate(US);
+    world.run(30_000);
+    assert!(world.entry(EU, ACME).copy.must_empty && world.entry(US, ACME).copy.must_empty);
+    world.heal();
+    world.until(|world| world.serves(US, ACME));
+    assert!(!world.has_gap(US));
+}
+
+#[test]
 fn the_ledger_has_its_golden_bytes() {
     let mut world = with_witness();
     let (held, gap) = (
