@@ -53,7 +53,7 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
         format: meta.format,
     };
     encode_plain(&fields, &mut out);
-    if meta.routes.table.is_some() {
+    if meta.routes != ShardRoutes::default() {
         encode_plain(&meta.routes, &mut out);
     }
     seal(&mut out, key);
