@@ -110,6 +110,9 @@ pub struct Ending {
     pub changed_as_standby: BTreeSet<Key>,
 }
 
+/// By key and revision, when the operator undid a listed run that had no outcome, ms. It may then run again.
+pub type Undone = BTreeMap<(Key, Option<u64>), u64>;
+
 /// A whole run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
@@ -121,6 +124,8 @@ pub struct History {
     pub gaps: Vec<Span>,
     /// When a home had one, also while it could not serve.
     pub undrained: Vec<Span>,
+    /// What the operator has acknowledged.
+    pub undone: Undone,
     /// By how much a stale replay may trail, ms.
     pub stale_ms: u64,
     /// How long a tombstone lasts at least, ms.

@@ -113,7 +113,11 @@ impl Story<'_> {
     fn runs(&self) -> Option<String> {
         let runs: Vec<&&Event> = self.events.iter().filter(|event| event.fact == Fact::Ran).collect();
         let (first, second) = runs.iter().enumerate().find_map(|(i, second)| {
-            Some((runs[..i].iter().find(|first| first.revision == second.revision)?.span, second))
+            let undone_ms = self.history.undone.get(&(self.key, second.revision));
+            let is_undone =
+                |first: Span| undone_ms.is_some_and(|at| (first.to_ms..=second.span.to_ms).contains(at));
+            let first = runs[..i].iter().find(|it| it.revision == second.revision && !is_undone(it.span))?;
+            Some((first.span, second))
         })?;
         let ran = format!("revision {:?} ran at {first:?} and {:?}", second.revision, second.span);
         let has_gap = |span: Span| self.had_gap(span.from_ms, span.to_ms);

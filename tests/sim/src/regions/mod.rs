@@ -16,7 +16,7 @@ use crate::run::Verdict;
 use crate::trace;
 use callers::{Shop, key_of};
 use hapax_core::regions::orders::RouteChange;
-use history::{Fact, History, Key, Kind};
+use history::{Fact, History, Key, Kind, Undone};
 use parking_lot::Mutex;
 use plan::{NAMES, WITNESS};
 use site::{Site, prefix};
@@ -50,7 +50,8 @@ const FAILURES_MAX: usize = 6;
 pub fn run(seed: u64, seconds: u64) -> Verdict {
     let (plan, shop) = (Rc::new(Plan::draw(seed, seconds)), Rc::<Shop>::default());
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
-    let mut run = Run { plan, shop, site, watch, verdict: Verdict { seed, ..Verdict::default() } };
+    let verdict = Verdict { seed, ..Verdict::default() };
+    let mut run = Run { plan, shop, site, watch, undone: Arc::default(), verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
         Err(error) => run.verdict.failures.push(format!("{error:#}")),
@@ -68,6 +69,7 @@ struct Run {
     shop: Rc<Shop>,
     site: Site,
     watch: Watch,
+    undone: Arc<Mutex<Undone>>,
     verdict: Verdict,
 }
 
@@ -132,6 +134,7 @@ impl Run {
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
             undrained: self.watch.undrained.clone(),
+            undone: self.undone.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
             grace_ms: settings.grace_ms - settings.max_skew_ms,
             endings,
@@ -155,11 +158,16 @@ impl Run {
     }
 
     fn acknowledge(&mut self) {
-        let counts = self.site.counts.clone();
+        let (counts, undone, now_ms) =
+            (self.site.counts.clone(), Arc::clone(&self.undone), self.site.now_ms());
         self.site.spawn(self.watch.home(), |node| async move {
             let all = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await.unwrap_or_default();
-            for conflict in all.iter().filter(|it| matches!(key_of(&it.address), Some((Kind::Entity, _)))) {
+            for conflict in &all {
+                let Some(key @ (Kind::Entity, _)) = key_of(&conflict.address) else { continue };
                 for run in &conflict.others.losers {
+                    if run.ending.is_none() {
+                        undone.lock().entry((key, run.revisions.map(|(last, _)| last))).or_insert(now_ms);
+                    }
                     let done =
                         Box::pin(node.regions().acknowledge(conflict.address.clone(), run.token)).await;
                     counts.add("orders: ack", u64::from(done == Ok(true)));

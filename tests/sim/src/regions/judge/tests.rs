@@ -68,6 +68,9 @@ fn a_second_run_needs_a_gap_no_first_sent_and_a_listed_conflict() {
     assert_eq!(broken(&with_gap(told(Kind::Undated, &twice, &Stored::default()))), "R6");
     assert_eq!(broken(&with_gap(told(Kind::Undated, &[Fact::Ran, Fact::Ran, Fact::Ran], &conflict))), "R6");
     assert_eq!(broken(&told(Kind::Private, &[Fact::Ran, Fact::Resetting, Fact::Ran], &conflict)), "");
+    let entity = told(Kind::Entity, &twice, &Stored::default());
+    let undone = |at_ms| History { undone: [(((Kind::Entity, 1), Some(5)), at_ms)].into(), ..entity.clone() };
+    assert_eq!([broken(&undone(5)), broken(&undone(20))], ["", "R3"]);
 }
 
 #[test]
