@@ -122,8 +122,8 @@ pub struct History {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
-    /// When a home had one, also while it could not serve.
-    pub undrained: Vec<Span>,
+    /// When a home had one, serving or not, or a standby's copy was too old for replays.
+    pub apart: Vec<Span>,
     /// What the operator has acknowledged.
     pub undone: Undone,
     /// By how much a stale replay may trail, ms.

@@ -46,11 +46,11 @@ fn one_home(history: &History) -> Vec<String> {
     found
 }
 
-/// The keys with a reset whose tombstone may have ended in a gap, before it was shipped. Nothing is promised of such a reset.
+/// The keys with a reset whose tombstone may have ended before it was shipped. Nothing is promised of such a reset.
 fn lost_resets(history: &History) -> BTreeSet<Key> {
     let is_lost = |event: &&Event| {
         let ended_ms = event.span.from_ms + history.grace_ms;
-        event.fact == Fact::Resetting && overlaps(&history.undrained, ended_ms, ended_ms + history.grace_ms)
+        event.fact == Fact::Resetting && overlaps(&history.apart, ended_ms, ended_ms + history.grace_ms)
     };
     history.events.iter().filter(is_lost).map(|event| event.key).collect()
 }

@@ -42,6 +42,8 @@ const WITHIN_MS: u64 = 60_000;
 const LOOK_MS: u64 = 500;
 /// How often the operator acknowledges the conflicts of entities, ms: their later revisions wait for that.
 const ACKNOWLEDGE_MS: u64 = 3_000;
+/// How far log time may trail the wall clock after a restart, ms: a tombstone's grace begins that much earlier.
+const TRAILS_MAX_MS: u64 = 2_000;
 /// The failures of a seed that are shown.
 const FAILURES_MAX: usize = 6;
 
@@ -133,10 +135,10 @@ impl Run {
             events: self.shop.events.take(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
-            undrained: self.watch.undrained.clone(),
+            apart: self.watch.apart.clone(),
             undone: self.undone.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
-            grace_ms: settings.grace_ms - settings.max_skew_ms,
+            grace_ms: settings.grace_ms - settings.max_skew_ms - TRAILS_MAX_MS,
             endings,
         })
     }

@@ -22,8 +22,8 @@ pub struct Watch {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
-    /// When a home had one, also while it could not serve.
-    pub undrained: Vec<Span>,
+    /// When a home had one, serving or not, or a standby's copy was too old for replays.
+    pub apart: Vec<Span>,
     /// The generations that have served with one.
     pub with_gap: BTreeSet<u64>,
     /// How often a shard has begun to drop its copy.
@@ -92,11 +92,14 @@ impl Watch {
         }
         let now = site.now_ms();
         let moment = Span { from_ms: now, to_ms: now };
+        let is_apart = |route: &ShardRoute| {
+            route.gap.is_some() || matches!(route.duty, Duty::Standby(until) if until.0 < EPOCH_MS + now)
+        };
+        if self.tables.values().flat_map(|table| &table.routes).any(is_apart) {
+            extend(&mut self.apart, now, self.tick_ms);
+        }
         for ((region, _), table) in &self.tables {
             let Some(ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else { continue };
-            if gap.is_some() {
-                extend(&mut self.undrained, now, self.tick_ms);
-            }
             if (EPOCH_MS + now).saturating_add_signed(self.slowest_ms[*region]) >= held.horizon.0 {
                 continue;
             }

@@ -23,7 +23,7 @@ fn told(kind: Kind, facts: &[Fact], stored: &Stored) -> History {
 }
 
 fn with_gap(history: History) -> History {
-    History { gaps: vec![span(5, 100)], undrained: vec![span(5, 100)], ..history }
+    History { gaps: vec![span(5, 100)], apart: vec![span(5, 100)], ..history }
 }
 
 fn kept(result: &str) -> Stored {
