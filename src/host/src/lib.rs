@@ -2,9 +2,9 @@
 //!
 //! Entry rule: code belongs here if it wraps the operating system or the runtime, and two crates need it.
 
-pub mod arrivals;
 pub mod env;
 pub mod files;
+pub mod listener;
 pub mod net;
 pub mod stop;
 pub mod task;

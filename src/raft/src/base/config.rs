@@ -156,7 +156,7 @@ pub struct NodeLimits {
     /// instead of a snapshot.
     pub log_kept_entries: u64,
     /// Sockets of the peer port; each node has two connections.
-    pub peer_port: hapax_host::arrivals::PortLimits,
+    pub peer_port: hapax_host::listener::arrivals::PortLimits,
 }
 
 impl Default for NodeLimits {
@@ -169,7 +169,7 @@ impl Default for NodeLimits {
             payload_bytes_per_node: 256 << 20,
             peer_queue_bytes: 64 << 20,
             log_kept_entries: 20_000,
-            peer_port: hapax_host::arrivals::PortLimits::of(256),
+            peer_port: hapax_host::listener::arrivals::PortLimits::of(256),
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::base::security::{Denied, Stream};
 use crate::transport::connection::{next_frame, refuse, write_out};
 use bytes::BytesMut;
 use hapax_core::{Answer, ErrorCode, META_SHARD, Refusal, TraceParent};
-use hapax_host::arrivals::Arrivals;
+use hapax_host::listener::arrivals::Arrivals;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
 use hapax_wire::region::{

@@ -8,7 +8,6 @@
 pub mod boot_check;
 mod bundle;
 pub mod connection;
-pub mod handshake_limit;
 pub mod link;
 pub mod link_error;
 pub mod links;

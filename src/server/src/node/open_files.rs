@@ -3,8 +3,8 @@
 use super::Tuning;
 use crate::config::Config;
 use crate::process::file_budget::{Budget, Sockets, count, setting};
-use hapax_host::arrivals::PortLimits;
 use hapax_host::files::raise_limit;
+use hapax_host::listener::arrivals::PortLimits;
 
 /// The limit of open files under which a node with this configuration has all its connections.
 #[must_use]

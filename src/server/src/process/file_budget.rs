@@ -3,8 +3,8 @@
 //! Contract: the node's own files are reserved first. The sockets of all ports together, handshakes included, fit into
 //! the rest. Each port has a share of its own, so that a flood on one takes nothing from the others.
 
-use hapax_host::arrivals::{ARRIVALS_MAX, PortLimits};
 use hapax_host::files::raise_limit;
+use hapax_host::listener::arrivals::{ARRIVALS_MAX, PortLimits};
 use hapax_raft::base::config::NodeLimits;
 use hapax_store::records::RecordConfig;
 

@@ -7,7 +7,7 @@ use crate::security::Identified;
 use crate::service::{Service, Watches};
 use crate::telemetry::inspect;
 use hapax_core::{Answer, ErrorCode, Refusal};
-use hapax_host::arrivals::Arrival;
+use hapax_host::listener::arrivals::Arrival;
 use hapax_host::net::TcpStream;
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller, Origin};

@@ -17,10 +17,10 @@ use crate::service::Service;
 
 use crate::telemetry::metrics::Metrics;
 
-use hapax_host::arrivals::{Arrival, Arrivals};
+use hapax_host::listener::arrivals::{Arrival, Arrivals};
+use hapax_host::listener::handshake_limit::HandshakeLimit;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::Security;
-use hapax_raft::transport::handshake_limit::HandshakeLimit;
 use hapax_wire::ClusterId;
 use outbox::Waiting;
 use std::net::SocketAddr;

@@ -116,7 +116,7 @@ async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr)
         handshake_limit: HandshakeLimit::new(),
         is_local: true,
     };
-    (Port::serving(listener, Arc::new(api), hapax_host::arrivals::PortLimits::of(slots)), address)
+    (Port::serving(listener, Arc::new(api), hapax_host::listener::arrivals::PortLimits::of(slots)), address)
 }
 
 /// Sends bytes and reads until the other side closes.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-/// More slots are of no use: `hapax_raft::transport::handshake_limit` turns further sockets away.
+/// More slots are of no use: `hapax_host::listener::handshake_limit` turns further sockets away.
 pub const ARRIVALS_MAX: usize = 2560;
 /// How long a socket keeps its slot although another one needs it, so that clients that come together do not close each other.
 const GRACE_TIMEOUT: Duration = Duration::from_millis(100);

@@ -1,0 +1,4 @@
+//! Accepts sockets.
+
+pub mod arrivals;
+pub mod handshake_limit;
