@@ -25,6 +25,8 @@ const FAILED_BACKOFF_MS = 10_000;
 const HINT_INTERVAL_MS = 10_000;
 /** Requests to one node that may be held, and as many others: a node takes 1024 connections. */
 const REQUESTS_MAX = 200;
+const TLS_ALERT = "\x15\x03";
+const SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
 
 /** Runs some at once; the others wait for their turn. */
 class Turns {
@@ -93,7 +95,7 @@ class Failover {
         }
         this.#avoid(ended.node);
         this.#leave(ended.node, open);
-        failure = ended.failure ?? failure;
+        if (failure !== SPEAKS_TLS) failure = ended.failure ?? failure; // A later reset must not hide the mistake.
         if (ended.node !== latest) continue;
         // What failed first may have been a connection that the node had closed: no pause then.
         nextAt = performance.now() + backoff * (0.5 + Math.random() / 2);
@@ -102,7 +104,8 @@ class Failover {
     } finally {
       for (const { stop } of open.values()) stop.abort();
     }
-    throw new Unavailable({ reply: "unavailable", detail: `no node answered in time: ${failure}` });
+    const detail = `no node answered in time: ${failure}`;
+    throw new Unavailable({ reply: "unavailable", detail, ...(failure === SPEAKS_TLS && { outage: false }) });
   }
 
   /** @param {number} node @returns {void} */
@@ -153,6 +156,8 @@ class Failover {
         const reply = await exchange(node, hold, stop.signal);
         return reply.status === 503 || reply.status === 504 ? { node, failure: reply.answer.detail } : { node, reply };
       } catch (/** @type {any} */ error) {
+        // `fetch` gives the bytes that it could not parse.
+        if (String(error.cause?.data).startsWith(TLS_ALERT)) return { node, failure: SPEAKS_TLS };
         return { node, failure: error.cause?.message || error.message };
       } finally {
         clearTimeout(timer);

@@ -239,7 +239,7 @@ class Client:
                 error = raised.reason if isinstance(raised, NotConnected) else raised
                 sends.unrefuted -= isinstance(raised, NotConnected)
                 failure = Failure.SILENT if isinstance(error, TimeoutError) else Failure.BROKEN
-                if is_outage or failure is not Failure.SILENT:  # The last try is cut short, and must not hide a mistake.
+                if is_outage or not is_silence(error):  # A later timeout or reset must not hide a mistake.
                     why = f"{node.netloc}: {describe(error)}"
                 is_outage &= is_silence(error)
             rounds.failed(failure)

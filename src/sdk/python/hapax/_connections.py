@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import SplitResult
 
 from ._clock import now
+from ._diagnosis import TLS_ALERT
 from ._security import context, headers
 from .errors import Answer
 
@@ -34,6 +35,13 @@ class NotConnected(OSError):
         self.reason = reason
 
 
+class _Response(http.client.HTTPResponse):
+    def begin(self) -> None:
+        # An alert has no line end. Reading on for one would lose the alert to the reset that may follow it.
+        _raise_if_alert(self.fp.peek(len(TLS_ALERT)))
+        super().begin()
+
+
 class Connections:
     """The connections that are made with one security directory."""
 
@@ -55,8 +63,7 @@ class Connections:
         try:
             connection.sock.settimeout(max(until - now(), 0.001))
             trace = {"traceparent": traceparent} if traceparent else {}
-            connection.request("POST" if body else "GET", node.path + path, body,
-                               {"Content-Type": "application/json", **trace, **headers(self._security)})
+            _send(connection, node.path + path, body, {"Content-Type": "application/json", **trace, **headers(self._security)})
             response = connection.getresponse()
             data = response.read()
         except BaseException:
@@ -78,6 +85,7 @@ class Connections:
         try:
             if node.scheme == "https":
                 connection = http.client.HTTPSConnection(host, node.port, timeout=within, context=context(self._security))
+            connection.response_class = _Response
             connection.connect()
         except BaseException as error:
             connection.close()
@@ -85,6 +93,21 @@ class Connections:
                 raise NotConnected(error) from error
             raise
         return connection
+
+
+def _send(connection: http.client.HTTPConnection, target: str, body: bytes, fields: dict[str, str]) -> None:
+    try:
+        connection.request("POST" if body else "GET", target, body, fields)
+    except ConnectionError:
+        # A TLS port may have answered the head, and closed before the body.
+        with contextlib.suppress(OSError):
+            _raise_if_alert(connection.sock.recv(len(TLS_ALERT)))
+        raise
+
+
+def _raise_if_alert(received: bytes) -> None:
+    if received.startswith(TLS_ALERT.encode()):
+        raise http.client.BadStatusLine(TLS_ALERT)
 
 
 def _take(idle: list[tuple[float, http.client.HTTPConnection]]) -> http.client.HTTPConnection | None:

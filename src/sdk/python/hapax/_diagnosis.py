@@ -8,7 +8,7 @@ from typing import Final
 
 WRONG_PORT: Final = "is this the port of the HTTP API (7431 by default)?"
 _UNREACHABLE: Final = (errno.EHOSTDOWN, errno.EHOSTUNREACH, errno.ENETDOWN, errno.ENETUNREACH)
-_TLS_ALERT: Final = "\x15\x03"
+TLS_ALERT: Final = "\x15\x03"
 
 
 def is_silence(error: Exception) -> bool:
@@ -21,7 +21,7 @@ def is_silence(error: Exception) -> bool:
 def describe(error: Exception) -> str:
     """The error, and what to check."""
     text = str(error) or type(error).__name__
-    if text.startswith(_TLS_ALERT):
+    if text.startswith(TLS_ALERT):
         return "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR"
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{text}: HAPAX_SECURITY_DIR must have this cluster's ca.crt, and the node's certificate must name this host"

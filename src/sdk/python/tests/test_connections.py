@@ -1,12 +1,22 @@
 """When the client gives up a connection, and what it says about a wrong address."""
 
+import itertools
 import json
 import os
+import select
+import socket
+import socketserver
+import struct
 import threading
 import unittest
+from collections.abc import Iterator
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest import mock
 
 import hapax
+
+TLS_ALERT = b"\x15\x03\x03\x00\x02\x02\x32"
 
 
 class Balancer(BaseHTTPRequestHandler):
@@ -20,6 +30,46 @@ class Balancer(BaseHTTPRequestHandler):
         status, reply = self.server.refusal if self.server.first is self else (200, "state")
         body = json.dumps({"reply": reply}).encode()
         self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
+
+
+class Resetter(socketserver.BaseRequestHandler):
+    """Sends the next of its server's `alerts`, if any, and resets the connection, as a close with unread bytes does."""
+
+    def handle(self) -> None:
+        self.request.recv(1)
+        self.request.sendall(next(self.server.alerts, b""))
+        self.request.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.request.close()
+
+
+class Resets(unittest.TestCase):
+    def assert_hint(self, alerts: Iterator[bytes]) -> None:
+        server = socketserver.TCPServer(("127.0.0.1", 0), Resetter)
+        server.alerts = alerts
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        with self.assertRaisesRegex(hapax.Unavailable, "use https in") as raised:
+            hapax.Client(f"http://127.0.0.1:{server.server_address[1]}", timeout=1.5).call("get", "a", "b")
+        self.assertFalse(raised.exception.answer["outage"])
+
+    def test_a_reset_does_not_hide_the_alert_before_it(self) -> None:
+        self.assert_hint(itertools.repeat(TLS_ALERT))
+
+    def test_a_reset_does_not_hide_the_alert_of_an_earlier_try(self) -> None:
+        self.assert_hint(iter([TLS_ALERT]))
+
+    def test_a_reset_before_the_body_is_sent_does_not_hide_the_alert(self) -> None:
+        send = HTTPConnection.send
+
+        def send_and_await_reset(connection: HTTPConnection, data: bytes) -> None:
+            send(connection, data)
+            poll = select.poll()
+            poll.register(connection.sock, select.POLLHUP)
+            poll.poll(10_000)
+
+        with mock.patch.object(HTTPConnection, "send", send_and_await_reset):
+            self.assert_hint(itertools.repeat(TLS_ALERT))
 
 
 class Connections(unittest.TestCase):

@@ -68,7 +68,7 @@ async function claim(calls, settings, members, http, lookUp) {
 /** @param {Answer} members @param {import("../errors.cjs").HapaxError} error @param {boolean} mayPass @returns {Admission} */
 function withoutClaim({ tenant, operation }, error, mayPass) {
   const { reply, http } = error.answer.obstacle ?? error.answer;
-  const passes = mayPass && reply === "unavailable";
+  const passes = mayPass && reply === "unavailable" && error.answer.outage !== false;
   warn(`a request for ${operation} of ${tenant} ${passes ? "runs unprotected" : "is refused"}`, error);
   if (passes) return {};
   if (http) return { answer: fromWire(http) };

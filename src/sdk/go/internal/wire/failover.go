@@ -56,7 +56,9 @@ func (c *Client) send(caller, lifetime context.Context, req request, timeout tim
 			return nil, caller.Err()
 		}
 		if cutShort := failed == silent && left < patience; why == "" || !cutShort {
-			why = fmt.Sprintf("%s: %v", n.host, err)
+			if outage || failed != silent && failed != broken { // A later timeout or reset must not hide a mistake.
+				why = fmt.Sprintf("%s: %v", n.host, err)
+			}
 			outage = outage && (failed == silent || failed == broken || failed == busy)
 			allOutdated = allOutdated && failed == outdated
 		}

@@ -24,6 +24,8 @@ public final class Cluster {
     private static final long BACKOFF_MIN_MS = 50;
     private static final long BACKOFF_MAX_MS = 1000;
     private static final int BODY_BYTES_MAX = 1 << 20;
+    private static final String TLS_ALERT = "\u0015\u0003";
+    private static final String SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
     private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]{1,3}){3}|\\[::1]");
 
     private final List<URI> nodes;
@@ -118,13 +120,18 @@ public final class Cluster {
                 rounds.failed(isOutdated ? Rounds.Failure.OUTDATED : Rounds.Failure.BUSY);
             } catch (HttpTimeoutException e) {
                 sends.failed(e);
-                why = node.getAuthority() + ": " + e.getMessage();
+                if (isOutage) { // A later timeout or reset must not hide a mistake.
+                    why = node.getAuthority() + ": " + e.getMessage();
+                }
                 rounds.failed(Rounds.Failure.SILENT);
                 until += rounds.isFirst() ? call.holdMs() : 0; // The next node may hold the call for as long again.
             } catch (IOException e) {
                 sends.failed(e);
-                isOutage &= !(e instanceof SSLException || e.getCause() instanceof SSLException);
-                why = node.getAuthority() + ": " + e;
+                boolean isMistake = isTlsAlert(e) || e instanceof SSLException || e.getCause() instanceof SSLException;
+                if (isOutage || isMistake) {
+                    why = node.getAuthority() + ": " + (isTlsAlert(e) ? SPEAKS_TLS : e);
+                }
+                isOutage &= !isMistake;
                 rounds.failed(Rounds.Failure.BROKEN);
             }
             hints.failed(index);
@@ -133,6 +140,11 @@ public final class Cluster {
             backoff = Math.min(Math.max(backoff * 2, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
         }
         throw new UnavailableException(Replies.local("unavailable", "no node answered in time: " + why), isOutage, null);
+    }
+
+    /** The HTTP client quotes what it got in place of a status line. */
+    private static boolean isTlsAlert(IOException error) {
+        return String.valueOf(error.getMessage()).contains(TLS_ALERT);
     }
 
     private static boolean isTransient(Call call, int status, Reply reply) {
