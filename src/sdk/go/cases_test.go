@@ -90,7 +90,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 5 && os.Args[1] == stoppedCommand {
 		log.Fatal(workUntilStopped(os.Args[2], os.Args[3], os.Args[4]))
 	}
-	os.Exit(m.Run())
+	os.Exit(testkit.RunWithNodes(m))
 }
 
 func workUntilStopped(key, request, lease string) error {

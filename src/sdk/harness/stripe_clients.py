@@ -14,7 +14,7 @@ from pathlib import Path
 from .bank import Bank
 from .cluster import running_cluster
 from .json_http import QuietHandler, connect, serving
-from .languages import TASK_TIMEOUT_S, Languages
+from .languages import TASK_TIMEOUT_S, Languages, has_tools
 from .processes import Result, Server
 
 PYTHON_CLIENT, NODE_CLIENT = "stripe==17.2.0", "stripe@23.4.0"
@@ -32,11 +32,22 @@ ERROR_TYPES = {"flask": {"mismatch": "APIError", "in_doubt": "APIError", "invali
 def _install(work: Path) -> dict[str, list[str]]:
     """The caller for each shop."""
     shutil.copytree(CALLERS, work, dirs_exist_ok=True)
-    for command in ([sys.executable, "-m", "venv", "venv"],
-                    ["venv/bin/pip", "install", "-q", "--disable-pip-version-check", PYTHON_CLIENT],
-                    ["npm", "install", "--prefix", ".", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", NODE_CLIENT]):
-        subprocess.run(command, cwd=work, check=True)
-    return {"flask": [str(work / "venv/bin/python"), str(work / "test_caller.py")], "express": ["node", str(work / "caller.mjs")]}
+    python = str(work / "venv/bin/python")
+    callers = {"flask": [python, str(work / "test_caller.py")]}
+    commands = [[sys.executable, "-m", "venv", "--clear", "venv"],
+                [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", PYTHON_CLIENT]]
+    if has_tools("typescript"):
+        callers["express"] = ["node", str(work / "caller.mjs")]
+        commands.append(["npm", "install", "--prefix", ".", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", NODE_CLIENT])
+
+    stamp = work / "installed"
+    wanted = json.dumps([sys.version, commands])
+    if not stamp.exists() or stamp.read_text() != wanted:
+        stamp.unlink(missing_ok=True)
+        for command in commands:
+            subprocess.run(command, cwd=work, check=True)
+        stamp.write_text(wanted)
+    return callers
 
 
 def _lossy(shop: Server, losses: Counter[str]) -> type[QuietHandler]:

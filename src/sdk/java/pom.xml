@@ -15,11 +15,15 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- The same sources give the same bytes. -->
+    <project.build.outputTimestamp>2000-01-01T00:00:00Z</project.build.outputTimestamp>
     <jackson.version>2.14.0</jackson.version>
     <junit.version>5.9.2</junit.version>
     <junit-platform.version>1.9.2</junit-platform.version>
-    <tomcat.version>10.1.60</tomcat.version>
-    <surefire.version>2.22.2</surefire.version>
+    <tomcat.version>10.1.55</tomcat.version>
+    <spring.version>6.2.11</spring.version>
+    <feign.version>13.6</feign.version>
+    <cargo.target>${project.basedir}/../../../target</cargo.target>
   </properties>
 
   <!-- An application inherits none of these. Tomcat supplies the Servlet API, and the container for the tests. -->
@@ -54,6 +58,18 @@
       <version>${junit-platform.version}</version>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-web</artifactId>
+      <version>${spring.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.github.openfeign</groupId>
+      <artifactId>feign-core</artifactId>
+      <version>${feign.version}</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
@@ -64,28 +80,71 @@
         <targetPath>META-INF</targetPath>
       </resource>
     </resources>
+    <pluginManagement>
+      <plugins>
+        <plugin><artifactId>maven-clean-plugin</artifactId><version>3.4.1</version></plugin>
+        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
+        <plugin><artifactId>maven-install-plugin</artifactId><version>3.1.4</version></plugin>
+        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+      </plugins>
+    </pluginManagement>
     <plugins>
       <plugin>
-        <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.0</version>
-      </plugin>
-      <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.10.1</version>
+        <version>3.14.0</version>
+        <configuration>
+          <proc>none</proc>
+          <compilerArgs>
+            <arg>-Xlint:all</arg>
+            <arg>-Xdoclint:all,-missing</arg>
+            <arg>-Werror</arg>
+          </compilerArgs>
+        </configuration>
+        <executions>
+          <execution>
+            <id>default-testCompile</id>
+            <configuration>
+              <compileSourceRoots>
+                <root>${project.build.testSourceDirectory}</root>
+                <root>${project.basedir}/examples</root>
+              </compileSourceRoots>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
-      <!-- The tests need the nodes that ../check starts. Without them, build with -DskipTests. -->
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>${surefire.version}</version>
+        <version>3.5.3</version>
+        <configuration>
+          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC "-Djava.io.tmpdir=${project.build.directory}"</argLine>
+          <systemPropertyVariables><catalina.home>${project.build.directory}</catalina.home></systemPropertyVariables>
+          <failIfNoTests>true</failIfNoTests>
+          <redirectTestOutputToFile>true</redirectTestOutputToFile>
+          <!-- The tests start their own nodes. Without HAPAX_PROGRAM, TestNode must find the same program as ../fixture.py. -->
+          <excludedEnvironmentVariables>HAPAX_NODES,HAPAX_TENANT,HAPAX_SECURITY_DIR</excludedEnvironmentVariables>
+          <environmentVariables>
+            <PATH>${cargo.target}/debug:${cargo.target}/quick:${cargo.target}/release:${env.PATH}</PATH>
+          </environmentVariables>
+        </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.3.0</version>
+        <version>3.4.2</version>
         <configuration>
           <archive>
-            <manifestEntries><Automatic-Module-Name>hapax</Automatic-Module-Name></manifestEntries>
+            <manifestEntries>
+              <Automatic-Module-Name>hapax</Automatic-Module-Name>
+              <Implementation-Version>${project.version}</Implementation-Version>
+            </manifestEntries>
           </archive>
         </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.3.1</version>
+        <executions>
+          <execution><goals><goal>jar-no-fork</goal></goals></execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

@@ -1,4 +1,4 @@
-/** Three real nodes, one of them frozen. `src/sdk/check` runs this file again once it has started them. */
+/** Three real nodes, one of them frozen. `src/sdk/check` runs this file once it has started them. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Package testkit has what the SDK's own tests share. They need the environment that src/sdk/check sets.
+// Package testkit has what the SDK's own tests share.
 package testkit
 
 import (
@@ -9,23 +9,12 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"reflect"
 	"testing"
 
 	"hapax"
 	"hapax/internal/wire"
 )
-
-// Env returns a variable that src/sdk/check sets.
-func Env(t *testing.T, name string) string {
-	t.Helper()
-	value := os.Getenv(name)
-	if value == "" {
-		t.Fatalf("%s is not set: run the tests with src/sdk/check", name)
-	}
-	return value
-}
 
 // Client returns a client, by default of the shared node and with a fresh tenant.
 func Client(t *testing.T, config hapax.Config) *hapax.Client {

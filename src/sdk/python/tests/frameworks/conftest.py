@@ -19,5 +19,5 @@ def states(hapax_client):
 
 def pytest_unconfigure(config):
     stats = config.pluginmanager.get_plugin("terminalreporter").stats
-    passed, failed, errors = (len(stats.get(name, ())) for name in ("passed", "failed", "error"))
-    print(f"{passed} passed; {failed + errors} failed")
+    passed, failed, errors, skipped = (len(stats.get(name, ())) for name in ("passed", "failed", "error", "skipped"))
+    print(f"{passed} passed; {failed + errors} failed; {skipped} skipped")

@@ -235,8 +235,10 @@ final class Case implements Callable<Void> {
     }
 
     private void stopAtWork(Object options) throws Exception {
-        Process child = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-cp",
-                System.getProperty("java.class.path"), Case.class.getName(), key, Json.write(options)).start();
+        var command = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-cp",
+                System.getProperty("java.class.path"), Case.class.getName(), key, Json.write(options));
+        command.environment().put("HAPAX_NODES", Environment.variable("HAPAX_NODES"));
+        Process child = command.start();
         try {
             assertEquals("works", child.inputReader().readLine());
         } finally {

@@ -31,7 +31,7 @@ public final class Bench {
     private static final byte[] LARGE_BODY = new byte[512 << 10];
     private static final byte[] LARGE_ANSWER = new byte[128 << 10];
 
-    private final HapaxClient client = Environment.client().build();
+    private final HapaxClient client = HapaxClient.builder().tenant("java-" + UUID.randomUUID()).build();
     private volatile CountDownLatch arrived;
     private volatile CountDownLatch measured;
 

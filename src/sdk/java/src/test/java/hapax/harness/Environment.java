@@ -11,12 +11,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.UUID;
 
-/** The files of the checkout, and the nodes that {@code src/sdk/check} starts. */
+/** The files of the checkout, and the nodes that {@link Fixture} starts. */
 public final class Environment {
     private Environment() {}
 
+    /** A variable of the fixture, and never one that the tests have inherited. */
     public static String variable(String name) {
-        return requireNonNull(System.getenv(name), name + " is not set: run src/sdk/check");
+        return requireNonNull(Fixture.variables().get(name), name);
     }
 
     public static String read(String relativeToSdk) throws IOException {

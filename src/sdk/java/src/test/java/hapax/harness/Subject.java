@@ -37,7 +37,7 @@ public final class Subject {
         FilterBuilder filter = IdempotencyFilter.builder().caller(request -> request.getHeader("X-Caller"));
         Json.object(Json.object(Json.parse(Environment.read("../http-cases.json"))).get("routes"))
                 .forEach((path, options) -> filter.route(path, route -> configure(route, Environment.object(options))));
-        new App(Integer.parseInt(Environment.variable("PORT")), App.DISPATCHES, Subject::handle, filter.build()).await();
+        new App(Integer.parseInt(System.getenv("PORT")), App.DISPATCHES, Subject::handle, filter.build()).await();
     }
 
     private static void configure(FilterBuilder route, Reply options) {
@@ -108,7 +108,7 @@ public final class Subject {
     }
 
     private static Reply ask(String path, Map<String, Object> members) throws Exception {
-        var request = HttpRequest.newBuilder(URI.create(Environment.variable("SCRIPT") + path))
+        var request = HttpRequest.newBuilder(URI.create(System.getenv("SCRIPT") + path))
                 .header("Content-Type", "application/json").POST(BodyPublishers.ofString(Json.write(members))).build();
         Reply instruction = Environment.object(Json.parse(App.HTTP.send(request, BodyHandlers.ofString()).body()));
         instruction.text("raise").ifPresent(kind -> {

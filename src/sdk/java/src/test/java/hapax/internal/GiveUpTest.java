@@ -5,11 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import hapax.HapaxClient;
 import hapax.HapaxException;
 import hapax.InDoubtException;
 import hapax.Key;
 import hapax.UnavailableException;
-import hapax.harness.Environment;
 import hapax.harness.Relay;
 import hapax.harness.Relay.Answer;
 import java.io.IOException;
@@ -244,9 +244,9 @@ class GiveUpTest extends BehindRelay {
         refuseTheFirstRelease(Answer.problem(429, "quota", true));
         var java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
         Process program = new ProcessBuilder(java, "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"),
-                Exiting.class.getName(), relay.url(), direct.tenant()).inheritIO().start();
+                Exiting.class.getName(), relay.url(), direct.tenant()).redirectErrorStream(true).start();
         try {
-            assertEquals(0, program.waitFor());
+            assertEquals(0, program.waitFor(), new String(program.getInputStream().readAllBytes()));
         } finally {
             program.destroyForcibly();
         }
@@ -255,7 +255,7 @@ class GiveUpTest extends BehindRelay {
 
     static final class Exiting {
         public static void main(String[] args) {
-            var client = Environment.client().nodes(args[0]).tenant(args[1]).build();
+            var client = HapaxClient.builder().nodes(args[0]).tenant(args[1]).build();
             assertThrows(HapaxException.class, () -> client.once("op", "k", 1, Long.class).execute(it -> 7L));
         }
     }

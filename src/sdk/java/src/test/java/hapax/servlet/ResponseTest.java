@@ -26,13 +26,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.springframework.web.ErrorResponse;
+import org.springframework.http.HttpStatusCode;
+import org.springframework.web.ErrorResponseException;
 
 class ResponseTest extends InTomcat {
     private static final String HANDLED = "org.springframework.web.servlet.DispatcherServlet.EXCEPTION";
 
-    private static final class Deliberate extends RuntimeException implements ErrorResponse {
+    private static final class Foreign extends FeignException {
         private static final long serialVersionUID = 1;
+
+        Foreign() {
+            super(402, "from another service");
+        }
     }
 
     @Test
@@ -121,8 +126,8 @@ class ResponseTest extends InTomcat {
             response.getWriter().print("sorry");
             request.setAttribute(HANDLED, switch (String.valueOf(request.getQueryString())) {
                 case "retryable", "outcome=success" -> new TimeoutException();
-                case "deliberate" -> new Deliberate();
-                case "foreign" -> new FeignException();
+                case "deliberate" -> new ErrorResponseException(HttpStatusCode.valueOf(response.getStatus()));
+                case "foreign" -> new Foreign();
                 default -> new IOException();
             });
             request.removeAttribute(HANDLED);
