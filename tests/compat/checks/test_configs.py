@@ -40,7 +40,7 @@ class Configs(unittest.TestCase):
     def test_every_file_passes_the_check(self) -> None:
         for release in RELEASES:
             # The deployed files name directories of another machine.
-            for file in (it for it in configs.files(COMPAT / release) if it.name != "node-deploy.toml"):
+            for file in (it for it in configs.files(COMPAT / release) if not it.name.endswith("-deploy.toml")):
                 with self.subTest(f"{release}/{file.name}"):
                     self.assertIn("valid", configs.output(TODAY.program, file, "--check-config")[0])
 
@@ -52,6 +52,8 @@ class Configs(unittest.TestCase):
                 self.assertNotIn("payments.refund", printed, "it sets its own mode")
 
     def test_a_file_of_policies_sets_the_same_policies(self) -> None:
-        now = tomllib.loads(configs.policies(TODAY.program, COMPAT / "946a75a/config/policies.toml"))
-        then = tomllib.loads((COMPAT / "946a75a/effective/policies.toml").read_text())
-        self.assertEqual(list(differences(then, now)), [])
+        for release in RELEASES[1:]:
+            with self.subTest(release):
+                now = tomllib.loads(configs.policies(TODAY.program, COMPAT / release / "config/policies.toml"))
+                then = tomllib.loads((COMPAT / release / "effective/policies.toml").read_text())
+                self.assertEqual(list(differences(then, now)), [])

@@ -5,33 +5,21 @@ import ssl
 import time
 import unittest
 import urllib.request
-from collections.abc import Iterator
-from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from harness import COMPAT, stored
+from harness import COMPAT, regions, stored
 from harness.callers import send_awkward_requests
-from harness.cluster import Cluster, serving
+from harness.cluster import Cluster, serving, write_configs
 from harness.processes import run
-from harness.stored import FINGERPRINT, OPERATION, TENANT
+from harness.stored import FINGERPRINT, OPERATION, TENANT, fixed_date
 
 from . import TODAY
 
 #: The fixtures were made at the end of 2026, and last ten years.
-VALID_FROM, VALID_UNTIL = (datetime(*day, tzinfo=UTC).timestamp() for day in ((2026, 12, 27), (2036, 12, 1)))
-NODES_CLOCK = datetime(2031, 1, 1, tzinfo=UTC).timestamp()
-
-
-@contextmanager
-def fixed_date() -> Iterator[dict[str, str]]:
-    """An environment in which `hapax-under-test` has the same date in every run. Other programs ignore it."""
-    with TemporaryDirectory() as desk:
-        clock = {"offset_ms": int((NODES_CLOCK - time.time()) * 1000), "drift": 0, "frozen": False}
-        disk = {"sync_error": 0, "write_error": 0, "full": False, "slow_ms": 0, "stalled": False}
-        Path(desk, "orders").write_text(json.dumps({"number": 1, "clock": clock, "disk": disk}))
-        yield {"UNDER_TEST_FAULTS": desk}
+VALID_FROM = {"946a75a": datetime(2026, 12, 27, tzinfo=UTC), "7543b62c": datetime(2026, 12, 29, 23, tzinfo=UTC)}
+VALID_UNTIL = datetime(2036, 12, 1, tzinfo=UTC)
 
 
 class Stored(unittest.TestCase):
@@ -48,12 +36,16 @@ class Stored(unittest.TestCase):
                     answer.update(result=json.loads(answer["result"]), result_encoding="json")
         self.assertEqual(list(stored.differences(then, now)), [])
         self.assertEqual(now.keys(), then.keys())
+        if expected.parents[1].name == "7543b62c":
+            entities = json.loads(expected.with_suffix(".revisions.json").read_text())
+            self.assertGreater(len(entities), 10)
+            self.assertEqual(list(stored.differences(entities, stored.observe_revisions(cluster))), [])
         # A store that is refused and rebuilt from the log gives the same answers, but only while the log is whole.
         for i in range(len(cluster.nodes)):
             self.assertNotRegex(cluster.metrics(i), r'what="(records_damaged|quarantined|digest_differs)"\} [1-9]')
 
-    def assert_replays_awkward_requests(self, cluster: Cluster) -> None:
-        then = json.loads((COMPAT / "946a75a/data/awkward.json").read_text())
+    def assert_replays_awkward_requests(self, cluster: Cluster, data: Path) -> None:
+        then = json.loads((data / "awkward.json").read_text())
         now = send_awkward_requests(TODAY, cluster, ["stored"])["stored"]
         self.assertGreater(len(then), 60)
         self.assertEqual([(case, now[case]) for case in then if now[case] != {"reply": "replayed", "value": then[case]}], [])
@@ -64,8 +56,8 @@ class Stored(unittest.TestCase):
             run(TODAY.program, "verify-data", directory / "node-1")
             with serving(TODAY.program, directory, env) as cluster:
                 self.assert_answers(cluster, data / f"cluster-{engine}.json")
-                if (release, engine) == ("946a75a", "fjall"):
-                    self.assert_replays_awkward_requests(cluster)
+                if release != "88fed89" and engine == "fjall":
+                    self.assert_replays_awkward_requests(cluster, data)
                     self.assert_has_its_settings(cluster)
                 before = cluster.expect("page", "list", OPERATION, "--tenant", TENANT)["rows"]
             # What the first start made of the directory must open, too.
@@ -76,8 +68,8 @@ class Stored(unittest.TestCase):
         self.assertEqual(cluster.ask("cluster", "show")["moves"], 3)
         self.assertIn('tenant = "trial"', run(TODAY.program, "policy", "show", env=cluster.env).stdout)
 
-    def assert_restores(self, engine: str) -> None:
-        data = COMPAT / "946a75a/data"
+    def assert_restores(self, release: str, engine: str) -> None:
+        data = COMPAT / release / "data"
         with (
             fixed_date() as env,
             stored.restored(TODAY.program, data / f"backup-{engine}.tar.xz", engine, env) as directory,
@@ -85,7 +77,7 @@ class Stored(unittest.TestCase):
         ):
             self.assert_answers(cluster, data / f"backup-{engine}.json")
             if engine == "fjall":
-                self.assert_replays_awkward_requests(cluster)
+                self.assert_replays_awkward_requests(cluster, data)
                 self.assert_has_its_settings(cluster)
 
     def test_three_nodes_of_88fed89_with_fjall(self) -> None:
@@ -101,14 +93,49 @@ class Stored(unittest.TestCase):
         self.assert_opens("946a75a", "sled")
 
     def test_a_backup_of_946a75a_with_fjall(self) -> None:
-        self.assert_restores("fjall")
+        self.assert_restores("946a75a", "fjall")
 
     def test_a_backup_of_946a75a_with_sled(self) -> None:
-        self.assert_restores("sled")
+        self.assert_restores("946a75a", "sled")
 
-    @unittest.skipUnless(VALID_FROM < time.time() < VALID_UNTIL, "the certificates are not valid at this date")
+    def test_three_nodes_of_7543b62c_with_fjall(self) -> None:
+        self.assert_opens("7543b62c", "fjall")
+
+    def test_a_node_of_7543b62c_with_sled(self) -> None:
+        self.assert_opens("7543b62c", "sled")
+
+    def test_a_backup_of_7543b62c_with_fjall(self) -> None:
+        self.assert_restores("7543b62c", "fjall")
+
+    def test_a_backup_of_7543b62c_with_sled(self) -> None:
+        self.assert_restores("7543b62c", "sled")
+
+    def test_an_export_of_7543b62c(self) -> None:
+        file = COMPAT / "7543b62c/data/export.jsonl"
+        then = stored.exported(file.read_text())
+        self.assertGreater(len(then), 20)
+        with TemporaryDirectory() as directory, fixed_date() as env:
+            write_configs(Path(directory), 1, stored.POLICIES)
+            with serving(TODAY.program, Path(directory), env) as cluster:
+                run(TODAY.program, "import", file, env=cluster.env)
+                self.assertEqual(list(stored.differences(then, stored.exported(stored.export(cluster)))), [])
+
+    def test_a_region_route_of_7543b62c_with_a_gap_and_a_conflict(self) -> None:
+        release = COMPAT / "7543b62c"
+        answers, lines = regions.observe(TODAY.program, release / "data/regions.tar.xz")
+        self.assertEqual(list(stored.differences(json.loads((release / "data/regions.json").read_text()), answers)), [])
+        self.assertEqual([line for line in (release / "shapes/regions.txt").read_text().splitlines() if line not in lines], [])
+
     def test_certificates_grants_and_audit_log_of_946a75a(self) -> None:
-        with stored.unpacked(COMPAT / "946a75a/data/secure.tar.xz") as directory:
+        self.assert_is_secure("946a75a")
+
+    def test_certificates_grants_and_audit_log_of_7543b62c(self) -> None:
+        self.assert_is_secure("7543b62c")
+
+    def assert_is_secure(self, release: str) -> None:
+        if not VALID_FROM[release].timestamp() < time.time() < VALID_UNTIL.timestamp():
+            self.skipTest("the certificates are not valid at this date")
+        with stored.unpacked(COMPAT / release / "data/secure.tar.xz") as directory:
             with serving(TODAY.program, directory) as cluster:
 
                 def reply(client: str, tenant: str, *command: str) -> object:
@@ -121,6 +148,8 @@ class Stored(unittest.TestCase):
                 self.assertEqual(reply("payments", TENANT, "claim", "mail.send", *claim), "forbidden")
                 self.assertEqual(reply("payments", "globex", "claim", OPERATION, *claim), "forbidden")
                 self.assertEqual(reply("payments", TENANT, *forget), "forbidden")
+                doubts = cluster.ask("list", OPERATION, "--state=in_doubt", "--tenant", TENANT, "--security-dir=pki/payments")
+                self.assertEqual(doubts.get("failed_shards") == [], release != "946a75a", f"only a resolver may list: {doubts}")
                 self.assertEqual(reply("support", "acme/eu", "get", OPERATION, "erased"), "state")
                 self.assertEqual(reply("support", TENANT, "get", OPERATION, "erased"), "forbidden")
                 self.assertEqual(reply("admin", TENANT, "claim", OPERATION, *claim), "forbidden")

@@ -8,5 +8,5 @@ Json = Any
 COMPAT = Path(__file__).resolve().parents[1]
 REPOSITORY = COMPAT.parents[1]
 #: The releases, oldest first. Each has a directory of fixtures.
-RELEASES = ("88fed89", "946a75a")
+RELEASES = ("88fed89", "946a75a", "7543b62c")
 PROGRAMS = COMPAT / "946a75a/programs"

@@ -16,7 +16,7 @@ from .processes import Service, get, ports, run
 CLIENT, PEER, MONITOR, API = 1, 11, 21, 31
 
 
-def write_configs(directory: Path, nodes: int, more: str = "") -> None:
+def write_configs(directory: Path, nodes: int, more: str = "", cluster_id: str = "6f1c0ddc5a2f4b6c9a1f2f0f5f1f7a10") -> None:
     """Writes the files of a new cluster with two shards."""
     directory.mkdir(parents=True, exist_ok=True)
     names = [f"node-{number}" for number in range(1, nodes + 1)]
@@ -26,8 +26,7 @@ def write_configs(directory: Path, nodes: int, more: str = "") -> None:
     )
     for name in names:
         (directory / f"{name}.toml").write_text(
-            f'[node]\nname = "{name}"\ndata_dir = "{name}"\n\n'
-            f'[cluster]\nid = "6f1c0ddc5a2f4b6c9a1f2f0f5f1f7a10"\nshards = 2\n{peers}\n{more}'
+            f'[node]\nname = "{name}"\ndata_dir = "{name}"\n\n[cluster]\nid = "{cluster_id}"\nshards = 2\n{peers}\n{more}'
         )
 
 

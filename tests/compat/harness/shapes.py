@@ -4,12 +4,12 @@ import json
 import re
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from . import PROGRAMS, Json
+from . import COMPAT, PROGRAMS, RELEASES, Json
 from .callers import gateway
 from .cluster import serving, write_configs
 from .processes import environment, get, run
@@ -55,21 +55,31 @@ def flags(program: Path, *command: str) -> Iterator[str]:
             yield from flags(program, *command, name)
 
 
+def in_releases(path: str, releases: Sequence[str] = RELEASES) -> list[Path]:
+    """The file of each release that has it, oldest first."""
+    return [file for release in releases if (file := COMPAT / release / path).exists()]
+
+
+def promised(kind: str, releases: Sequence[str] = RELEASES) -> set[str]:
+    return {line for file in in_releases(f"shapes/{kind}.txt", releases) for line in file.read_text().splitlines()}
+
+
 def observe(program: Path) -> dict[str, set[str]]:
-    """Runs the shell script and the HTTP caller of the fixtures against a new node. Returns the lines, by kind."""
+    """Runs the shell scripts and the HTTP callers of the fixtures against a new node. Returns the lines, by kind."""
     found: dict[str, set[str]] = {"flags": set(flags(program)), "json": set(), "http": set()}
     with TemporaryDirectory() as name:
         directory, scripts = Path(name), Path(name, "script")
         write_configs(directory, 1)
         with serving(program, directory) as cluster, gateway(program, cluster) as (url, gateway_monitor):
-            answers = run(sys.executable, PROGRAMS / "http_answers.py", env=cluster.env | {"GATEWAY": url}).stdout
-            for case, answer in json.loads(answers).items():
-                found["http"].update(shape(case, answer))
+            for caller in in_releases("programs/http_answers.py"):
+                for case, answer in json.loads(run(sys.executable, caller, env=cluster.env | {"GATEWAY": url}).stdout).items():
+                    found["http"].update(shape(case, answer))
 
             scripts.mkdir()
             (scripts / "hapax").symlink_to(program)
             shutil.copy(cluster.configs[0], scripts / "node.toml")
-            run("sh", PROGRAMS / "commands.sh", cwd=scripts, env=cluster.env | {"PATH": f"{scripts}:{environment()['PATH']}"})
+            for script in in_releases("programs/commands.sh"):
+                run("sh", script, cwd=scripts, env=cluster.env | {"PATH": f"{scripts}:{environment()['PATH']}"})
             for file in scripts.glob("*.json"):
                 # Some commands print text in spite of `--json`.
                 with suppress(json.JSONDecodeError):

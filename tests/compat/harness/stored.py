@@ -4,8 +4,10 @@ An archive holds the directory of a cluster, or a backup. `observe` asks the sam
 program, and the answers must agree."""
 
 import json
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -17,6 +19,24 @@ TENANT, OPERATION = "acme", "payments.charge"
 FINGERPRINT, OTHER_FINGERPRINT, NONCE = "11" * 32, "22" * 32, "000102030405060708090a0b0c0d0e0f"
 #: Members that depend on when and where the question is asked.
 TRANSIENT_MEMBERS = {"witness", "lease_left_ms", "retry_after_ms", "deadline_ms"}
+#: The operation whose keys have revisions.
+REVISED = "subscriptions.sync"
+TEN_YEARS_MS = 3650 * 24 * 3600 * 1000
+DURATIONS = ("lease", "lease_max", "max_hold", "abandoned", "memory", "retention_max")
+RETENTIONS = ("retention_success", "retention_rejected", "retention_error")
+#: Everything is kept for as long as a policy allows.
+POLICIES = "[policies.default]\n" + "".join(f"{name}_ms = {TEN_YEARS_MS}\n" for name in DURATIONS + RETENTIONS)
+NODES_CLOCK = datetime(2031, 1, 1, tzinfo=UTC).timestamp()
+
+
+@contextmanager
+def fixed_date(now_s: float = NODES_CLOCK) -> Iterator[dict[str, str]]:
+    """An environment in which `hapax-under-test` has the same date in every run. Other programs ignore it."""
+    with TemporaryDirectory() as desk:
+        clock = {"offset_ms": int((now_s - time.time()) * 1000), "drift": 0, "frozen": False}
+        disk = {"sync_error": 0, "write_error": 0, "full": False, "slow_ms": 0, "stalled": False}
+        Path(desk, "orders").write_text(json.dumps({"number": 1, "clock": clock, "disk": disk}))
+        yield {"UNDER_TEST_FAULTS": desk}
 
 
 @contextmanager
@@ -28,8 +48,14 @@ def unpacked(archive: Path) -> Iterator[Path]:
 
 @contextmanager
 def restored(program: Path, archive: Path, engine: str, env: Mapping[str, str] | None = None) -> Iterator[Path]:
+    with unpacked(archive) as backup, restored_from(program, backup, engine, env) as directory:
+        yield directory
+
+
+@contextmanager
+def restored_from(program: Path, backup: Path, engine: str, env: Mapping[str, str] | None = None) -> Iterator[Path]:
     """The directory of a new cluster of one node, restored from a backup."""
-    with unpacked(archive) as backup, TemporaryDirectory() as name:
+    with TemporaryDirectory() as name:
         directory = Path(name)
         write_configs(directory, 1, f'[storage]\nengine = "{engine}"\n')
         config = directory / "node-1.toml"
@@ -64,6 +90,30 @@ def observe(cluster: Cluster) -> dict[str, Json]:
             steps["holder's claim"] = cluster.ask("claim", *address, "--fingerprint", FINGERPRINT, "--nonce", NONCE)
             steps["complete"] = {"reply": cluster.ask("complete", *address, "--token", row["token"])["reply"]}
         found[row["key"]] = {step: lasting(answer) for step, answer in steps.items()}
+    return found
+
+
+def exported(text: str) -> dict[str, Json]:
+    """The records of an export, by operation and key."""
+    return {f"{it['operation']} {it['key']}": it for it in map(json.loads, text.splitlines()) if "key" in it}
+
+
+def export(cluster: Cluster) -> str:
+    return run(cluster.program, "export", "--tenant", TENANT, env=cluster.env).stdout
+
+
+def observe_revisions(cluster: Cluster) -> dict[str, Json]:
+    """Claims revisions below, at and above the last one of each entity. This changes the records."""
+    found: dict[str, Json] = {}
+    for row in cluster.expect("page", "list", REVISED, "--tenant", TENANT)["rows"]:
+        steps = found[row["key"]] = {"list": row}
+        for revision in ("6", "9 --expect 5", "8", "9"):
+            claim = ("claim", REVISED, row["key"], "--tenant", TENANT, "--fingerprint", FINGERPRINT)
+            answer = steps[revision] = lasting(cluster.ask(*claim, "--revision", *revision.split()))
+            if answer["reply"] == "granted":
+                assert int(answer.pop("token")) > int(row["token"]), f"the token of {row} did not rise"
+                del answer["lease_ms"]
+                break
     return found
 
 

@@ -2,21 +2,14 @@
 
 from harness import Json
 from harness.cluster import Cluster
-from harness.processes import until
-from harness.stored import FINGERPRINT, NONCE, OPERATION, TENANT
+from harness.processes import run, until
+from harness.stored import FINGERPRINT, NONCE, OPERATION, REVISED, TENANT
 
-TEN_YEARS_MS = 3650 * 24 * 3600 * 1000
-DURATIONS = ("lease", "lease_max", "max_hold", "abandoned", "memory", "retention_max")
-RETENTIONS = ("retention_success", "retention_rejected", "retention_error")
-#: Everything is kept for as long as a policy allows.
-POLICIES = "[policies.default]\n" + "".join(f"{name}_ms = {TEN_YEARS_MS}\n" for name in DURATIONS + RETENTIONS)
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 FILES = {"text": b"paid", "json": b'{"receipt": 7}', "bytes": bytes(range(256)), "point": b'{"step": 1}'}
 
 
-def write(cluster: Cluster, prefix: str, has_format_2: bool) -> None:
-    """`has_format_2`: whether the release knows unknown releases, omitted results and corrections."""
-
+def write(cluster: Cluster, prefix: str) -> None:
     def verb(reply: str, name: str, key: str, *more: str) -> Json:
         return cluster.expect(reply, name, OPERATION, f"{prefix}-{key}", "--tenant", TENANT, *more)
 
@@ -54,12 +47,45 @@ def write(cluster: Cluster, prefix: str, has_format_2: bool) -> None:
     verb("resolved", "resolve", "resolved-open", *in_doubt("resolved-open"), "--release", "--reason", "not in the ledger")
     reaches("spent", "spent")
     reaches("lapsed", "open")
-    if has_format_2:
-        verb("released", "release", "unknown", *claim("unknown"), "--unknown", "--reason", "timeout")
-        verb("completed", "complete", "omitted", *claim("omitted"), "--result", "bytes", "--omit-result")
-        token = in_doubt("corrected")
-        verb("resolved", "resolve", "corrected", *token, *found)
-        digest = verb("state", "get", "corrected", "--fingerprint", FINGERPRINT)["digest"]
-        verb("resolved", "resolve", "corrected", *token, "--complete", "rejected", "--replaces", digest, "--reason", "wrong")
+    verb("released", "release", "unknown", *claim("unknown"), "--unknown", "--reason", "timeout")
+    verb("completed", "complete", "omitted", *claim("omitted"), "--result", "bytes", "--omit-result")
+    token = in_doubt("corrected")
+    verb("resolved", "resolve", "corrected", *token, *found)
+    digest = verb("state", "get", "corrected", "--fingerprint", FINGERPRINT)["digest"]
+    verb("resolved", "resolve", "corrected", *token, "--complete", "rejected", "--replaces", digest, "--reason", "wrong")
     for name in FILES:
         (cluster.directory / name).unlink()
+
+
+def write_revisions(cluster: Cluster, prefix: str) -> None:
+    """Each entity has succeeded at revision 7. Its key says how revision 8 ended."""
+    endings = {
+        "success": ("completed", "complete"),
+        "rejected": ("completed", "complete", "--outcome", "rejected"),
+        "released": ("released", "release"),
+        "unknown": ("released", "release", "--unknown"),
+        "running": ("renewed", "renew", "--mark"),
+        "erased": ("completed", "complete"),
+    }
+    for key, last in endings.items():
+        address = (REVISED, f"{prefix}-{key}", "--tenant", TENANT)
+        for revision, ending in (("7", endings["success"]), ("8", last)):
+            token = cluster.expect("granted", "claim", *address, "--fingerprint", FINGERPRINT, "--revision", revision)["token"]
+            cluster.expect(*ending, *address, "--token", token)
+    cluster.expect("forgotten", "forget", REVISED, f"{prefix}-erased", "--tenant", TENANT, "--reason", "erasure")
+
+
+def write_imports(cluster: Cluster, prefix: str) -> None:
+    table = cluster.directory / "table.csv"
+
+    def load(operation: str, rows: list[str], *options: str) -> None:
+        table.write_text("".join(f"{row}\n" for row in rows))
+        address = ("--tenant", TENANT, "--operation", operation, "--key", f"{prefix}-imported-{{id}}")
+        run(cluster.program, "import", table, *address, *options, env=cluster.env)
+
+    rows = [f"{state},{state},{FINGERPRINT},paid" for state in ("success", "rejected", "error")]
+    rows += [f"in-doubt,in_doubt,{FINGERPRINT},", f"no-result,success,{FINGERPRINT},", "no-request,success,,paid"]
+    load(OPERATION, ["id,state,print,result", *rows], "--state", "state", "--fingerprint", "print", "--result", "result")
+    load(OPERATION, ["id,result", "unchecked,paid"], "--result", "result", "--replay-unchecked", "--status", "201")
+    load(REVISED, ["id,version", "entity,8", "entity,7"], "--revision", "version")
+    table.unlink()
