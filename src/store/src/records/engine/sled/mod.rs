@@ -517,6 +517,8 @@ mod tests {
         rows.iter().for_each(|(key, value)| drop(tree.insert(key, value.clone()).unwrap()));
         earlier.flush().unwrap();
         drop((tree, earlier));
+        // sled's threads hold its lock beyond the drop.
+        std::fs::File::open(dir.path().join(EARLIER)).unwrap().lock().unwrap();
         for _ in 0..2 {
             let engine = SledEngine::open(dir.path(), &EngineConfig::default()).unwrap();
             assert_eq!(engine.space_names().unwrap(), ["space"]);
