@@ -4,7 +4,8 @@ use crate::tls::Peer;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader, ReadBuf};
 use tokio_rustls::TlsStream;
 
 /// The read buffer size of an encrypted connection. The TLS library reads only 4 KiB at a time.
@@ -45,6 +46,19 @@ impl<T: AsyncRead> Stream<T> {
 /// Adds a read buffer for the TLS library.
 pub(crate) fn buffered<T: AsyncRead>(stream: T) -> BufReader<T> {
     BufReader::with_capacity(READ_BYTES, stream)
+}
+
+/// How long a refused client may go on sending.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Discards what a refused client still sends. Closing with unread bytes would reset the connection, and the client could lose
+/// the alert that distinguishes a wrong setting from an outage.
+pub(crate) async fn close_after_alert(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+    let discarding = async {
+        stream.shutdown().await?;
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+    };
+    let _gone_or_slow = tokio::time::timeout(DISCARD_TIMEOUT, discarding).await;
 }
 
 macro_rules! either {

@@ -5,7 +5,7 @@ use crate::directory::Files;
 use crate::expiry::is_expired;
 use crate::identity::{Identity, Kind};
 use crate::regions::RegionAuthorities;
-use crate::stream::{Stream, buffered};
+use crate::stream::{Stream, buffered, close_after_alert};
 use crate::verifier::Verifier;
 use parking_lot::{Mutex, RwLock};
 use rustls::client::Resumption;
@@ -155,10 +155,20 @@ impl Tls {
         stream: T,
     ) -> io::Result<Stream<T>> {
         let config = Arc::clone(&self.configs().accept[port as usize]);
-        let stream = TlsAcceptor::from(config).accept(buffered(stream)).await?;
+        let is_http = matches!(port, Port::Http | Port::Api);
+        let stream = match TlsAcceptor::from(config).accept(buffered(stream)).into_fallible().await {
+            Ok(stream) => stream,
+            Err((error, stream)) => {
+                if is_http {
+                    close_after_alert(stream).await;
+                }
+                return Err(error);
+            }
+        };
+
         let session = stream.get_ref().1;
         // The library accepts peers that request no protocol at all. HTTP tools may do that.
-        if !matches!(port, Port::Http | Port::Api) && session.alpn_protocol() != Some(port.protocol()) {
+        if !is_http && session.alpn_protocol() != Some(port.protocol()) {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 "the client did not request this port's protocol",

@@ -331,3 +331,21 @@ async fn a_region_that_is_removed_is_no_longer_trusted() {
     assert!(matches!(meet_region(&us, CLUSTER, &eu).await, (None, None)));
     assert!(RegionAuthorities::default().add(OTHER, b"nothing").is_err());
 }
+
+/// Many HTTP clients read only after they have sent their whole request, and take a failed write for an outage.
+#[tokio::test]
+async fn plain_http_with_a_large_body_gets_the_alert() {
+    const ALERT: u8 = 21;
+    let node = tls(&files(&Authority::new(CLUSTER, NOW_S).unwrap(), Kind::Node, "node-1"));
+    for port in [Port::Api, Port::Http] {
+        let (mut client, server) = duplex(4096);
+        let request = async move {
+            client.write_all(b"POST /v1/claim HTTP/1.1\r\n\r\n").await?;
+            client.write_all(&vec![b' '; 300_000]).await?;
+            client.read_u8().await
+        };
+        let (answer, accepted) = tokio::join!(request, node.accept(port, server));
+        assert_eq!(answer.unwrap(), ALERT);
+        assert!(accepted.is_err());
+    }
+}
