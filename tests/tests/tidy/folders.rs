@@ -7,12 +7,13 @@ use std::fs;
 
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
-const ORDERS: [(&str, &[&str]); 13] = [
+const ORDERS: [(&str, &[&str]); 14] = [
     ("src/core/src", &["policy", "view", "record", "access", "verbs", "regions", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
     ("src/host/src", &["net", "listener"]),
+    ("src/host/src/listener", &["handshake_limit", "arrivals"]),
     ("src/client/src", &["released", "fingerprint", "link", "execute", "layer", "testing"]),
     (
         "src/raft/src",

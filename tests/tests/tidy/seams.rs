@@ -13,7 +13,15 @@ struct Effect {
     allowed: &'static [(&'static str, &'static str)],
 }
 
-const EFFECTS: [Effect; 5] = [
+const EFFECTS: [Effect; 6] = [
+    Effect {
+        what: "an accept",
+        needles: &[".accept()", ".accept_once()"],
+        allowed: &[
+            ("src/host/src/net.rs", "of a real or a simulated socket"),
+            ("src/host/src/listener/mod.rs", "the one loop of all ports"),
+        ],
+    },
     Effect {
         what: "a socket",
         needles: &["tokio::net", "std::net::Tcp", "std::net::Udp", "std::os::unix::net"],

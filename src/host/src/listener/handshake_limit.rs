@@ -25,7 +25,7 @@ const BURST_MAX: Duration = Duration::from_millis(250);
 const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The handshake slots of one port.
-pub struct HandshakeLimit {
+pub(super) struct HandshakeLimit {
     addresses: Mutex<HashMap<IpAddr, Address>>,
     next: Mutex<Instant>,
     /// Closes each handshake, the oldest first.
@@ -46,7 +46,7 @@ struct Leaving {
 impl HandshakeLimit {
     /// With all slots free.
     #[must_use]
-    pub fn new() -> Arc<Self> {
+    pub(super) fn new() -> Arc<Self> {
         Arc::new(Self {
             addresses: Mutex::default(),
             next: Mutex::new(Instant::now()),
@@ -55,7 +55,7 @@ impl HandshakeLimit {
     }
 
     /// Runs the handshake of a new connection when its turn comes; `None` if the connection must be closed.
-    pub async fn greet<T>(
+    pub(super) async fn greet<T>(
         self: &Arc<Self>,
         from: IpAddr,
         handshake: impl Future<Output = Option<T>>,

@@ -2,6 +2,7 @@
 
 use crate::base::security::Security;
 use hapax_core::PolicyTable;
+use hapax_host::listener::arrivals::PortLimits;
 use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::MapNode;
@@ -156,7 +157,9 @@ pub struct NodeLimits {
     /// instead of a snapshot.
     pub log_kept_entries: u64,
     /// Sockets of the peer port; each node has two connections.
-    pub peer_port: hapax_host::listener::arrivals::PortLimits,
+    pub peer_port: PortLimits,
+    /// Sockets of the port for other regions.
+    pub region_port: PortLimits,
 }
 
 impl Default for NodeLimits {
@@ -169,7 +172,8 @@ impl Default for NodeLimits {
             payload_bytes_per_node: 256 << 20,
             peer_queue_bytes: 64 << 20,
             log_kept_entries: 20_000,
-            peer_port: hapax_host::listener::arrivals::PortLimits::of(256),
+            peer_port: PortLimits::of(256),
+            region_port: PortLimits::of(256),
         }
     }
 }

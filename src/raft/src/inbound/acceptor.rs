@@ -14,7 +14,7 @@ use bytes::BytesMut;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::Env;
 use hapax_host::listener::arrivals::{Arrival, Arrivals, PortLimits};
-use hapax_host::listener::handshake_limit::HandshakeLimit;
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_host::stop::StopFlag;
 use hapax_tls::Peer;
@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// The peer port.
 pub struct PeerAcceptor {
@@ -66,44 +66,26 @@ impl PeerAcceptor {
     }
 
     async fn accept(self: Arc<Self>, listener: TcpListener, limits: PortLimits) {
-        let (slots, handshakes) = (Arc::new(Semaphore::new(limits.connections)), HandshakeLimit::new());
+        let slots = Arc::new(Semaphore::new(limits.connections));
         let mut arrivals = Arrivals::new(limits.arrivals);
-        let mut stop = self.stop.subscribe();
-        loop {
-            tokio::select! {
-                () = stop.wait() => return,
-                accepted = listener.accept() => match accepted {
-                    Ok((stream, from)) => {
-                        let (acceptor, arrival) = (Arc::clone(&self), arrivals.take().await);
-                        let (slots, handshakes) = (Arc::clone(&slots), Arc::clone(&handshakes));
-                        let mut stop = self.stop.subscribe();
-                        hapax_host::task::spawn(async move {
-                            tokio::select! {
-                                () = stop.wait() => {}
-                                () = acceptor.welcome((stream, from, arrival), &handshakes, slots) => {}
-                            }
-                        });
-                    }
-                    // For example out of file descriptors, until other connections end.
-                    Err(error) => {
-                        tracing::warn!(%error, "could not accept a peer");
-                        sleep(Duration::from_millis(100)).await;
-                    }
-                },
-            }
+        while let Some((stream, from)) = next_connection(&listener, "peer", self.stop.raised()).await {
+            let arrival = arrivals.take().await;
+            let acceptor = Arc::clone(&self);
+            let slots = Arc::clone(&slots);
+            hapax_host::task::spawn(async move {
+                tokio::select! {
+                    () = acceptor.stop.raised() => {}
+                    () = acceptor.welcome(stream, from, arrival, &slots) => {}
+                }
+            });
         }
     }
 
-    async fn welcome(
-        self: Arc<Self>,
-        (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
-        handshakes: &Arc<HandshakeLimit>,
-        slots: Arc<Semaphore>,
-    ) {
+    async fn welcome(&self, stream: TcpStream, from: SocketAddr, arrival: Arrival, slots: &Semaphore) {
         let handshake = async {
             Some(timeout(Duration::from_millis(limits::HANDSHAKE_MS), self.greet(stream, from)).await)
         };
-        let Some(handshake) = arrival.admit(handshakes.greet(from.ip(), handshake)).await else { return };
+        let Some(handshake) = arrival.admit(from.ip(), Box::pin(handshake)).await else { return };
         let Ok(_slot) = slots.try_acquire() else { return };
         let result = match handshake {
             Ok(Ok((stream, decoder, hello))) => {

@@ -13,6 +13,7 @@ use crate::transport::connection::{next_frame, refuse, write_out};
 use bytes::BytesMut;
 use hapax_core::{Answer, ErrorCode, META_SHARD, Refusal, TraceParent};
 use hapax_host::listener::arrivals::Arrivals;
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
 use hapax_wire::region::{
@@ -24,39 +25,29 @@ use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 use tokio::io::{ReadHalf, WriteHalf};
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-/// The connections of other regions that a node keeps, and the sockets that may wait for their handshake.
-const CONNECTIONS_MAX: usize = 256;
-const ARRIVALS_MAX: usize = 32;
 /// The requests of one connection that may be unanswered: a pull for each shard of each route would be far more, but waits.
 const REQUESTS_MAX: usize = 16_384;
 /// The answers in one reply: with the largest results, they still fit a frame.
 const ANSWERS_MAX: usize = 16;
-/// The pause after the listener has failed.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Serves the port until the node stops.
 pub(super) async fn accept(regions: Arc<Regions>, listener: TcpListener) {
-    let (slots, mut arrivals) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arrivals::new(ARRIVALS_MAX));
-    loop {
-        let accepted = tokio::select! {
-            () = regions.stop.raised() => return,
-            accepted = listener.accept() => accepted,
-        };
-        let Ok((stream, from)) = accepted else {
-            sleep(ACCEPT_BACKOFF).await;
-            continue;
-        };
-        let (arrival, node, slots) = (arrivals.take().await, Arc::clone(&regions), Arc::clone(&slots));
+    let limits = regions.context().config.limits.region_port;
+    let slots = Arc::new(Semaphore::new(limits.connections));
+    let mut arrivals = Arrivals::new(limits.arrivals);
+    while let Some((stream, from)) = next_connection(&listener, "region", regions.stop.raised()).await {
+        let arrival = arrivals.take().await;
+        let node = Arc::clone(&regions);
+        let slots = Arc::clone(&slots);
         spawn_until(&regions.stop, async move {
             let admitted =
                 async { timeout(CONNECT_TIMEOUT, Box::pin(admit(&node, stream, from))).await.ok()? };
             if let (Some((stream, decoder, region)), Ok(_slot)) =
-                (arrival.admit(admitted).await, slots.try_acquire())
+                (arrival.admit(from.ip(), admitted).await, slots.try_acquire())
             {
                 serve(node, (stream, decoder), region, from).await;
             }

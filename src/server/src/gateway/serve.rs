@@ -7,6 +7,7 @@
 
 use super::dispatch::Front;
 use crate::ingress::monitor::Figures as _;
+use hapax_host::listener::next_connection;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -31,8 +32,6 @@ const BUFFER_BYTES: usize = 64 << 10;
 const SLOT_YIELD_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a connection that should yield may take to send its first request.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The slot of one connection.
 pub(super) struct ConnectionSlot {
@@ -53,30 +52,17 @@ pub(super) async fn accept(
     slots: Arc<Semaphore>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    loop {
-        let next = async {
-            match listener.accept().await {
-                Ok((stream, _)) => Some(Ok((slot(&slots, &front).await?, stream))),
-                Err(error) => Some(Err(error)),
-            }
+    while let Some((stream, _)) = next_connection(&listener, "gateway", stopped.wait_for(|it| *it)).await {
+        let permit = tokio::select! {
+            permit = slot(&slots, &front) => permit,
+            _ = stopped.wait_for(|it| *it) => None,
         };
-        let accepted = tokio::select! {
-            accepted = next => accepted,
-            _ = stopped.wait_for(|stopped| *stopped) => return,
-        };
-        match accepted {
-            Some(Ok((permit, stream))) => {
-                let open = front.metrics.connections("client");
-                open.inc();
-                let slot = Arc::new(ConnectionSlot { open, _permit: permit });
-                hapax_host::task::spawn(serve(stream, Arc::clone(&front), slot, stopped.clone()));
-            }
-            Some(Err(error)) => {
-                tracing::warn!(%error, "a connection could not be accepted");
-                sleep(ACCEPT_BACKOFF).await;
-            }
-            None => return,
-        }
+        let Some(permit) = permit else { return };
+
+        let open = front.metrics.connections("client");
+        open.inc();
+        let slot = Arc::new(ConnectionSlot { open, _permit: permit });
+        hapax_host::task::spawn(serve(stream, Arc::clone(&front), slot, stopped.clone()));
     }
 }
 

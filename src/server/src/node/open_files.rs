@@ -13,7 +13,8 @@ pub fn open_files_needed(config: &Config) -> usize {
 }
 
 fn wanted(config: &Config) -> Budget {
-    Budget::wanted(count(config.limits.connections), count(config.http.connections))
+    let wanted = Budget::wanted(count(config.limits.connections), count(config.http.connections));
+    if config.region.is_some() { wanted.with_region_port() } else { wanted }
 }
 
 /// Lowers the limits of a node's ports and engine until they fit below the limit of open files. If sockets could use up
@@ -22,7 +23,7 @@ pub(super) fn fit_node(config: &mut Config, tuning: &mut Tuning) {
     let allowed = raise_limit();
     let wanted = wanted(config);
     let budget = wanted.within(allowed);
-    let Budget { engine, clients, api, peers, monitors, arrivals } = budget;
+    let Budget { engine, clients, api, peers, regions, monitors, arrivals } = budget;
     if budget.is_short_of(wanted) {
         tracing::warn!(
             allowed,
@@ -30,6 +31,7 @@ pub(super) fn fit_node(config: &mut Config, tuning: &mut Tuning) {
             connections = clients,
             api,
             peers,
+            regions,
             monitors,
             "the limit of open files is too low for limits.connections: accepting fewer clients"
         );
@@ -37,5 +39,6 @@ pub(super) fn fit_node(config: &mut Config, tuning: &mut Tuning) {
     (config.limits.connections, config.http.connections) = (setting(clients), setting(monitors));
     tuning.records.engine.open_files = engine;
     tuning.limits.peer_port = PortLimits { connections: peers, arrivals };
+    tuning.limits.region_port = PortLimits { connections: regions, arrivals };
     tuning.sockets = Sockets { client_arrivals: arrivals, api: PortLimits { connections: api, arrivals } };
 }

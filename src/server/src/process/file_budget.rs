@@ -20,8 +20,6 @@ const GATEWAY_FILES: usize = 256;
 const API_CONNECTIONS_MAX: usize = 1024;
 /// The handshakes of one port that have priority over further connections.
 const RESERVED_HANDSHAKES: usize = 256;
-/// The ports with handshakes of their own: for clients, the API and peers.
-const HANDSHAKE_PORTS: usize = 3;
 
 /// The limits of the ports that have no field in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,9 +47,11 @@ pub(crate) struct Budget {
     pub(crate) api: usize,
     /// Connections from peers.
     pub(crate) peers: usize,
+    /// Connections from other regions; 0 on a node without that port.
+    pub(crate) regions: usize,
     /// Connections for metrics and health, with their handshakes.
     pub(crate) monitors: usize,
-    /// Sockets that have not completed their handshake, on each of the [`HANDSHAKE_PORTS`].
+    /// Sockets that have not completed their handshake, on each of the [`Self::handshake_ports`].
     pub(crate) arrivals: usize,
 }
 
@@ -63,15 +63,30 @@ impl Budget {
             clients,
             api: API_CONNECTIONS_MAX,
             peers: NodeLimits::default().peer_port.connections,
+            regions: 0,
             monitors,
             arrivals: ARRIVALS_MAX,
         }
     }
 
+    /// The same, for a node with a port for other regions.
+    pub(crate) fn with_region_port(self) -> Self {
+        Self { regions: NodeLimits::default().region_port.connections, ..self }
+    }
+
+    /// The number of ports with handshakes of their own: for clients, the API, peers, and perhaps other regions.
+    fn handshake_ports(self) -> usize {
+        3 + usize::from(self.regions > 0)
+    }
+
+    /// The connections of each port.
+    fn connections(self) -> [usize; 5] {
+        [self.clients, self.api, self.peers, self.regions, self.monitors]
+    }
+
     /// A limit of open files under which no port has fewer connections.
     pub(crate) fn needed(self) -> usize {
-        let sockets =
-            self.clients + self.api + self.peers + self.monitors + HANDSHAKE_PORTS * RESERVED_HANDSHAKES;
+        let sockets = self.connections().iter().sum::<usize>() + self.handshake_ports() * RESERVED_HANDSHAKES;
         NODE_FILES + sockets.max(16 * self.monitors)
     }
 
@@ -79,23 +94,27 @@ impl Budget {
     pub(crate) fn within(self, files: usize) -> Self {
         let own = NODE_FILES.min(files / 2);
         let sockets = files - own;
-        let (peers, monitors) = (self.peers.min(sockets / 8), self.monitors.min(sockets / 16));
+
+        let peers = self.peers.min(sockets / 8);
+        let regions = self.regions.min((sockets / 8).max(1));
+        let monitors = self.monitors.min(sockets / 16);
         let handshakes = RESERVED_HANDSHAKES.min(sockets / 16);
-        let left = sockets - peers - monitors - HANDSHAKE_PORTS * handshakes;
+        let left = sockets.saturating_sub(peers + regions + monitors + self.handshake_ports() * handshakes);
+
         // Each of the two gets half, and what the other does not need.
         let api = self.api.min(left - self.clients.min(left / 2));
         let clients = self.clients.min(left - api);
-        let arrivals = self.arrivals.min(handshakes + (left - api - clients) / HANDSHAKE_PORTS);
+        let arrivals = self.arrivals.min(handshakes + (left - api - clients) / self.handshake_ports());
+
         let engine = self.engine.min(own - OTHER_FILES.min(own / 2)).max(ENGINE_FILES_MIN);
         let [clients, api, peers, monitors, arrivals] =
             [clients, api, peers, monitors, arrivals].map(|count| count.max(1));
-        Self { engine, clients, api, peers, monitors, arrivals }
+        Self { engine, clients, api, peers, regions, monitors, arrivals }
     }
 
     /// Whether a port has fewer connections than `wanted`.
     pub(crate) fn is_short_of(self, wanted: Self) -> bool {
-        let connections = |it: Self| [it.clients, it.api, it.peers, it.monitors];
-        connections(self) != connections(wanted)
+        self.connections() != wanted.connections()
     }
 }
 
@@ -139,10 +158,12 @@ mod tests {
     fn all_ports_and_the_engine_leave_files_for_the_log() {
         for (clients, monitors) in [(1, 1), (100, 64), (10_000, 64), (1_000_000, 65_536)] {
             for files in (64..70_000).step_by(61).chain([1024, 1 << 20]) {
-                let it = Budget::wanted(clients, monitors).within(files);
-                let used =
-                    it.engine + it.clients + it.api + it.peers + it.monitors + HANDSHAKE_PORTS * it.arrivals;
-                assert!(used + OTHER_FILES.min(files / 4) <= files, "{files}: {it:?}");
+                let plain = Budget::wanted(clients, monitors);
+                for (wanted, ports) in [(plain, 3), (plain.with_region_port(), 4)] {
+                    let it = wanted.within(files);
+                    let used = it.engine + it.connections().iter().sum::<usize>() + ports * it.arrivals;
+                    assert!(used + OTHER_FILES.min(files / 4) <= files, "{files}: {it:?}");
+                }
             }
         }
     }
@@ -150,17 +171,24 @@ mod tests {
     #[test]
     fn the_limit_that_is_asked_for_is_enough() {
         for (clients, monitors) in [(1, 1), (10_000, 64), (10, 65_536)] {
-            let wanted = Budget::wanted(clients, monitors);
-            assert!(!wanted.within(wanted.needed()).is_short_of(wanted), "{wanted:?}");
-            assert_eq!(wanted.within(1 << 30), wanted);
+            let plain = Budget::wanted(clients, monitors);
+            for wanted in [plain, plain.with_region_port()] {
+                assert!(!wanted.within(wanted.needed()).is_short_of(wanted), "{wanted:?}");
+                assert_eq!(wanted.within(1 << 30), wanted);
+            }
         }
     }
 
     #[test]
     fn a_low_limit_leaves_every_port_a_share() {
-        let expected = Budget { engine: 256, clients: 160, api: 160, peers: 64, monitors: 32, arrivals: 32 };
+        let expected =
+            Budget { engine: 256, clients: 160, api: 160, peers: 64, regions: 0, monitors: 32, arrivals: 32 };
         assert_eq!(Budget::wanted(10_000, 64).within(1024), expected);
         assert_eq!(Budget::wanted(10_000, 64).needed(), 13_392);
+
+        let wanted = Budget::wanted(10_000, 64).with_region_port();
+        assert_eq!(wanted.within(1024), Budget { clients: 112, api: 112, regions: 64, ..expected });
+        assert_eq!(wanted.needed(), 13_904);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 use super::super::files;
 use super::{FOLDER, Region};
 use anyhow::{Context as _, ensure};
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream, connect};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -21,8 +22,6 @@ const ORDERED_FILE: &str = "cut-ordered";
 pub(super) const IN_FORCE_FILE: &str = "cut-in-force";
 /// How often these files are read.
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// The pause after a connection could not be accepted.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The region that connects, and the one that listens.
 type Ends = [&'static str; 2];
@@ -74,11 +73,7 @@ impl Links {
 
 async fn proxy(listener: TcpListener, ends: Ends, to: SocketAddr, cut: watch::Receiver<String>) {
     let mut connections = JoinSet::new();
-    loop {
-        let Ok((near, _)) = listener.accept().await else {
-            sleep(ACCEPT_BACKOFF).await;
-            continue;
-        };
+    while let Some((near, _)) = next_connection(&listener, "link", std::future::pending::<()>()).await {
         while connections.try_join_next().is_some() {}
         let mut cut = cut.clone();
         connections.spawn(async move {

@@ -47,7 +47,6 @@ use connection_slots::Connection;
 use hapax_client::layer::KeyPresence;
 use hapax_core::{ErrorCode, Operation, Refusal, Tenant, TraceParent};
 use hapax_host::env::Env;
-use hapax_host::listener::handshake_limit::HandshakeLimit;
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::{Denied, Security};
 use hyper::service::Service as _;
@@ -76,7 +75,6 @@ struct Api {
     env: Env,
     room: Room,
     security: Arc<Security>,
-    handshake_limit: Arc<HandshakeLimit>,
     /// Whether only this machine can reach the port.
     is_local: bool,
 }

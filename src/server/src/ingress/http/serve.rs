@@ -15,7 +15,7 @@ use axum::http::Request;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::Env;
 use hapax_host::listener::arrivals::{Arrival, Arrivals, PortLimits};
-use hapax_host::listener::handshake_limit::HandshakeLimit;
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::{Security, Stream};
 use hapax_tls::Port as Secured;
@@ -37,8 +37,6 @@ use tokio::time::timeout;
 const STREAMS_MAX: u32 = 128;
 /// The maximum size of a request's head, bytes.
 const HEAD_BYTES_MAX: u32 = 16 << 10;
-/// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The maximum number of excess connections that are being refused with an answer; further ones are closed without one.
 const REFUSING_CONNECTIONS_MAX: usize = 64;
 /// The time limit for a TLS handshake.
@@ -63,8 +61,8 @@ impl Port {
         security: Arc<Security>,
     ) -> Self {
         let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let (room, handshake_limit) = (Room::new(), HandshakeLimit::new());
-        let api = Arc::new(Api { backend, metrics, env, room, security, handshake_limit, is_local });
+        let room = Room::new();
+        let api = Arc::new(Api { backend, metrics, env, room, security, is_local });
         Self::serving(listener, api, limits)
     }
 
@@ -111,20 +109,9 @@ async fn accept(
     let refused = Arc::new(Semaphore::new(REFUSING_CONNECTIONS_MAX.min(limits.arrivals)));
     let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
     let mut open = JoinSet::new();
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            Some(_) = open.join_next() => continue,
-            _ = stopped.wait_for(|stopped| *stopped) => break,
-        };
-        let (stream, from) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection of the HTTP API");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-                continue;
-            }
-        };
+    while let Some((stream, from)) = next_connection(&listener, "api", stopped.wait_for(|it| *it)).await {
+        while open.try_join_next().is_some() {}
+
         // Answers must be sent without delay; if this fails, so will the next read.
         let _broken = stream.set_nodelay(true);
         let (api, router) = (Arc::clone(&api), router.clone());
@@ -172,11 +159,12 @@ async fn secure(
         timeout(TLS_HANDSHAKE_TIMEOUT, tls.accept(Secured::Api, stream)).await.ok()?.ok()
     };
     let admission = async {
-        let stream = api.handshake_limit.greet(from.ip(), handshake).await?;
+        let stream = handshake.await?;
         let connection = Connection::new(from, stream.peer(), slots.count);
         Some((slots.take(&connection).await?, stream, connection))
     };
-    let Some(((_slot, needed), stream, connection)) = arrival.admit(Box::pin(admission)).await else {
+    let Some(((_slot, needed), stream, connection)) = arrival.admit(from.ip(), Box::pin(admission)).await
+    else {
         return;
     };
     tokio::select! {

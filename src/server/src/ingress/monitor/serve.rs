@@ -9,6 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, header};
 use hapax_core::{Principal, Refusal};
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::{Denied, Security};
 use hapax_tls::{Peer, Port};
@@ -22,12 +23,8 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::{sleep, timeout};
-
-/// The pause after an accept that failed.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+use tokio::time::timeout;
 
 /// The sender of a request; on a node without security the name is empty.
 #[derive(Clone)]
@@ -58,19 +55,7 @@ pub(super) async fn serve(
 ) {
     let mut slots = MonitorSlots::new(limits.connections);
     tokio::pin!(stop);
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            () = &mut stop => return,
-        };
-        let (stream, from) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::warn!(%error, "an HTTP connection could not be accepted");
-                sleep(ACCEPT_BACKOFF).await;
-                continue;
-            }
-        };
+    while let Some((stream, from)) = next_connection(&listener, "http", &mut stop).await {
         let (slot, needed) = slots.take().await;
         let (security, routes, open) = (Arc::clone(&security), routes.clone(), open.clone());
         hapax_host::task::spawn(async move {

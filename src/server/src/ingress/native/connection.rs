@@ -56,7 +56,7 @@ pub(super) async fn run<S: Service>(
     shared: &Arc<Shared<S>>,
     phases: watch::Receiver<Phase>,
 ) {
-    let opened = arrival.admit(Box::pin(open(stream, from, shared))).await;
+    let opened = arrival.admit(from.ip(), Box::pin(greet(stream, from, shared))).await;
     let Some(Opened { stream, origin, accepted }) = opened else { return };
     let Accepted { decoder, name, version, caller, slot: _slot } = accepted;
     tracing::debug!(client = name.escape_debug().to_string(), "a client connected");
@@ -106,10 +106,6 @@ pub(super) async fn run<S: Service>(
 }
 
 /// Does the handshake; `None` if the client disconnects, or was refused.
-async fn open<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<S>) -> Option<Opened> {
-    shared.handshake_limit.greet(from.ip(), greet(stream, from, shared)).await
-}
-
 async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<S>) -> Option<Opened> {
     // Replies must be sent without delay; if this fails, so will the next read.
     let _broken = stream.set_nodelay(true);

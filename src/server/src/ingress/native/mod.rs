@@ -18,7 +18,7 @@ use crate::service::Service;
 use crate::telemetry::metrics::Metrics;
 
 use hapax_host::listener::arrivals::{Arrival, Arrivals};
-use hapax_host::listener::handshake_limit::HandshakeLimit;
+use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::Security;
 use hapax_wire::ClusterId;
@@ -77,13 +77,10 @@ struct Shared<S> {
     in_flight: AtomicUsize,
     open: AtomicUsize,
     waiting: Arc<Waiting>,
-    handshake_limit: Arc<HandshakeLimit>,
     /// The slots for identified connections.
     slots: Arc<Semaphore>,
 }
 
-/// The pause after a failed accept, for example when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The polling interval for calls in flight.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -101,7 +98,6 @@ impl<S: Service> Port<S> {
             in_flight: AtomicUsize::new(0),
             open: AtomicUsize::new(0),
             waiting,
-            handshake_limit: HandshakeLimit::new(),
             slots,
         });
         hapax_host::task::spawn(accept(listener, Arc::clone(&shared), phases));
@@ -146,21 +142,10 @@ async fn accept<S: Service>(
     mut phases: watch::Receiver<Phase>,
 ) {
     let mut arrivals = Arrivals::new(shared.settings.arrivals);
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            _ = phases.wait_for(|phase| *phase != Phase::Serving) => return,
-        };
-        let (stream, from) = match accepted {
-            Ok((stream, from)) => (stream, from),
-            Err(error) => {
-                tracing::warn!(%error, "a client could not be accepted");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-                continue;
-            }
-        };
-        let (shared, phases) = (Arc::clone(&shared), phases.clone());
-        hapax_host::task::spawn(serve((stream, from, arrivals.take().await), shared, phases));
+    let is_over = |phase: &Phase| *phase != Phase::Serving;
+    while let Some((stream, from)) = next_connection(&listener, "client", phases.wait_for(is_over)).await {
+        let arrival = arrivals.take().await;
+        hapax_host::task::spawn(serve((stream, from, arrival), Arc::clone(&shared), phases.clone()));
     }
 }
 

@@ -113,7 +113,6 @@ async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr)
         env: Env::real(),
         room: Room::new(),
         security: Security::open(),
-        handshake_limit: HandshakeLimit::new(),
         is_local: true,
     };
     (Port::serving(listener, Arc::new(api), hapax_host::listener::arrivals::PortLimits::of(slots)), address)
