@@ -1,7 +1,8 @@
 //! The contents of a log entry. No method of the client takes or returns one.
 
 use super::converts;
-use hapax_core::command as core;
+use bincode::{Decode, Encode};
+use hapax_core::command as protocol;
 use hapax_core::{Address, Fields, Fingerprint, Label, LogTime, Money, Nonce, Principal, Terms, Trace};
 
 pub use hapax_core::command::{
@@ -11,7 +12,7 @@ pub use hapax_core::command::{
 
 /// The commands of one log entry, under one log time. A batch without commands is a tick: it only advances the log
 /// time.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Batch {
     /// The leader's stamp; apply clamps it so that log time never goes backwards.
     pub time: LogTime,
@@ -20,7 +21,7 @@ pub struct Batch {
 }
 
 /// One verb on one address.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Command {
     /// The command format; see [`FORMAT`].
     pub format: u8,
@@ -52,8 +53,12 @@ pub enum Verb {
     /// End a claim whose effect may or may not have happened: it becomes in doubt at once.
     ReleaseUnknown(Release),
 }
+hapax_core::tagged!(Verb {
+    1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
+    5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release),
+});
 
-impl From<Verb> for core::Verb {
+impl From<Verb> for protocol::Verb {
     fn from(verb: Verb) -> Self {
         match verb {
             Verb::Claim(it) => Self::Claim(it.into()),
@@ -71,18 +76,18 @@ impl Verb {
     /// The stable name.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        core::Verb::from(self.clone()).name()
+        protocol::Verb::from(self.clone()).name()
     }
 
     /// The first format that can carry this verb with these arguments.
     #[must_use]
     pub fn format(&self) -> u8 {
-        core::Verb::from(self.clone()).format()
+        protocol::Verb::from(self.clone()).format()
     }
 }
 
 /// A claim as proposed by the leader.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Claim {
     /// Identifies the request.
     pub fingerprint: Fingerprint,
@@ -105,6 +110,6 @@ pub struct Claim {
     /// The policy values under which the claim is granted; the mode decides whether it is a shadow.
     pub terms: Terms,
 }
-converts!(Claim <=> core::Claim {
+converts!(Claim <=> protocol::Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms
 } added { revision, mark, on_gap });

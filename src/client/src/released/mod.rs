@@ -3,6 +3,8 @@
 //! Callers build and match these exhaustively, so they can never gain a field or a variant. The protocol does. So each
 //! type that it has outgrown has a copy here, which converts to the core's type at the edge of the client; the others are
 //! the core's own. What the protocol has gained since comes through new methods, with types that may grow.
+//!
+//! The copies keep their released bincode form. Bytes of a value that a copy cannot express do not decode.
 
 pub mod command;
 pub mod replies;

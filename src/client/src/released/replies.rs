@@ -2,19 +2,22 @@
 
 use super::converts;
 use super::view::{Page, View};
-use hapax_core::{Blob, ErrorCode, LogTime, Refusal, Token, reply as core};
+use bincode::de::Decoder;
+use bincode::error::DecodeError;
+use bincode::{Decode, Encode};
+use hapax_core::{Blob, ErrorCode, LogTime, Refusal, Token, reply as protocol};
 
 pub use hapax_core::reply::{Basis, CompletedReply, Ended, Renewed, Replayed, SpentReply, Witness};
 
 /// A reply with its witness. Errors that never reached a shard have no witness.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Answer {
     /// The reply.
     pub reply: Reply,
     /// The log position that the reply is based on.
     pub witness: Option<Witness>,
 }
-converts!(Answer <=> core::Answer { reply, witness });
+converts!(Answer <=> protocol::Answer { reply, witness });
 
 impl Answer {
     /// A refusal without a witness.
@@ -72,16 +75,23 @@ pub enum Reply {
     /// An error with its code.
     Error(Refusal),
 }
+hapax_core::tagged!(Reply {
+    1 => Granted(Granted), 2 => InFlight(InFlight), 3 => Mismatch(Mismatch), 4 => Ended(Ended),
+    5 => InDoubt(InDoubtReply), 6 => Replayed(Replayed), 7 => Spent(SpentReply), 8 => TooOld,
+    9 => Renewed(Renewed), 10 => Completed(CompletedReply), 11 => AlreadyCompleted, 12 => Conflict,
+    13 => Released, 14 => Resolved, 15 => NotInDoubt, 16 => Fenced, 17 => Ignored, 18 => Forgotten,
+    19 => Changed, 20 => State(Box<View>), 21 => Page(Page), 22 => Error(Refusal),
+});
 
 impl Reply {
     /// The stable name in snake_case, as used in JSON, metrics and the command line.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        core::Reply::from(self.clone()).name()
+        protocol::Reply::from(self.clone()).name()
     }
 }
 
-impl From<Reply> for core::Reply {
+impl From<Reply> for protocol::Reply {
     fn from(reply: Reply) -> Self {
         match reply {
             Reply::Granted(it) => Self::Granted(it.into()),
@@ -111,46 +121,48 @@ impl From<Reply> for core::Reply {
 }
 
 /// A refusal because of revisions becomes a mismatch that names the option.
-impl From<core::Reply> for Reply {
-    fn from(reply: core::Reply) -> Self {
+impl From<protocol::Reply> for Reply {
+    fn from(reply: protocol::Reply) -> Self {
         let mismatch =
             |field: &str| Self::Mismatch(Mismatch { algorithm: false, fields: vec![field.to_owned()] });
         match reply {
-            core::Reply::Superseded(_) | core::Reply::Mismatch(core::Mismatch { revision: true, .. }) => {
-                mismatch("revision")
+            protocol::Reply::Superseded(_)
+            | protocol::Reply::Mismatch(protocol::Mismatch { revision: true, .. }) => mismatch("revision"),
+            protocol::Reply::RevisionConflict(_) => mismatch("expect"),
+            protocol::Reply::Imported(_) | protocol::Reply::Exists(_) | protocol::Reply::Exported(_) => {
+                Self::Error(Refusal::indefinite(
+                    ErrorCode::Version,
+                    "the node returned a reply of another verb",
+                ))
             }
-            core::Reply::RevisionConflict(_) => mismatch("expect"),
-            core::Reply::Imported(_) | core::Reply::Exists(_) | core::Reply::Exported(_) => Self::Error(
-                Refusal::indefinite(ErrorCode::Version, "the node returned a reply of another verb"),
-            ),
-            core::Reply::Granted(it) => Self::Granted(it.into()),
-            core::Reply::InFlight(it) => Self::InFlight(it.into()),
-            core::Reply::Mismatch(it) => Self::Mismatch(it.into()),
-            core::Reply::Ended(it) => Self::Ended(it),
-            core::Reply::InDoubt(it) => Self::InDoubt(it.into()),
-            core::Reply::Replayed(it) => Self::Replayed(it),
-            core::Reply::Spent(it) => Self::Spent(it),
-            core::Reply::TooOld => Self::TooOld,
-            core::Reply::Renewed(it) => Self::Renewed(it),
-            core::Reply::Completed(it) => Self::Completed(it),
-            core::Reply::AlreadyCompleted => Self::AlreadyCompleted,
-            core::Reply::Conflict => Self::Conflict,
-            core::Reply::Released => Self::Released,
-            core::Reply::Resolved => Self::Resolved,
-            core::Reply::NotInDoubt => Self::NotInDoubt,
-            core::Reply::Fenced => Self::Fenced,
-            core::Reply::Ignored => Self::Ignored,
-            core::Reply::Forgotten => Self::Forgotten,
-            core::Reply::Changed => Self::Changed,
-            core::Reply::State(view) => Self::State(Box::new((*view).into())),
-            core::Reply::Page(it) => Self::Page(it.into()),
-            core::Reply::Error(it) => Self::Error(it),
+            protocol::Reply::Granted(it) => Self::Granted(it.into()),
+            protocol::Reply::InFlight(it) => Self::InFlight(it.into()),
+            protocol::Reply::Mismatch(it) => Self::Mismatch(it.into()),
+            protocol::Reply::Ended(it) => Self::Ended(it),
+            protocol::Reply::InDoubt(it) => Self::InDoubt(it.into()),
+            protocol::Reply::Replayed(it) => Self::Replayed(it),
+            protocol::Reply::Spent(it) => Self::Spent(it),
+            protocol::Reply::TooOld => Self::TooOld,
+            protocol::Reply::Renewed(it) => Self::Renewed(it),
+            protocol::Reply::Completed(it) => Self::Completed(it),
+            protocol::Reply::AlreadyCompleted => Self::AlreadyCompleted,
+            protocol::Reply::Conflict => Self::Conflict,
+            protocol::Reply::Released => Self::Released,
+            protocol::Reply::Resolved => Self::Resolved,
+            protocol::Reply::NotInDoubt => Self::NotInDoubt,
+            protocol::Reply::Fenced => Self::Fenced,
+            protocol::Reply::Ignored => Self::Ignored,
+            protocol::Reply::Forgotten => Self::Forgotten,
+            protocol::Reply::Changed => Self::Changed,
+            protocol::Reply::State(view) => Self::State(Box::new((*view).into())),
+            protocol::Reply::Page(it) => Self::Page(it.into()),
+            protocol::Reply::Error(it) => Self::Error(it),
         }
     }
 }
 
 /// The right to run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct Granted {
     /// The fencing token; [`Token::NONE`] for a shadow grant.
     pub token: Token,
@@ -172,7 +184,19 @@ pub struct Granted {
     pub shadow_of: Option<Box<Reply>>,
 }
 
-impl From<Granted> for core::Granted {
+/// The core's decoder refuses nested grants, which could exhaust the stack.
+impl<Context> Decode<Context> for Granted {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let decoded = protocol::Granted::decode(decoder)?;
+        let granted = Self::from(decoded.clone());
+        // The shadow of a newer reply must not become another reply.
+        let is_whole = protocol::Granted::from(granted.clone()) == decoded;
+        if is_whole { Ok(granted) } else { Err(DecodeError::Other("shadow_of")) }
+    }
+}
+bincode::impl_borrow_decode!(Granted);
+
+impl From<Granted> for protocol::Granted {
     fn from(it: Granted) -> Self {
         let Granted {
             token,
@@ -202,9 +226,9 @@ impl From<Granted> for core::Granted {
     }
 }
 
-impl From<core::Granted> for Granted {
-    fn from(it: core::Granted) -> Self {
-        let core::Granted {
+impl From<protocol::Granted> for Granted {
+    fn from(it: protocol::Granted) -> Self {
+        let protocol::Granted {
             token,
             attempt,
             lease_ms,
@@ -231,7 +255,7 @@ impl From<core::Granted> for Granted {
 }
 
 /// Another caller is running the operation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InFlight {
     /// The number of the running attempt.
     pub attempt: u32,
@@ -240,20 +264,20 @@ pub struct InFlight {
     /// When a retry makes sense, ms from now.
     pub retry_after_ms: u64,
 }
-converts!(InFlight <=> core::InFlight { attempt, lease_left_ms, retry_after_ms } added { revision });
+converts!(InFlight <=> protocol::InFlight { attempt, lease_left_ms, retry_after_ms } added { revision });
 
 /// This key was used for a different request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Mismatch {
     /// Whether the fingerprints were made by different algorithms.
     pub algorithm: bool,
     /// The caller's own named fields that differ, if policy allows naming them.
     pub fields: Vec<String>,
 }
-converts!(Mismatch <=> core::Mismatch { algorithm, fields } added { revision });
+converts!(Mismatch <=> protocol::Mismatch { algorithm, fields } added { revision });
 
 /// The operation may have happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InDoubtReply {
     /// The token in doubt, needed to resolve it.
     pub token: Token,
@@ -264,4 +288,4 @@ pub struct InDoubtReply {
     /// The recovery point; empty if there is none.
     pub checkpoint: Blob,
 }
-converts!(InDoubtReply <=> core::InDoubtReply { token, attempt, since, checkpoint } added { revision });
+converts!(InDoubtReply <=> protocol::InDoubtReply { token, attempt, since, checkpoint } added { revision });

@@ -1,6 +1,7 @@
 //! A caller's request.
 
 use super::converts;
+use bincode::{Decode, Encode};
 use hapax_core::{Address, Fields, Fingerprint, Label, LogTime, Money, Nonce, Refusal, Trace};
 
 pub use hapax_core::request::{
@@ -8,7 +9,7 @@ pub use hapax_core::request::{
 };
 
 /// One verb as sent by a caller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Request {
     /// A mutating verb has no effect after this log time.
     pub not_after: Option<LogTime>,
@@ -46,6 +47,11 @@ pub enum Ask {
     /// Replace the outcome decided by an earlier resolve.
     Correct(CorrectAsk),
 }
+hapax_core::tagged!(Ask {
+    1 => Claim(ClaimAsk), 2 => Renew(RenewAsk), 3 => Complete(CompleteAsk), 4 => Release(ReleaseAsk),
+    5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
+    9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk),
+});
 
 impl From<Ask> for hapax_core::Ask {
     fn from(ask: Ask) -> Self {
@@ -114,7 +120,7 @@ impl Ask {
 }
 
 /// Ask for the right to run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ClaimAsk {
     /// The record.
     pub address: Address,

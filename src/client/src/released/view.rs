@@ -1,13 +1,14 @@
 //! The parts of a record that get and list return.
 
 use super::converts;
-use hapax_core::{Address, LogTime, Outcome, OutcomeClass, Token, ViewLevel, view as core};
+use bincode::{Decode, Encode};
+use hapax_core::{Address, LogTime, Outcome, OutcomeClass, Token, ViewLevel, view as protocol};
 
 pub use hapax_core::view::{StateKind, ViewDetail};
 
 /// A record as returned by get: state, token and times; the rest only for a caller with the same fingerprint or the
 /// reader role.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct View {
     /// The state.
     pub state: StateKind,
@@ -26,7 +27,7 @@ pub struct View {
     /// The part that only authorised callers see.
     pub detail: Option<ViewDetail>,
 }
-converts!(View <=> core::View {
+converts!(View <=> protocol::View {
     state, token, attempt, since, until, marked, class, detail
 } added { revisions, imported });
 
@@ -34,12 +35,12 @@ impl View {
     /// The view of an address without a record.
     #[must_use]
     pub fn absent() -> Self {
-        core::View::absent().into()
+        protocol::View::absent().into()
     }
 
     /// Removes what this level does not include.
     pub fn limit(&mut self, level: ViewLevel) {
-        let mut view = core::View::from(self.clone());
+        let mut view = protocol::View::from(self.clone());
         view.limit(level);
         *self = view.into();
     }
@@ -59,17 +60,17 @@ impl View {
 }
 
 /// One row of a listing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Row {
     /// The record's address.
     pub address: Address,
     /// The record, without outcome and checkpoint.
     pub view: View,
 }
-converts!(Row <=> core::Row { address, view });
+converts!(Row <=> protocol::Row { address, view });
 
 /// One page of one shard's listing, in canonical order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Page {
     /// The rows; at most 1000.
     pub rows: Vec<Row>,
@@ -77,14 +78,14 @@ pub struct Page {
     pub next: Option<Address>,
 }
 
-impl From<Page> for core::Page {
+impl From<Page> for protocol::Page {
     fn from(Page { rows, next }: Page) -> Self {
         Self { rows: rows.into_iter().map(Into::into).collect(), next }
     }
 }
 
-impl From<core::Page> for Page {
-    fn from(core::Page { rows, next }: core::Page) -> Self {
+impl From<protocol::Page> for Page {
+    fn from(protocol::Page { rows, next }: protocol::Page) -> Self {
         Self { rows: rows.into_iter().map(Into::into).collect(), next }
     }
 }
