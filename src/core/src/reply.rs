@@ -147,6 +147,41 @@ tagged!(Reply {
 const GRANTED_TAGS: [u8; 3] = [1, 23, 32];
 
 impl Reply {
+    /// Each [name](Self::name) with the verbs that can get that reply, except `error`, which all can get.
+    pub const NAMES: [(&str, &[&str]); 26] = [
+        ("granted", &["claim"]),
+        ("in_flight", &["claim"]),
+        ("mismatch", &["claim"]),
+        ("ended", &["claim"]),
+        ("in_doubt", &["claim"]),
+        ("replayed", &["claim"]),
+        ("spent", &["claim"]),
+        ("too_old", &["claim", "import"]),
+        ("superseded", &["claim"]),
+        ("revision_conflict", &["claim"]),
+        ("renewed", &["renew"]),
+        ("completed", &["complete"]),
+        ("already_completed", &["complete"]),
+        ("conflict", &["complete"]),
+        ("released", &["release"]),
+        ("resolved", &["resolve"]),
+        ("not_in_doubt", &["resolve"]),
+        ("fenced", &["renew", "complete", "release"]),
+        ("ignored", &["renew", "complete", "release"]),
+        ("forgotten", &["forget"]),
+        ("changed", &["forget"]),
+        ("state", &["get"]),
+        ("page", &["list"]),
+        ("imported", &["import"]),
+        ("exists", &["import"]),
+        ("exported", &["export"]),
+    ];
+
+    /// The names of the replies to a verb, except `error`.
+    pub fn names_for(verb: &str) -> impl Iterator<Item = &'static str> {
+        Self::NAMES.into_iter().filter(move |(_, verbs)| verbs.contains(&verb)).map(|(name, _)| name)
+    }
+
     /// The stable name in snake_case, as used in JSON, metrics and the command line.
     #[must_use]
     pub fn name(&self) -> &'static str {

@@ -10,10 +10,11 @@ use crate::render::sheet::Sheet;
 use crate::render::{Screen, reports};
 use crate::session::{Session, ask};
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 use hapax_client::ErrorCode;
 use hapax_core::{Key, Operation};
 use hapax_server::telemetry::report::{AnswerLine, Missing, Question, WatchFilter, Watched};
-use hapax_server::telemetry::watch::REPLIES;
+use hapax_server::telemetry::watch::replies;
 use hapax_server::text::values::{self, show_hex};
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ pub(super) struct WatchArgs {
     #[arg(long, value_name = "HEX", value_parser = values::key_hex, conflicts_with = "key", requires = "operation")]
     key_hex: Option<Key>,
     /// Show only this reply
-    #[arg(long, value_name = "REPLY", value_parser = REPLIES)]
+    #[arg(long, value_name = "REPLY", value_parser = PossibleValuesParser::new(replies()))]
     reply: Option<String>,
     /// Show all tenants, whatever --tenant says; it needs the role for `*`
     #[arg(long)]

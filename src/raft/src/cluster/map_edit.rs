@@ -25,6 +25,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 const OPERATION: &str = "map";
 /// How many versions keep their content.
 const KEPT_VERSIONS_MAX: u64 = 64;
+/// How long a client's change of the map may take, with all its calls. It can end while a call is still open, so the change may
+/// be made after it.
+pub const MAP_CHANGE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long one call may take.
 const META_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a claim waits for another editor.

@@ -12,7 +12,7 @@ use hapax_core::{Answer, Ask, ErrorCode, Principal, Refusal, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::backup::recovery;
 use hapax_raft::base::call::{Call, Caller, ReplySink};
-use hapax_raft::cluster::map_edit::{EditError, check_at_leader};
+use hapax_raft::cluster::map_edit::{EditError, MAP_CHANGE_TIMEOUT, check_at_leader};
 use hapax_raft::node::Node;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
@@ -21,12 +21,9 @@ use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How long a change of the map may take.
-const MAP_CHANGE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The most differences between policies that one line lists; the others follow in further lines.
 const LINE_DIFFERENCES_MAX: usize = 200;
 

@@ -13,7 +13,7 @@ use super::meaning::is_transfer;
 use super::moment::Moment;
 use super::report::{AnswerLine, Missing, Pair, ShownKey, WatchFilter, Watched};
 use crate::text::values;
-use hapax_core::{Address, ErrorCode, Invalid, Key, Operation, Refusal, Tenant};
+use hapax_core::{Address, ErrorCode, Invalid, Key, Operation, Refusal, Reply, Tenant};
 use hapax_raft::base::served::Served;
 use parking_lot::Mutex;
 use siphasher::sip::SipHasher24;
@@ -30,33 +30,10 @@ const IDLE_MS: u64 = 10_000;
 const ENDED_MAX: usize = 64;
 
 /// The stable names of the replies that can be watched.
-pub const REPLIES: [&str; 25] = [
-    "granted",
-    "in_flight",
-    "mismatch",
-    "ended",
-    "in_doubt",
-    "replayed",
-    "spent",
-    "too_old",
-    "superseded",
-    "revision_conflict",
-    "renewed",
-    "completed",
-    "already_completed",
-    "conflict",
-    "released",
-    "resolved",
-    "not_in_doubt",
-    "fenced",
-    "ignored",
-    "forgotten",
-    "changed",
-    "state",
-    "imported",
-    "exists",
-    "error",
-];
+pub fn replies() -> impl Iterator<Item = &'static str> {
+    let of_one_key = Reply::NAMES.into_iter().filter(|(_, verbs)| !matches!(verbs, ["list" | "export"]));
+    of_one_key.map(|(name, _)| name).chain(["error"])
+}
 
 /// The subscriptions of one node.
 pub struct Watchers {
@@ -181,10 +158,7 @@ impl Filter {
     fn new(filter: &WatchFilter) -> Result<Self, Invalid> {
         let key = |hex| values::key_hex(hex).map_err(|_| Invalid::new("key", "not 1 to 255 bytes in hex"));
         let reply = |name| {
-            REPLIES
-                .into_iter()
-                .find(|reply| *reply == name)
-                .ok_or(Invalid::new("reply", "not the name of a reply"))
+            replies().find(|reply| *reply == name).ok_or(Invalid::new("reply", "not the name of a reply"))
         };
         Ok(Self {
             tenant: filter.tenant.as_deref().map(Tenant::new).transpose()?,

@@ -1,5 +1,6 @@
 //! Values, times and digests as text, for people and for the HTTP API.
 
+pub(crate) mod currencies;
 pub mod printable;
 pub mod times;
 pub mod values;

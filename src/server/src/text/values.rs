@@ -9,14 +9,6 @@ use std::time::Duration;
 const UNITS_MS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
-/// Currencies without two decimals (ISO 4217).
-const NO_DECIMALS: [&str; 16] = [
-    "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "VND", "VUV", "XAF", "XOF",
-    "XPF",
-];
-const THREE_DECIMALS: [&str; 7] = ["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND"];
-const FOUR_DECIMALS: [&str; 2] = ["CLF", "UYW"];
-
 /// Parses `30s`, `500ms`, `2m`, `1h`, `7d` or `1.5s`; `0` needs no unit.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let wrong = || "not a duration: write 500ms, 30s, 2m, 1h or 7d".to_owned();
@@ -68,13 +60,9 @@ pub fn show_money(money: &Money) -> String {
     format!("{whole}{point}{fraction}{}", money.currency())
 }
 
+/// A code that is not listed has two decimal places.
 fn decimals_of(currency: &str) -> usize {
-    match currency {
-        code if NO_DECIMALS.contains(&code) => 0,
-        code if THREE_DECIMALS.contains(&code) => 3,
-        code if FOUR_DECIMALS.contains(&code) => 4,
-        _ => 2,
-    }
+    super::currencies::decimals(currency).map_or(2, usize::from)
 }
 
 /// Parses 32 hex digits.
@@ -214,6 +202,8 @@ mod tests {
         assert_eq!(units("12EUR"), Ok((1200, "EUR".into())));
         assert_eq!(units("12.3USD"), Ok((1230, "USD".into())));
         assert_eq!(units("500JPY"), Ok((500, "JPY".into())));
+        assert_eq!(units("500UYI"), Ok((500, "UYI".into())));
+        assert_eq!(units("1.25ABC"), Ok((125, "ABC".into())));
         assert_eq!(units("1.250KWD"), Ok((1250, "KWD".into())));
         assert_eq!(units("1500.00JPY"), Ok((1500, "JPY".into())));
         assert_eq!(units("12.3000EUR"), Ok((1230, "EUR".into())));

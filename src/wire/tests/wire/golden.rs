@@ -97,3 +97,26 @@ fn a_side_refuses_what_only_the_other_side_may_receive() {
         assert_eq!(peer, matches!(sample, Sample::Peer(_)), "{name} to a peer");
     }
 }
+
+#[test]
+fn the_list_of_reply_names_is_whole() {
+    use hapax_core::Reply;
+    use std::collections::BTreeSet;
+
+    let mut names = BTreeSet::new();
+    let mut tags = BTreeSet::new();
+    for (_, sample) in crate::samples::all() {
+        if let crate::samples::Sample::ToClient(hapax_wire::client::ToClient::Answer(it)) = sample {
+            names.insert(it.answer.reply.name());
+            tags.insert(bincode::encode_to_vec(&it.answer.reply, bincode::config::standard()).unwrap()[0]);
+        }
+    }
+
+    let is_known = |tag: &u8| {
+        let decoded = bincode::decode_from_slice::<Reply, _>(&[*tag], bincode::config::standard());
+        !matches!(decoded, Err(bincode::error::DecodeError::Other("unknown tag of Reply")))
+    };
+    assert_eq!(tags, (0..=u8::MAX).filter(is_known).collect(), "each reply has a sample");
+    assert_eq!(names, Reply::NAMES.iter().map(|(name, _)| *name).chain(["error"]).collect());
+    assert_eq!(names.len(), Reply::NAMES.len() + 1, "no name is listed twice");
+}

@@ -11,31 +11,6 @@ use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterV
 const VERBS: [&str; 10] =
     ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list", "import", "export"];
 
-/// The possible replies to each of [`VERBS`], except `error`.
-const REPLIES: [&[&str]; 10] = [
-    &[
-        "granted",
-        "in_flight",
-        "mismatch",
-        "ended",
-        "in_doubt",
-        "replayed",
-        "spent",
-        "too_old",
-        "superseded",
-        "revision_conflict",
-    ],
-    &["renewed", "fenced", "ignored"],
-    &["completed", "already_completed", "conflict", "fenced", "ignored"],
-    &["released", "fenced", "ignored"],
-    &["resolved", "not_in_doubt"],
-    &["forgotten", "changed"],
-    &["state"],
-    &["page"],
-    &["imported", "exists", "too_old"],
-    &["exported"],
-];
-
 /// Upper bounds of the latency buckets, s: from an answer out of memory to the longest wait.
 const LATENCY_BUCKETS: [f64; 18] = [
     0.0001, 0.000_25, 0.0005, 0.001, 0.002, 0.003, 0.005, 0.0075, 0.01, 0.02, 0.035, 0.05, 0.1, 0.25, 0.5,
@@ -78,10 +53,9 @@ impl Operations {
              certainly had no effect.",
             &["code", "definite"],
         )?;
-        let verbs = VERBS.iter().zip(REPLIES).map(|(verb, replies)| Verb {
-            replies: replies
-                .iter()
-                .map(|&reply| (reply, operations.with_label_values(&[*verb, reply])))
+        let verbs = VERBS.iter().map(|verb| Verb {
+            replies: Reply::names_for(verb)
+                .map(|reply| (reply, operations.with_label_values(&[*verb, reply])))
                 .collect(),
             errors: operations.with_label_values(&[*verb, "error"]),
             latency: latency.with_label_values(&[verb]),

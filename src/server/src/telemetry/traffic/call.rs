@@ -18,29 +18,22 @@ pub(super) enum ClaimReply {
     Replayed,
     Spent,
     TooOld,
-    Error,
     Superseded,
     RevisionConflict,
+    Error,
     /// `in_flight` or `in_doubt` because of another revision than the claim's.
     OtherRevision,
 }
 
 impl ClaimReply {
+    /// The number of variants.
+    pub(super) const COUNT: usize = Self::OtherRevision as usize + 1;
+
     /// The stable names, in the order of the discriminants.
-    pub(super) const NAMES: [&str; 12] = [
-        "granted",
-        "in_flight",
-        "mismatch",
-        "ended",
-        "in_doubt",
-        "replayed",
-        "spent",
-        "too_old",
-        "error",
-        "superseded",
-        "revision_conflict",
-        "other_revision",
-    ];
+    pub(super) fn names() -> [&'static str; Self::COUNT] {
+        let names: Vec<_> = Reply::names_for("claim").chain(["error", "other_revision"]).collect();
+        names.try_into().expect("each reply to a claim has a variant")
+    }
 
     fn of(served: &Served<'_>, reply: &Reply) -> Option<Self> {
         Some(match reply {
@@ -184,4 +177,33 @@ impl<'a> Call<'a> {
 pub(super) fn operation_in(pair: &[u8]) -> &[u8] {
     let tenant_bytes = pair.first_chunk().map_or(0, |length| usize::from(u16::from_be_bytes(*length)));
     pair.get(2 + tenant_bytes + 1..).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ClaimReply::{self, *};
+
+    #[test]
+    fn each_reply_to_a_claim_is_counted_under_its_own_name() {
+        let all: [_; ClaimReply::COUNT] = [
+            Granted,
+            InFlight,
+            Mismatch,
+            Ended,
+            InDoubt,
+            Replayed,
+            Spent,
+            TooOld,
+            Superseded,
+            RevisionConflict,
+            Error,
+            OtherRevision,
+        ];
+        for reply in all {
+            assert_eq!(
+                ClaimReply::names()[reply as usize].replace('_', ""),
+                format!("{reply:?}").to_lowercase()
+            );
+        }
+    }
 }

@@ -1,26 +1,11 @@
 //! Currencies: those of ISO 4217 with their decimal places, and a bounded number of other codes.
 
+use crate::text::currencies;
 use hapax_core::Money;
 use serde::{Deserialize, Serialize};
 
 /// The codes outside ISO 4217 that are counted under their own names.
 const UNLISTED_MAX: usize = 32;
-
-/// The codes of ISO 4217 that have minor units, by their decimal places. It includes recently withdrawn ones.
-const LISTED: [(u8, &str); 4] = [
-    (0, "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF"),
-    (
-        2,
-        "AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BGN BMD BND BOB BOV BRL BSD BTN BWP BYN BZD CAD \
-         CDF CHE CHF CHW CNY COP COU CRC CUC CUP CVE CZK DKK DOP DZD EGP ERN ETB EUR FJD FKP GBP GEL GHS GIP \
-         GMD GTQ GYD HKD HNL HRK HTG HUF IDR ILS INR IRR JMD KES KGS KHR KPW KYD KZT LAK LBP LKR LRD LSL MAD \
-         MDL MGA MKD MMK MNT MOP MRU MUR MVR MWK MXN MXV MYR MZN NAD NGN NIO NOK NPR NZD PAB PEN PGK PHP PKR \
-         PLN QAR RON RSD RUB SAR SBD SCR SDG SEK SGD SHP SLE SLL SOS SRD SSP STN SVC SYP SZL THB TJS TMT TOP \
-         TRY TTD TWD TZS UAH USD USN UYU UZS VED VES WST XCD XCG YER ZAR ZMW ZWG ZWL",
-    ),
-    (3, "BHD IQD JOD KWD LYD OMR TND"),
-    (4, "CLF UYW"),
-];
 
 /// What amounts are counted under.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,7 +31,7 @@ impl Currency {
 
     /// Its decimal places, if it is listed.
     pub(super) fn decimals(self) -> Option<u8> {
-        listed().find(|(currency, _)| *currency == self).map(|(_, decimals)| decimals)
+        currencies::decimals(self.name())
     }
 }
 
@@ -64,7 +49,7 @@ impl From<Currency> for String {
 
 /// The listed currencies, with their decimal places.
 pub(super) fn listed() -> impl Iterator<Item = (Currency, u8)> {
-    LISTED.iter().flat_map(|(decimals, codes)| codes.split(' ').map(|code| (Currency::of(code), *decimals)))
+    currencies::listed().map(|(code, decimals)| (Currency::of(code), decimals))
 }
 
 /// The codes that a node counts under their own names: all listed ones, and the first few others.

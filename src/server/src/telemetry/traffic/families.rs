@@ -26,14 +26,14 @@ pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
 }
 
 fn of_claims(rows: &PairRows, families: &mut Families) {
-    let claims = rows.iter().flat_map(|row| by(&row.label, "reply", ClaimReply::NAMES, row.counts.claims));
+    let replies = ClaimReply::names();
+    let claims = rows.iter().flat_map(|row| by(&row.label, "reply", replies, row.counts.claims));
     let help = "Counts the claims that this node answered, by reply. A claim that is sent on to the leader \
                 counts there. other_revision is in_flight or in_doubt because of another revision of the key.";
     families.labelled(Kind::Counter, "hapax_claims_total", help, claims);
     let shadows = rows.iter().filter_map(|row| Some((row, row.counts.shadows.as_ref()?.shown())));
     // The first reply is the grant, which has no shadow.
-    let shadows =
-        shadows.flat_map(|(row, counts)| by(&row.label, "reply", ClaimReply::NAMES, counts).skip(1));
+    let shadows = shadows.flat_map(|(row, counts)| by(&row.label, "reply", replies, counts).skip(1));
     let help = "Counts the claims that were granted only because their policy's mode is observe, by the reply \
                 that enforce would have given.";
     families.labelled(Kind::Counter, "hapax_shadow_claims_total", help, shadows);

@@ -57,7 +57,7 @@ impl<T: Copy + Default> OnDemand<T> {
 }
 
 /// Claims by [`ClaimReply`].
-type ByReply = [u64; ClaimReply::NAMES.len()];
+type ByReply = [u64; ClaimReply::COUNT];
 
 /// The counters of a pair.
 #[derive(Clone, Debug, Default)]
