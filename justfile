@@ -1,11 +1,11 @@
 # `just verify` checks and changes nothing; `just fix` rewrites what can be rewritten.
 
-# Everything that CI checks but the rules of Prometheus and the dependencies; read-only.
+# The quick checks of the Rust code; read-only. `.ci/run` has the slow tests, the SDKs and all else.
 verify:
     cargo fmt --all --check
-    cargo clippy --workspace --all-targets --locked -- -D warnings
+    cargo clippy --workspace --features hapax-tests/long --all-targets --locked -- -D warnings
     RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
-    cargo test --workspace
+    cargo test --workspace --exclude hapax-bench
 
 # Builds all packages of the last commit into a new directory, and publishes nothing; see docs/install.md.
 dist directory="target/release-files":
@@ -13,5 +13,5 @@ dist directory="target/release-files":
 
 # Formats, and applies what clippy knows how to apply.
 fix:
-    cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
+    cargo clippy --workspace --features hapax-tests/long --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all

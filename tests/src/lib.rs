@@ -2,11 +2,15 @@
 //! loads that are judged.
 
 pub mod bugs;
+#[cfg(feature = "long")]
 pub mod chaos;
 pub mod inject;
+#[cfg(feature = "long")]
 pub mod power;
 pub mod previous;
+pub mod proxy;
 pub mod regions;
+#[cfg(feature = "long")]
 pub mod rot;
 pub mod shop;
 pub mod subject;

@@ -14,7 +14,7 @@ pub(crate) fn node() -> Option<PathBuf> {
     let named = std::env::var_os("HAPAX_BENCH_PROGRAM").map(PathBuf::from);
     let found = named.or_else(|| built.into_iter().find(|file| file.is_file()));
     if found.is_none() {
-        eprintln!("left out: no node program; cargo build -p hapax-cli, or set HAPAX_BENCH_PROGRAM");
+        eprintln!("not checked: no node program; cargo build -p hapax-cli, or set HAPAX_BENCH_PROGRAM");
     }
     found
 }

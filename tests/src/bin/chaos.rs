@@ -20,7 +20,7 @@ const VOID: u8 = 3;
 #[derive(Parser, Debug)]
 #[command(after_help = "\
 Examples:
-  cargo run --release -p hapax-tests --bin chaos -- --minutes 5
+  cargo run --release -p hapax-tests --features long --bin chaos -- --minutes 5
       the whole matrix, 180 faults or so, and a table of them
   chaos --minutes 60 --seed 7
       a soak; the same seed draws the same schedule
@@ -29,7 +29,7 @@ Examples:
       what there is, and what proves each
 
 The nodes are run by `hapax-under-test`, which must stand beside this program:
-  cargo build --release -p hapax-tests --bins
+  cargo build --release -p hapax-tests --features long --bins
 
 A run is not exact: which node leads when a fault strikes depends on the machine. A failed run keeps
 the nodes' logs and the faults as they were done, and says where.")]
@@ -114,7 +114,7 @@ fn main() -> Result<ExitCode> {
     let program = std::env::current_exe()?.with_file_name("hapax-under-test");
     ensure!(
         program.exists(),
-        "{} is not there: cargo build --release -p hapax-tests --bins",
+        "{} is not there: cargo build --release -p hapax-tests --features long --bins",
         program.display()
     );
     let span = Duration::try_from_secs_f64(arguments.minutes * 60.0).context("--minutes")?;

@@ -74,7 +74,11 @@ impl Suite {
     /// Runs a test, and returns what to say of it.
     fn run(&self, test: &str, bug: &str) -> Result<&'static str> {
         let mut command = Command::new("timeout");
-        command.args(["--kill-after=5", TEST_SECONDS]).arg(&self.program).args(["--exact", test]);
+        command.args(["--kill-after=5", TEST_SECONDS]).arg(&self.program).args([
+            "--include-ignored",
+            "--exact",
+            test,
+        ]);
         // A case that fails has done its work: no one needs the smallest one.
         command.env("PROPTEST_MAX_SHRINK_ITERS", "0").env(VARIABLE, bug);
         let output = command.current_dir(&self.folder).stderr(Stdio::null()).output()?;

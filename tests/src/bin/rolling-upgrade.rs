@@ -29,10 +29,10 @@ const OPERATION: &str = "upgrade.command";
 #[derive(Debug, Parser)]
 #[command(after_help = "\
 Example:
-  git worktree add /tmp/older 946a75a
+  git worktree add /tmp/older 7543b62c
   (cd /tmp/older && cargo build --profile quick)
-  cargo build -p hapax-tests --bins
-  target/debug/rolling-upgrade --from /tmp/older/target/quick/hapax --protocol 3")]
+  cargo build -p hapax-tests --features long --bins
+  target/debug/rolling-upgrade --from /tmp/older/target/quick/hapax --protocol 4")]
 struct Arguments {
     /// The older program: 946a75a or later
     #[arg(long, value_name = "PROGRAM")]

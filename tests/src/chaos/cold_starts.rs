@@ -187,17 +187,7 @@ fn since(began: SystemTime, at: SystemTime) -> Result<i64> {
 
 /// A moment as nodes log it: `2026-01-31T23:59:59.123456Z`.
 fn moment(text: &str) -> Option<SystemTime> {
-    let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
-    let mut date = date.splitn(3, '-').map(str::parse::<u64>);
-    let (year, month, day) = (date.next()?.ok()?, date.next()?.ok()?, date.next()?.ok()?);
-    let mut time = time.splitn(3, ':');
-    let (hours, minutes) = (time.next()?.parse::<u64>().ok()?, time.next()?.parse::<u64>().ok()?);
-    let seconds = time.next()?.parse::<f64>().ok()?;
-    // Years begin in March here, so that a leap day is the last of its year.
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + (month * 153 + 2) / 5 + day - 1 - 719_468;
-    let whole = Duration::from_secs(((days * 24 + hours) * 60 + minutes) * 60);
-    Some(SystemTime::UNIX_EPOCH + whole + Duration::from_secs_f64(seconds))
+    chrono::DateTime::parse_from_rfc3339(text).ok().map(SystemTime::from)
 }
 
 #[cfg(test)]

@@ -13,7 +13,6 @@ pub mod kind;
 pub mod network;
 pub mod plan;
 pub mod progress;
-pub mod proxy;
 pub mod report;
 pub mod run;
 pub mod small_disk;

@@ -1,6 +1,6 @@
 //! All ways of a cluster through the proxy, each direction of each pair by itself.
 
-use super::proxy::{Direction, Link, Rule};
+use crate::proxy::{Direction, Link, Rule};
 use anyhow::Result;
 use std::collections::BTreeMap;
 use std::sync::Arc;

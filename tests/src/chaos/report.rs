@@ -126,7 +126,7 @@ impl Report {
             self.verdict
         );
         for LeftOut { why, .. } in &self.left_out {
-            let _infallible = writeln!(text, "Left out, since {why}");
+            let _infallible = writeln!(text, "not checked: some faults, since {why}");
         }
         for wrong in &self.wrong {
             let _infallible = writeln!(text, "WRONG: {wrong}");

@@ -2,7 +2,7 @@
 //!
 //! Contract: all traffic between regions passes a proxy of this process. Clients, and nodes of one region, connect directly.
 
-use crate::chaos::proxy::{Direction, Link};
+use crate::proxy::{Direction, Link};
 use crate::{Spec, TestCluster, spec};
 use anyhow::Result;
 use futures_util::future::try_join_all;

@@ -226,7 +226,7 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
     let tests: Vec<&str> = text.lines().filter(|line| line.starts_with("cargo test")).collect();
     assert_eq!(
         tests,
-        ["cargo test --workspace --no-fail-fast"],
+        ["cargo test --workspace --exclude hapax-bench --no-fail-fast"],
         "the one command that .ci/run takes from here"
     );
     assert!(text.lines().any(|line| line.starts_with("cargo run --profile quick -- dev")));

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::RwLock;
-use tokio::time::{Instant, sleep};
+use tokio::sync::{RwLock, watch};
+use tokio::time::{Instant, sleep, timeout};
 
 fn leads(cluster: &Cluster) -> Vec<usize> {
     let shards = cluster.shards();
@@ -52,14 +52,27 @@ async fn a_leader_whose_node_is_gone_is_followed_as_soon_as_its_lease_is_over() 
 /// Writers that claim and complete keys until they are told to stop, and what they were told.
 struct Load {
     running: Arc<AtomicBool>,
+    /// The number of acknowledged results.
+    completed: watch::Sender<usize>,
     writers: Vec<tokio::task::JoinHandle<HashMap<String, String>>>,
 }
 
 impl Load {
     fn start(cluster: &Arc<RwLock<Cluster>>, writers: u64) -> Self {
         let running = Arc::new(AtomicBool::new(true));
-        let write = |writer| tokio::spawn(write(Arc::clone(cluster), writer, Arc::clone(&running)));
-        Self { running: Arc::clone(&running), writers: (0..writers).map(write).collect() }
+        let completed = watch::Sender::new(0);
+        let write = |writer| {
+            tokio::spawn(write(Arc::clone(cluster), writer, Arc::clone(&running), completed.clone()))
+        };
+        Self { running: Arc::clone(&running), writers: (0..writers).map(write).collect(), completed }
+    }
+
+    /// Waits until this many further results have been acknowledged.
+    async fn completes(&self, more: usize) {
+        let mut completed = self.completed.subscribe();
+        let goal = *completed.borrow() + more;
+        let reached = timeout(Duration::from_secs(30), completed.wait_for(|count| *count >= goal));
+        assert!(reached.await.is_ok(), "the load makes no progress");
     }
 
     /// Ends it; returns every key whose completion was acknowledged.
@@ -77,6 +90,7 @@ async fn write(
     cluster: Arc<RwLock<Cluster>>,
     writer: u64,
     running: Arc<AtomicBool>,
+    completed: watch::Sender<usize>,
 ) -> HashMap<String, String> {
     let mut acknowledged = HashMap::new();
     let mut n = 0;
@@ -98,6 +112,7 @@ async fn write(
             Some(other) => panic!("{key}: {other:?}"),
             None => break,
         }
+        completed.send_modify(|count| *count += 1);
         sleep(Duration::from_millis(2)).await;
     }
     acknowledged
@@ -146,10 +161,10 @@ async fn a_rolling_restart_under_load_loses_nothing_that_was_acknowledged() {
     let cluster = Arc::new(RwLock::new(cluster));
     let load = Load::start(&cluster, 8);
     for i in 0..3 {
-        sleep(Duration::from_millis(500)).await;
+        load.completes(100).await;
         cluster.read().await.node(i).node.hand_over(Duration::from_secs(5)).await;
         cluster.write().await.stop(i).await;
-        sleep(Duration::from_millis(300)).await;
+        load.completes(50).await;
         cluster.write().await.start(i).await;
         cluster.read().await.wait_ready().await;
     }
@@ -166,13 +181,14 @@ async fn power_cuts_of_one_node_and_then_of_all_lose_nothing_that_was_acknowledg
     let cluster = Arc::new(RwLock::new(cluster));
     let load = Load::start(&cluster, 8);
     for (seed, i) in (1..).zip([0, 1, 2, 1]) {
-        sleep(Duration::from_millis(700)).await;
+        load.completes(100).await;
         cluster.write().await.cut_power(i, seed);
+        // Less than an election takes: the node returns while the others still wait for it.
         sleep(Duration::from_millis(300)).await;
         cluster.write().await.start(i).await;
         cluster.read().await.wait_ready().await;
     }
-    sleep(Duration::from_millis(500)).await;
+    load.completes(100).await;
     {
         let mut cluster = cluster.write().await;
         for i in 0..3 {
@@ -183,7 +199,7 @@ async fn power_cuts_of_one_node_and_then_of_all_lose_nothing_that_was_acknowledg
         }
         cluster.wait_ready().await;
     }
-    sleep(Duration::from_millis(500)).await;
+    load.completes(100).await;
     let acknowledged = load.stop().await;
     let cluster = cluster.read().await;
     assert!(acknowledged.len() > 100, "only {} keys were completed", acknowledged.len());

@@ -2,7 +2,7 @@
 //! `fdatasync` of the same sizes on the same file system. The three take turns in short slices, so that a noisy
 //! neighbour troubles all alike.
 //!
-//! `cargo run --profile dist -p hapax-store --example log_throughput [DIR]`, about five seconds.
+//! `cargo run --profile dist -p hapax-tests --features long --example log_throughput [DIR]`, about five seconds.
 
 use std::fs::File;
 use std::io::Write;

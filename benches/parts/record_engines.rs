@@ -1,4 +1,4 @@
-//! Measures the record store over each engine: `cargo run --profile dist -p hapax-store --example record_engines -- DIR`.
+//! Measures the record store over each engine: `cargo run --profile dist -p hapax-tests --features long --example record_engines -- DIR`.
 //!
 //! Keys are claimed and completed as the Raft layer would apply them, in entries of 200 commands over 16 shards,
 //! with the writer on a thread of its own; then the store is flushed, measured, opened again and streamed as

@@ -12,7 +12,7 @@ const NOT_PERMITTED: i32 = 77;
 fn cut(arguments: &[&str]) -> Result<Option<Output>> {
     let output = Command::new(env!("CARGO_BIN_EXE_power-cut")).args(arguments).output()?;
     if output.status.code() == Some(NOT_PERMITTED) {
-        note!("{}", String::from_utf8_lossy(&output.stdout).trim());
+        note!("not checked: {}", String::from_utf8_lossy(&output.stdout).trim());
         return Ok(None);
     }
     Ok(Some(output))

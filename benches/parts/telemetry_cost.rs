@@ -1,6 +1,6 @@
 //! What telemetry costs: the time that each part takes for one answer, and the time and size of a scrape at all bounds.
 //!
-//! `cargo run --release -p hapax-server --example telemetry_cost`, a few seconds. It runs on one thread, so it shows
+//! `cargo run --release -p hapax-tests --features long --example telemetry_cost`, a few seconds. It runs on one thread, so it shows
 //! no contention for locks.
 
 #![expect(clippy::print_stdout, reason = "the figures are its output")]
