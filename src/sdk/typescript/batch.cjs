@@ -6,6 +6,7 @@
  */
 "use strict";
 const { setImmediate: endOfTurn } = require("./builtins.cjs").timers;
+const { Silence } = require("./diagnosis.cjs");
 
 /** @import { Answer } from "./errors.cjs" */
 /** @import { Reply } from "./failover.cjs" */
@@ -95,7 +96,7 @@ class Batches {
  */
 function watch({ signal, timeout }, leave) {
   const onAbort = () => leave(signal.reason);
-  const timer = setTimeout(() => leave(new Error("no answer")), timeout);
+  const timer = setTimeout(() => leave(new Silence("no answer")), timeout);
   signal.addEventListener("abort", onAbort);
   return () => {
     clearTimeout(timer);

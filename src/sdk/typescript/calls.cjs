@@ -8,6 +8,7 @@
 const { createHash } = require("./builtins.cjs").crypto;
 const { Batches } = require("./batch.cjs");
 const { bodyOf } = require("./bodies.cjs");
+const { notFromNode } = require("./diagnosis.cjs");
 const { Failover } = require("./failover.cjs");
 const { parse } = require("./json.cjs");
 const { checkDuration, demand } = require("./options.cjs");
@@ -199,7 +200,7 @@ async function plain(url, body, signal, headers) {
 
 /** @param {Reply} reply @returns {Reply} */
 function fromNode(reply) {
-  if (!reply.answer.reply) throw new Error(`status ${reply.status}, and not from a node`);
+  if (!reply.answer.reply) throw notFromNode(reply.status);
   return reply;
 }
 

@@ -8,12 +8,13 @@
  * only to one that has not just failed, and only now and then.
  */
 "use strict";
+const { Silence, describe, isSilence } = require("./diagnosis.cjs");
 const { Unavailable } = require("./errors.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @typedef {{ status: number, answer: Answer, leader?: number }} Reply */
 /** @typedef {(node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>} Exchange */
-/** @typedef {{ node: number, reply?: Reply, failure?: string }} Outcome */
+/** @typedef {{ node: number, reply?: Reply, failure?: string, isMistake?: boolean }} Outcome */
 
 /**
  * The longest share of a node, beside the time that it may hold the request. A request is given up, and can be sent to its node
@@ -25,8 +26,6 @@ const FAILED_BACKOFF_MS = 10_000;
 const HINT_INTERVAL_MS = 10_000;
 /** Requests to one node that may be held, and as many others: a node takes 1024 connections. */
 const REQUESTS_MAX = 200;
-const TLS_ALERT = "\x15\x03";
-const SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
 
 /** Runs some at once; the others wait for their turn. */
 class Turns {
@@ -75,6 +74,7 @@ class Failover {
     /** @type {Set<number>} */
     const tried = new Set();
     let [latest, nextAt, backoff, failure] = [0, begun, 0, timeout > 0 ? "no answer" : "there was no time"];
+    let hasMistake = false;
     try {
       while (performance.now() < until) {
         if (open.size < count && performance.now() >= nextAt) {
@@ -95,7 +95,8 @@ class Failover {
         }
         this.#avoid(ended.node);
         this.#leave(ended.node, open);
-        if (failure !== SPEAKS_TLS) failure = ended.failure ?? failure; // A later reset must not hide the mistake.
+        if (ended.isMistake || !hasMistake) failure = ended.failure ?? failure; // A later reset must not hide a mistake.
+        if (ended.isMistake) hasMistake = true;
         if (ended.node !== latest) continue;
         // What failed first may have been a connection that the node had closed: no pause then.
         nextAt = performance.now() + backoff * (0.5 + Math.random() / 2);
@@ -105,7 +106,7 @@ class Failover {
       for (const { stop } of open.values()) stop.abort();
     }
     const detail = `no node answered in time: ${failure}`;
-    throw new Unavailable({ reply: "unavailable", detail, ...(failure === SPEAKS_TLS && { outage: false }) });
+    throw new Unavailable({ reply: "unavailable", detail, ...(hasMistake && { outage: false }) });
   }
 
   /** @param {number} node @returns {void} */
@@ -150,15 +151,13 @@ class Failover {
   #attempt(exchange, node, holdLeft, stop) {
     return this.#turns[node][holdLeft() > 0 ? "held" : "others"].take(async () => {
       const hold = holdLeft();
-      const timer = setTimeout(() => stop.abort(new Error("no answer")), hold + ANSWER_TIMEOUT_MS * this.#turns.length);
+      const timer = setTimeout(() => stop.abort(new Silence("no answer")), hold + ANSWER_TIMEOUT_MS * this.#turns.length);
       try {
         stop.signal.throwIfAborted();
         const reply = await exchange(node, hold, stop.signal);
         return reply.status === 503 || reply.status === 504 ? { node, failure: reply.answer.detail } : { node, reply };
       } catch (/** @type {any} */ error) {
-        // `fetch` gives the bytes that it could not parse.
-        if (String(error.cause?.data).startsWith(TLS_ALERT)) return { node, failure: SPEAKS_TLS };
-        return { node, failure: error.cause?.message || error.message };
+        return { node, failure: describe(error), isMistake: !stop.signal.aborted && !isSilence(error) };
       } finally {
         clearTimeout(timer);
       }

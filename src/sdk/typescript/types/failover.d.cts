@@ -9,6 +9,7 @@ export type Outcome = {
     node: number;
     reply?: Reply;
     failure?: string;
+    isMistake?: boolean;
 };
 /** The nodes of one client, by number. */
 export class Failover {

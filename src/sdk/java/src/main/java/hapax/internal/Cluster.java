@@ -3,6 +3,7 @@ package hapax.internal;
 import hapax.Reply;
 import hapax.UnavailableException;
 import java.io.IOException;
+import java.net.ProtocolException;
 import java.net.URI;
 import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
@@ -26,6 +27,9 @@ public final class Cluster {
     private static final int BODY_BYTES_MAX = 1 << 20;
     private static final String TLS_ALERT = "\u0015\u0003";
     private static final String SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
+    private static final String WRONG_PORT = "is this the port of the HTTP API (7431 by default)?";
+    /** How the HTTP client quotes an unfinished first line that cannot become a status line. */
+    private static final Pattern NOT_HTTP = Pattern.compile("status line, receiving \\[(?!HTTP/|(H|HT|HTT|HTTP)?])");
     private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]{1,3}){3}|\\[::1]");
 
     private final List<URI> nodes;
@@ -127,7 +131,7 @@ public final class Cluster {
                 until += rounds.isFirst() ? call.holdMs() : 0; // The next node may hold the call for as long again.
             } catch (IOException e) {
                 sends.failed(e);
-                boolean isMistake = isTlsAlert(e) || e instanceof SSLException || e.getCause() instanceof SSLException;
+                boolean isMistake = isTlsAlert(e) || isMistake(e) || isMistake(e.getCause());
                 if (isOutage || isMistake) {
                     why = node.getAuthority() + ": " + (isTlsAlert(e) ? SPEAKS_TLS : e);
                 }
@@ -140,6 +144,12 @@ public final class Cluster {
             backoff = Math.min(Math.max(backoff * 2, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
         }
         throw new UnavailableException(Replies.local("unavailable", "no node answered in time: " + why), isOutage, null);
+    }
+
+    /** Whether the error, which may be null, shows wrong credentials, or a server that is not a node. */
+    private static boolean isMistake(Throwable error) {
+        return error != null && (error instanceof SSLException || error instanceof ProtocolException
+                || NOT_HTTP.matcher(String.valueOf(error.getMessage())).find());
     }
 
     /** The HTTP client quotes what it got in place of a status line. */
@@ -157,7 +167,10 @@ public final class Cluster {
             Check.that(members.get("reply") instanceof String, "it has no reply");
             return new Reply(members);
         } catch (IllegalArgumentException e) {
-            throw new IOException("status " + response.statusCode() + ", and not from a node", e);
+            int status = response.statusCode();
+            String text = "status " + status + ", and not from a node";
+            boolean isProxyWithoutNodes = status >= 502 && status <= 504;
+            throw isProxyWithoutNodes ? new IOException(text, e) : new ProtocolException(text + ": " + WRONG_PORT);
         }
     }
 }

@@ -58,7 +58,7 @@ class WrongSchemeTest {
         }
     }
 
-    private static void skipRequest(InputStream request) throws IOException {
+    static void skipRequest(InputStream request) throws IOException {
         int last;
         do {
             last = request.read();
