@@ -20,7 +20,7 @@ from ._attempt import Attempt, Driver
 from ._batch import Call, Destination, fits
 from ._clock import now
 from ._connections import Connections, NotConnected, Reply
-from ._diagnosis import describe, is_silence, not_from_node
+from ._diagnosis import WRONG_PORT, describe, is_silence
 from ._doubt import Doubt, is_due, of_row
 from ._failover import Failure, Preference, Rounds, numbers_by_address
 from ._first_sent import first_sent_members
@@ -224,7 +224,7 @@ class Client:
                 if is_left_out:
                     continue
                 if "reply" not in answer:
-                    raise not_from_node(status)
+                    raise ValueError(f"status {status}, and not from a node: {WRONG_PORT}")
                 if is_middleware and answer["reply"] == "not_found":
                     raise ValueError("this node is too old for a middleware: upgrade it")
                 if status not in (503, 504):

@@ -11,12 +11,6 @@ _UNREACHABLE: Final = (errno.EHOSTDOWN, errno.EHOSTUNREACH, errno.ENETDOWN, errn
 TLS_ALERT: Final = "\x15\x03"
 
 
-def not_from_node(status: int) -> Exception:
-    """The error for a response without a reply. A proxy that reaches no node counts as a failed connection."""
-    text = f"status {status}, and not from a node"
-    return ConnectionError(text) if status in (502, 503, 504) else ValueError(f"{text}: {WRONG_PORT}")
-
-
 def is_silence(error: Exception) -> bool:
     """Whether a node that is down or cut off explains the error."""
     if isinstance(error, (TimeoutError, ConnectionError, socket.gaierror, http.client.IncompleteRead)):

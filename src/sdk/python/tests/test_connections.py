@@ -32,14 +32,6 @@ class Balancer(BaseHTTPRequestHandler):
         self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
 
 
-class Page(BaseHTTPRequestHandler):
-    """Is not a node. It responds with the status that begins the path."""
-
-    def do_POST(self) -> None:
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.wfile.write(b"HTTP/1.0 %d X\r\n\r\n<html>" % int(self.path.split("/")[1]))
-
-
 class Resetter(socketserver.BaseRequestHandler):
     """Sends the next of its server's `alerts`, if any, and resets the connection, as a close with unread bytes does."""
 
@@ -104,14 +96,3 @@ class Connections(unittest.TestCase):
                 with self.assertRaisesRegex(hapax.Unavailable, hint) as raised:
                     hapax.Client(address, timeout=1.5).call("get", "a", "b")
                 self.assertFalse(raised.exception.answer["outage"])
-
-    def test_a_page_is_an_outage_only_from_a_proxy_without_nodes(self) -> None:
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Page)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        for status, is_outage in {500: False, 502: True, 503: True, 504: True}.items():
-            with self.subTest(status):
-                with self.assertRaises(hapax.Unavailable) as raised:
-                    hapax.Client(f"http://127.0.0.1:{server.server_port}/{status}", timeout=1.5).call("get", "a", "b")
-                self.assertEqual(raised.exception.answer["outage"], is_outage)
