@@ -22,6 +22,8 @@ impl openraft::RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, ()>;
     type Payload = Payload;
     type Entry = openraft::Entry<<Self::LeaderId as openraft::vote::RaftLeaderId>::Committed, Payload>;
     type AsyncRuntime = openraft::impls::TokioRuntime;
@@ -73,7 +75,7 @@ pub type RaftLogId = openraft::alias::LogIdOf<Types>;
 /// An entry.
 pub type Entry = openraft::alias::EntryOf<Types>;
 /// The payload of an entry.
-pub type Payload = EntryPayload<Proposal, u64, ()>;
+pub type Payload = EntryPayload<Proposal, Membership>;
 /// The membership of a group.
 pub type Membership = openraft::Membership<u64, ()>;
 /// A membership, and the entry that set it.
@@ -86,6 +88,9 @@ pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<Types>;
 pub struct Proposal(pub Bytes);
 
 impl Proposal {
+    /// Stands for commands that apply has yet to read from the log. No batch has these bytes, so it cannot be applied as one.
+    pub const IN_LOG: Self = Self(Bytes::new());
+
     /// An entry without commands, which only advances log time.
     #[must_use]
     pub fn tick(time: LogTime) -> Self {

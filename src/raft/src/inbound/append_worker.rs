@@ -9,7 +9,7 @@
 
 use crate::base::types::Types;
 use crate::inbound::replies::Replies;
-use crate::shard::consensus::convert::{raft_entry, stream_outcome, to_log_id, vote};
+use crate::shard::consensus::convert::{outcome, raft_entry, to_log_id, vote};
 use crate::shard::replica::Replica;
 use futures_util::{StreamExt, stream};
 use hapax_core::{ErrorCode, Refusal};
@@ -143,7 +143,7 @@ fn start(replica: &Arc<Replica>, replies: Replies) -> Stream {
             let Some(rpc) = number else { break };
             match result {
                 Ok(result) => {
-                    let outcome = stream_outcome(&result);
+                    let outcome = outcome(&result);
                     if !matches!(outcome, AppendOutcome::HigherBallot(_))
                         && let Some(shard) = shard.upgrade()
                     {

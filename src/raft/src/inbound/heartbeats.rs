@@ -46,7 +46,9 @@ async fn answer_one(replica: &Replica, beat: &Beat) -> Option<AppendOutcome> {
         entries: Vec::new(),
         leader_commit: beat.committed.map(to_log_id),
     };
-    let outcome = outcome(&replica.raft().append_entries(request).await.ok()?);
+    let result = replica.raft().append_entries(request).await.ok()?;
+    // The leader knows the position that it has sent.
+    let outcome = outcome(&result.map(|_| None));
     if !matches!(outcome, AppendOutcome::HigherBallot(_)) {
         replica.state().note_leader_contact();
     }

@@ -32,6 +32,7 @@ use hapax_wire::peer::{
     Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::{Decoder, Frame, MessageFault};
+use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use std::collections::HashMap;
 use std::io;
@@ -299,7 +300,8 @@ async fn answer_vote(replicas: Arc<Replicas>, rpc: u64, ask: Vote, replies: Repl
     let request = VoteRequest::<Types> {
         vote: vote(ask.ballot),
         last_log_id: ask.last.map(to_log_id),
-        leadership_transfer: ask.handover,
+        // The message does not name the leader that hands over, so it ends the lease of any. No read relies on a lease.
+        leadership_transfer_from: ask.handover.then(|| replica.raft().server_metrics().borrow_watched().vote),
     };
     let result =
         if ask.pre { replica.raft().pre_vote(request).await } else { replica.raft().vote(request).await };

@@ -13,6 +13,7 @@ mod clock;
 mod cold;
 mod digests;
 mod expiry;
+mod following;
 mod forwarding;
 mod founding;
 mod gate;

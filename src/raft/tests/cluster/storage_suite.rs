@@ -34,15 +34,17 @@ impl Observer for Silent {
 }
 
 /// Builds an empty store for each test of the suite.
-struct Builder {
+#[derive(Default)]
+pub(crate) struct Builder {
     on_disk: bool,
     /// Entries that other groups got through while the suite ran.
     others: Arc<AtomicU64>,
 }
 
 /// Ends a store and the groups that write beside it.
-struct Guard {
+pub(crate) struct Guard {
     _dir: tempfile::TempDir,
+    pub(crate) shard: Arc<ReplicaState>,
     records: RecordStore,
     busy: Arc<AtomicBool>,
 }
@@ -78,9 +80,10 @@ impl StoreBuilder<Types, LogStore, StateMachine, Guard> for Builder {
         }
         let shard = Arc::new(shard(&records));
         let group = log.create_group(GroupId { shard: 0, replica: shard.replica.as_u64() });
-        let (machine, _) = StateMachine::new(Arc::clone(&shard));
-        let guard = Guard { _dir: dir, records, busy };
-        Ok((guard, LogStore::new(group, shard), machine))
+        let log = LogStore::new(group, Arc::clone(&shard));
+        let (machine, _) = StateMachine::new(Arc::clone(&shard), log.clone());
+        let guard = Guard { _dir: dir, shard, records, busy };
+        Ok((guard, log, machine))
     }
 }
 
@@ -178,7 +181,8 @@ async fn apply_waits_for_an_engine_that_is_far_behind() {
     let config = RecordConfig { kind, pending_bytes_max: 20_000, ..RecordConfig::default() };
     let (records, mut writer) = RecordStore::open(disk, std::path::Path::new("/records"), config).unwrap();
     let shard = Arc::new(shard(&records));
-    let (mut machine, _released) = StateMachine::new(Arc::clone(&shard));
+    let (_store, unused_log, _) = Builder::default().build().await.unwrap();
+    let (mut machine, _released) = StateMachine::new(Arc::clone(&shard), unused_log);
     let entry = |index: u64| {
         let ask = crate::asks::claim(&format!("k-{index}"), index, 0);
         let request = hapax_core::Request { not_after: None, ask };

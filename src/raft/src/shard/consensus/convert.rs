@@ -5,7 +5,7 @@ use crate::base::types::{Entry, RaftLogId, Types, Vote, log_id, position};
 use bytes::Bytes;
 use hapax_store::log::{LogEntry, LogPosition};
 use hapax_wire::peer::{AppendOutcome, Ballot, Entry as WireEntry, Position};
-use openraft::raft::{AppendEntriesResponse, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendError, AppendResult};
 
 /// Entries smaller than this are copied out of the read buffer, so that the log's cache does not
 /// keep a whole buffer alive for a few bytes.
@@ -54,23 +54,12 @@ pub fn raft_entry(entry: WireEntry) -> Result<Entry, codec::PayloadError> {
     from_stored(LogEntry { term: entry.term, index: entry.index, payload })
 }
 
-/// A follower's answer to a unary append or heartbeat, for the wire.
+/// A follower's answer to an append or a heartbeat, for the wire.
 #[must_use]
-pub fn outcome(response: &AppendEntriesResponse<Types>) -> AppendOutcome {
-    match response {
-        AppendEntriesResponse::Success => AppendOutcome::Success(None),
-        AppendEntriesResponse::PartialSuccess(upto) => AppendOutcome::Partial(upto.as_ref().map(to_position)),
-        AppendEntriesResponse::Conflict => AppendOutcome::Conflict,
-        AppendEntriesResponse::HigherVote(vote) => AppendOutcome::HigherBallot(ballot(vote)),
-    }
-}
-
-/// A follower's answer to a streamed append, for the wire.
-#[must_use]
-pub fn stream_outcome(result: &StreamAppendResult<Types>) -> AppendOutcome {
+pub fn outcome(result: &AppendResult<Types>) -> AppendOutcome {
     match result {
         Ok(upto) => AppendOutcome::Success(upto.as_ref().map(to_position)),
-        Err(StreamAppendError::Conflict(_)) => AppendOutcome::Conflict,
-        Err(StreamAppendError::HigherVote(vote)) => AppendOutcome::HigherBallot(ballot(vote)),
+        Err(AppendError::Conflict { .. }) => AppendOutcome::Conflict,
+        Err(AppendError::HigherVote(vote)) => AppendOutcome::HigherBallot(ballot(vote)),
     }
 }

@@ -5,7 +5,7 @@
 //! never fsynced: state is restored from the record store.
 
 use crate::base::codec::{self, from_stored, to_stored};
-use crate::base::types::{Entry, Payload, RaftLogId, Types, Vote, log_id, position};
+use crate::base::types::{Entry, Payload, Proposal, RaftLogId, Types, Vote, log_id, position};
 use crate::shard::consensus::state::ReplicaState;
 use futures_util::stream;
 use hapax_core::LogTime;
@@ -22,6 +22,8 @@ use tokio::time::Instant;
 const READ_BYTES: usize = 4 << 20;
 /// Limit of the payload bytes in one append to a peer, unless a single entry is larger.
 const REPLICATE_BYTES: usize = 1 << 20;
+/// How many entries beyond the applied one may wait for apply with their commands in memory.
+const READ_AHEAD_MAX: u64 = 16;
 
 /// How many entries are searched for a stamped one. Those of new leaders and of membership changes have no stamp.
 const UNSTAMPED_MAX: u64 = 1_000;
@@ -81,6 +83,16 @@ impl LogStore {
     fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         let stored = self.log.read(from, to, bytes_max).map_err(to_io)?;
         stored.into_iter().map(|entry| from_stored(entry).map_err(io::Error::from)).collect()
+    }
+
+    /// Returns an entry of [`RaftLogReader::entries_stream`] with its commands.
+    pub(super) fn with_commands(&self, entry: Entry) -> io::Result<Entry> {
+        if entry.payload != Payload::Normal(Proposal::IN_LOG) {
+            return Ok(entry);
+        }
+        let id = entry.log_id;
+        let found = self.read(id.index, id.index + 1, 0)?.pop().filter(|found| found.log_id == id);
+        found.ok_or_else(|| io::Error::other(format!("the committed entry {id} is not in the log")))
     }
 
     /// Clamps a range to what the log holds.
@@ -151,7 +163,8 @@ impl RaftLogReader<Types> for LogStore {
         self.read_all(from, to)
     }
 
-    /// Used by apply: a long range is passed on in parts, never all at once.
+    /// Used only by apply. openraft collects all of it, and bounds no backlog in bytes. So entries whose turn is far off have
+    /// [`Proposal::IN_LOG`] in place of their commands.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -161,17 +174,23 @@ impl RaftLogReader<Types> for LogStore {
     {
         let bounds = self.bounds(&range);
         let log = self.clone();
+        let last_loaded = self.shard.applied.lock().state.index + READ_AHEAD_MAX;
         let (next, to, failed) = match bounds {
             Ok((from, to)) => (from, to, None),
             Err(error) => (0, 0, Some(error)),
         };
         let state = (log, next, to, Vec::<Entry>::new().into_iter(), failed);
-        stream::unfold(state, |(log, mut next, to, mut ready, failed)| async move {
+        stream::unfold(state, move |(log, mut next, to, mut ready, failed)| async move {
             if let Some(error) = failed {
                 return Some((Err(error), (log, to, to, ready, None)));
             }
             loop {
-                if let Some(entry) = ready.next() {
+                if let Some(mut entry) = ready.next() {
+                    if let Payload::Normal(commands) = &mut entry.payload
+                        && entry.log_id.index > last_loaded
+                    {
+                        *commands = Proposal::IN_LOG;
+                    }
                     return Some((Ok(entry), (log, next, to, ready, None)));
                 }
                 if next >= to {

@@ -13,7 +13,7 @@ use crate::shard::consensus::snapshot_out::{self, ReplyTimeout, SnapshotError};
 use crate::transport::link::PeerLink;
 use crate::transport::link_error::LinkError;
 use crate::transport::links::Links;
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt as _, stream};
 use hapax_host::stop::StopFlag;
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::{
@@ -24,8 +24,8 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::network::RPCOption;
 use openraft::network::v2::RaftNetworkV2;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory};
 use std::sync::Arc;
@@ -139,7 +139,7 @@ impl Network {
             ballot: ballot(&rpc.vote),
             last: rpc.last_log_id.as_ref().map(to_position),
             pre,
-            handover: rpc.leadership_transfer,
+            handover: rpc.leadership_transfer_from.is_some(),
         };
         match self.ask(body, openraft::RPCTypes::Vote).await? {
             PeerBody::VoteReply(VoteReply::Answer(answer)) => {
@@ -221,29 +221,20 @@ impl RaftNetworkV2<Types> for Network {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let mut sent = self.send(&rpc)?;
-        Ok(match self.outcome(&mut sent).await? {
-            AppendOutcome::Success(_) => AppendEntriesResponse::Success,
-            AppendOutcome::Partial(upto) => AppendEntriesResponse::PartialSuccess(upto.map(to_log_id)),
-            AppendOutcome::HigherBallot(higher) => AppendEntriesResponse::HigherVote(vote(higher)),
-            AppendOutcome::Conflict | AppendOutcome::Gone => AppendEntriesResponse::Conflict,
-        })
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let reply = Box::pin(pipeline(&*self, stream::iter([rpc]))).next().await;
+        reply.unwrap_or_else(|| Err(RPCError::Network(NetworkError::new(&LinkError::Broken))))
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // Errors belong in the stream. openraft backs off only when `input` is read, and would spin on an error here.
             let replies: BoxStream<'s, _> = Box::pin(pipeline(&*self, input));
             Ok(replies)
         })

@@ -13,7 +13,7 @@ use crate::shard::consensus::convert::{to_log_id, vote};
 use futures_util::{Stream, StreamExt, stream};
 use hapax_wire::peer::AppendOutcome;
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,7 +41,7 @@ pub(super) trait Transport: Sync {
 }
 
 /// The result of a request, for openraft.
-type Reply = Result<StreamAppendResult<Types>, RPCError<Types>>;
+type Reply = Result<AppendResult<Types>, RPCError<Types>>;
 
 /// The replies to the requests of `input`.
 pub(super) fn pipeline<'a, W, S>(transport: &'a W, input: S) -> impl Stream<Item = Reply> + Send + 'a
@@ -154,11 +154,11 @@ impl<W: Transport, S> Pipeline<'_, W, S> {
         Ok(match outcome? {
             AppendOutcome::Success(_) => Ok(request.last),
             AppendOutcome::Partial(upto) => Ok(upto.map(to_log_id)),
-            AppendOutcome::HigherBallot(higher) => Err(StreamAppendError::HigherVote(vote(higher))),
+            AppendOutcome::HigherBallot(higher) => Err(AppendError::HigherVote(vote(higher))),
             // Without a `prev` there is nothing to conflict with, and a missing replica is no conflict either: the
             // transport has handled both.
             AppendOutcome::Conflict | AppendOutcome::Gone => match request.prev {
-                Some(prev) => Err(StreamAppendError::Conflict(prev)),
+                Some(prev) => Err(AppendError::Conflict { log_id: prev, hint: None }),
                 None => Ok(None),
             },
         })

@@ -14,6 +14,7 @@ use crate::base::routes::RouteCount;
 use crate::base::types::{
     Applied, Entry, Payload, Proposal, SnapshotMeta, StoredMembership, Types, log_id, position,
 };
+use crate::shard::consensus::log_store::LogStore;
 use crate::shard::consensus::snapshot::{SnapshotBuilder, SnapshotData};
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use futures_util::{Stream, TryStreamExt};
@@ -41,6 +42,7 @@ pub type RaftGroup = openraft::Raft<Types, StateMachine>;
 /// The state machine of one replica.
 pub struct StateMachine {
     shard: Arc<ReplicaState>,
+    log: LogStore,
     /// Closes the receiver when openraft's worker has dropped the state machine.
     _in_use: mpsc::Sender<Infallible>,
 }
@@ -48,9 +50,9 @@ pub struct StateMachine {
 impl StateMachine {
     /// For one replica. The receiver closes when the state machine is no longer in use.
     #[must_use]
-    pub fn new(shard: Arc<ReplicaState>) -> (Self, mpsc::Receiver<Infallible>) {
+    pub fn new(shard: Arc<ReplicaState>, log: LogStore) -> (Self, mpsc::Receiver<Infallible>) {
         let (in_use, released) = mpsc::channel(1);
-        (Self { shard, _in_use: in_use }, released)
+        (Self { shard, log, _in_use: in_use }, released)
     }
 
     /// Delays apply while the changes that the engine has not written yet take too much memory.
@@ -230,6 +232,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.shard.appends.wait_for_next(entry.log_id.index).await;
             }
             self.wait_for_engine().await?;
+            let entry = self.log.with_commands(entry)?;
             let began = Instant::now();
             let result = self.apply_entry(&entry)?;
             if let Some(responder) = responder {

@@ -66,7 +66,7 @@ impl Voters {
     /// The replicas that receive the log and do not vote.
     #[must_use]
     pub fn learners(&self) -> BTreeSet<ReplicaId> {
-        self.0.membership().learner_ids().map(ReplicaId::from_u64).collect()
+        self.0.membership().non_write_voter_ids().map(ReplicaId::from_u64).collect()
     }
 
     /// The entry that set this membership.

@@ -77,7 +77,7 @@ impl Replica {
             Arc::clone(&shard.retained_log),
             Arc::clone(&shard.dispute),
         );
-        let (machine, machine_released) = StateMachine::new(Arc::clone(&shard));
+        let (machine, machine_released) = StateMachine::new(Arc::clone(&shard), log.clone());
         let config = Arc::new(raft_config(context, placement.shard));
         let raft = RaftGroup::new(placement.replica.as_u64(), config, network, log, machine).await;
         let raft = raft.map_err(|error| {
@@ -240,7 +240,7 @@ fn raft_config(context: &Context, shard: u32) -> Config {
         // like a torn write) must not bring down the leader. In debug builds openraft's assertion stays on, so that
         // tests find a log that loses synced entries.
         allow_log_reversion: Some(!cfg!(debug_assertions)),
-        backoff: "50ms".to_owned(),
+        backoff: Some("50ms".to_owned()),
         ..Config::default()
     })
 }

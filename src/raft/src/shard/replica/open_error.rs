@@ -5,6 +5,8 @@ use crate::base::types::Types;
 use hapax_core::command::FORMAT;
 use hapax_store::log::LogError;
 use hapax_store::records::StoreError;
+use openraft::ConfigError;
+use openraft::errors::RaftError;
 
 /// The reason why a replica does not run.
 #[derive(Debug, thiserror::Error)]
@@ -49,8 +51,8 @@ pub enum OpenError {
     },
     /// The records were found damaged while the consensus applied the entries that they lacked.
     #[error("the records are damaged: {0}")]
-    Damaged(openraft::errors::Fatal<Types>),
+    Damaged(RaftError<Types, ConfigError>),
     /// The consensus did not start.
     #[error("the consensus did not start: {0}")]
-    Raft(#[from] openraft::errors::Fatal<Types>),
+    Raft(#[from] RaftError<Types, ConfigError>),
 }

@@ -113,7 +113,12 @@ fn look_at_shard(context: &Context, replica: &Replica, leaderless: &mut HashMap<
     let has_counted = replica.state().has_counted();
     let yields = context.health.yields(&replica.voters(), &context.links, None, has_counted);
     let stands = now - since >= LEADERLESS_TIMEOUT || !yields;
-    replica.raft().runtime_config().elect(stands);
+
+    // Each call of `elect` wakes the group, also without a change.
+    let switches = replica.raft().runtime_config();
+    if switches.is_elect_enabled() != stands {
+        switches.elect(stands);
+    }
 }
 
 /// How a shard is served through its replica on this node.

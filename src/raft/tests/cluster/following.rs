@@ -1,0 +1,82 @@
+//! One follower's consensus over the real log and state machine, with the test as its leader.
+
+use crate::harness::Cluster;
+use crate::storage_suite::Builder;
+use futures_util::{TryStreamExt as _, stream};
+use hapax_core::LogTime;
+use hapax_host::stop::StopFlag;
+use hapax_raft::base::config::Timing;
+use hapax_raft::base::types::{Entry, Payload, Proposal, RaftLogId, Vote, log_id};
+use hapax_raft::shard::consensus::network::NetworkFactory;
+use hapax_raft::shard::consensus::state_machine::RaftGroup;
+use hapax_store::log::LogPosition;
+use hapax_wire::ids::NodeId;
+use openraft::RaftLogReader as _;
+use openraft::RaftSnapshotBuilder as _;
+use openraft::raft::AppendEntriesRequest;
+use openraft::storage::{RaftLogStorageExt as _, RaftStateMachine as _};
+use openraft::testing::log::StoreBuilder as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+const APPLY_TIMEOUT: Option<Duration> = Some(Duration::from_secs(20));
+
+fn at(index: u64) -> RaftLogId {
+    log_id(LogPosition { term: 1, index })
+}
+
+fn entry(index: u64) -> Entry {
+    let payload = if index == 0 { Payload::Blank } else { Payload::Normal(Proposal::tick(LogTime(index))) };
+    Entry { log_id: at(index), payload }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_applies_the_entries_that_it_has_beyond_a_snapshot() {
+    let (_leader, _, mut leader) = Builder::default().build().await.unwrap();
+    leader.apply(stream::iter((0..=5).map(|index| Ok((entry(index), None))))).await.unwrap();
+    let snapshot = leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
+
+    // The follower sends nothing, so any node's links will do.
+    let cluster = Cluster::form(1).await;
+    let links = Arc::clone(&cluster.node(0).node.context().links);
+    let me = NodeId::from_u64(1 << 20).replica(0);
+    let network =
+        NetworkFactory::new(0, me, links, Timing::default(), StopFlag::new(), Arc::default(), Arc::default());
+    let (_follower, log, machine) = Builder::default().build().await.unwrap();
+    let follower = RaftGroup::new(me.as_u64(), Arc::default(), network, log, machine).await.unwrap();
+
+    let vote = Vote::new_committed(1, 7);
+    let entries = (0..=10).map(entry).collect();
+    let append = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: Some(at(2)) };
+    follower.append_entries(append).await.unwrap().unwrap();
+    follower.wait(APPLY_TIMEOUT).applied_index(Some(2), "the committed entries").await.unwrap();
+    follower.install_full_snapshot(vote, snapshot).await.unwrap();
+
+    let last = Some(at(10));
+    let heartbeat =
+        AppendEntriesRequest { vote, prev_log_id: last, entries: Vec::new(), leader_commit: last };
+    follower.append_entries(heartbeat).await.unwrap().unwrap();
+    follower.wait(APPLY_TIMEOUT).applied_index(Some(10), "all, without a further entry").await.unwrap();
+    follower.shutdown().await.unwrap();
+}
+
+/// openraft collects a whole range before it applies any of it, however far the engine is behind.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backlog_keeps_its_commands_in_the_log_and_is_applied_whole() {
+    let (store, mut log, mut machine) = Builder::default().build().await.unwrap();
+    log.blocking_append((0..=2000).map(entry)).await.unwrap();
+
+    let backlog: Vec<Entry> = log.entries_stream(..).await.try_collect().await.unwrap();
+    let loaded = backlog.iter().filter(|it| it.payload == entry(it.log_id.index).payload).count();
+    assert_eq!(backlog.len(), 2001);
+    assert!((2..=20).contains(&loaded), "{loaded} entries are in memory");
+
+    machine.apply(stream::iter(backlog.into_iter().map(|it| Ok((it, None))))).await.unwrap();
+    assert_eq!(store.shard.applied.lock().state.time, LogTime(2000));
+
+    log.blocking_append([entry(2001)]).await.unwrap();
+    for lost in [log_id(LogPosition { term: 2, index: 2001 }), at(2002)] {
+        let lost = Entry { log_id: lost, payload: Payload::Normal(Proposal::IN_LOG) };
+        assert!(machine.apply(stream::iter([Ok((lost, None))])).await.is_err());
+    }
+}
