@@ -58,7 +58,7 @@ fn each_released_request_has_its_bytes_and_its_meaning() {
 fn each_released_batch_has_its_bytes_and_its_verbs() {
     let entries = golden("core/tests/golden/format_1.txt") + &golden("core/tests/golden/format_2.txt");
     assert!(entries.lines().count() > 100);
-    for line in entries.lines() {
+    for line in entries.lines().filter(|line| !line.is_empty()) {
         let bytes = from_hex(line.split(' ').next().expect("a batch"));
         let batch: command::Batch = round_trip(&bytes).expect(line);
         let core: hapax_core::Batch = round_trip(&bytes).expect(line);
