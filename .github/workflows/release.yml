@@ -22,9 +22,7 @@ jobs:
       - name: The tag is the version
         if: github.ref_type == 'tag'
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: rustup toolchain install
-      - uses: azure/setup-helm@v4
-      - run: .ci/run
+      - uses: ./.github/actions/checks
 
   packages:
     runs-on: ubuntu-24.04
@@ -36,8 +34,7 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install
       - uses: azure/setup-helm@v4
-      - run: sudo apt-get update && sudo apt-get install -y buildah fish man-db zsh
-      - run: xargs -a src/sdk/java/debian-packages sudo apt-get install -y
+      - run: sudo apt-get update && sudo apt-get install -y buildah fish man-db maven zsh
       - run: deploy/packages/dist "$RUNNER_TEMP/release"
       - run: tests/packages/check "$RUNNER_TEMP/release"
       - uses: actions/upload-artifact@v4

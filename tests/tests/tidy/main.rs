@@ -10,6 +10,7 @@ mod layout;
 mod seams;
 mod source;
 mod text;
+mod tiers;
 mod version;
 
 use std::path::PathBuf;

@@ -1,0 +1,102 @@
+# shellcheck shell=bash disable=SC2154
+# What callers and operators use: SDKs, middleware, the HTTP API, metrics and the page.
+
+# The SDKs of other languages and the examples of their pages, against real nodes.
+phase_sdks() {
+    need_languages
+    need_from_pypi pydantic==2.14.4
+    build_debug
+    "$venv/bin/python" src/sdk/check "$program"
+}
+
+# Gateway, layer and every middleware against the one table of cases.
+phase_middleware() {
+    need_languages
+    build_debug
+    src/sdk/check-frameworks cases "$program"
+}
+
+# The example of each framework under kills; Stripe's clients; Jest and Vitest with the packed SDK.
+phase_shops() {
+    local status=0
+    need_languages
+    build_debug
+    src/sdk/check-frameworks shops "$program" || status=1
+    src/sdk/check-frameworks stripe "$program" || status=1
+    HAPAX_PROGRAM=$program src/sdk/typescript/tasks "$HAPAX_SDK_WORK/typescript" test-slow || status=1
+    return "$status"
+}
+
+# Customers of a shop behind the gateway, and of one with the layer, with kills: each order is charged once.
+phase_gateway() {
+    build_checks
+    target/checks/gateway --orders "$(length GATEWAY_ORDERS)" --seed "$SEED"
+    target/checks/gateway --layer --orders "$(length GATEWAY_ORDERS)" --seed "$SEED"
+}
+
+# The commands of the guide to migrating, against a PostgreSQL and a Redis.
+phase_migrating() {
+    need python3
+    need pg_ctlcluster postgresql
+    need redis-server
+    need jq
+    need curl
+    build_debug
+    tests/migrating/check "$program"
+}
+
+# ruff and mypy, eslint and tsc, gofmt and go vet, javac -Xlint. Each script installs its tools in the directory that it is given.
+phase_lint() {
+    local language script status=0
+    need_languages
+    for language in typescript go java; do
+        "src/sdk/$language/lint" "$HAPAX_SDK_WORK/$language" || status=1
+    done
+    for script in src/sdk/python/lint tests/compat/lint tests/page/lint tests/migrating/lint; do
+        "$script" "$CI_DIR/lint" || status=1
+    done
+    return "$status"
+}
+
+# Requests drawn from the OpenAPI document, right and wrong ones: a real node must answer each as the document says.
+phase_http_api() {
+    need_from_pypi schemathesis==4.32.5
+    build_debug
+    start_dev
+    # It leaves files where it runs.
+    env --chdir "$TMPDIR" "$venv/bin/schemathesis" --config-file "$PWD/.ci/schemathesis.toml" run --seed "$SEED" \
+        "http://127.0.0.1:$((base + 31))/openapi.json"
+    stop_dev
+}
+
+phase_prometheus_rules() {
+    need promtool prometheus
+    cd deploy/prometheus || return
+    promtool check config --syntax-only prometheus.yml
+    promtool check rules rules.yml alerts.yml
+    promtool test rules tests.yml
+}
+
+# What a running cluster serves under /metrics, by Prometheus's own rules.
+phase_metrics() {
+    need promtool prometheus
+    need curl
+    build_debug
+    start_dev
+    curl --silent --show-error --fail --noproxy '*' "http://127.0.0.1:$((base + 21))/metrics" | promtool check metrics
+    stop_dev
+}
+
+# The dashboards that are checked in must be those that their sources build.
+phase_dashboards() {
+    need npm
+    deploy/grafana/check "$CI_DIR"
+}
+
+# The page in a browser: light and dark, by keyboard, with hostile names, and checked by axe.
+phase_page() {
+    need npm
+    need chromium
+    build_debug
+    tests/page/check "$program" "$CI_DIR"
+}

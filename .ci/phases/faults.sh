@@ -1,0 +1,118 @@
+# shellcheck shell=bash
+# Faults: simulated ones, those of real nodes, bad bytes and deliberate bugs.
+
+# The simulator is a workspace of its own, whose features must not reach the product's build.
+simulate() {
+    need cc gcc
+    (cd tests/sim && cargo run --profile "$1" --locked -q -- "${@:2}")
+}
+
+# With the profile and the directory of the tests, it shares what is equal.
+phase_fixed_seeds() {
+    export CARGO_TARGET_DIR=$PWD/target
+    simulate dev run --seeds 0..1500 --budget "$(length FIXED_SIM_SECONDS)s"
+    simulate dev run --regions --seconds 40 --seeds 200..210
+}
+
+# The simulator's own tests, and the same trace from the same seed.
+phase_simulator_tests() {
+    simulate release determinism --seeds "$SEED..$((SEED + 4))" --seconds 30
+    simulate release determinism --regions --seeds "$SEED..$((SEED + 2))" --seconds 15
+    cd tests/sim || return
+    cargo fmt --check
+    CARGO_TARGET_DIR=$CI_DIR/clippy cargo clippy -q --all-targets --locked -- -D warnings
+    cargo test --release --locked -q
+}
+
+phase_new_seeds() {
+    simulate release run --seeds "$SEED..$((SEED + 100000))" --budget "$(length SIM_SECONDS)s"
+}
+
+phase_secure_seeds() {
+    HAPAX_SIM_SECURE=1 simulate release run --seeds "$SEED..$((SEED + 100000))" --budget "$(length SECURE_SIM_SECONDS)s"
+}
+
+phase_region_seeds() {
+    simulate release run --regions --seconds 40 --seeds "$SEED..$((SEED + 100000))" --budget "$(length REGION_SIM_SECONDS)s"
+}
+
+# Every kind of fault on a real cluster, judged by the history checker. A void run (status 3), in which nothing was wrong but a
+# fault had no effect, proves nothing and is repeated once. A failed run leaves its history and logs in $kept.
+chaos() {
+    local kept=$CI_DIR/logs/$1 status
+    build_checks
+    for _ in 1 2; do
+        status=0
+        rm -rf "$kept"
+        target/checks/chaos --seed "$SEED" --keep "$kept" "${@:2}" || status=$?
+        [ "$status" = 0 ] || [ ! -e "$kept/faults" ] || cat "$kept/faults"
+        [ "$status" = 3 ] || break
+    done
+    return "$status"
+}
+
+phase_chaos() {
+    chaos chaos --minutes "$(length CHAOS_MINUTES)"
+}
+
+phase_secure_chaos() {
+    chaos secure-chaos --minutes "$(length SECURE_CHAOS_MINUTES)" --secure
+}
+
+# Power cuts of whole clusters over disks with a volatile cache.
+phase_power_cuts() {
+    local engine status=0
+    build_checks
+    for engine in fjall sled; do
+        target/checks/power-cut --cuts "$(length POWER_CUTS)" --seed "$SEED" --engine "$engine" || status=$?
+        [ "$status" != 77 ] || skip "this process may not mount"
+        [ "$status" = 0 ]
+    done
+}
+
+# One random bit of a stopped node's files is flipped, again and again: every result is there, or the node refuses to
+# start and leaves its files alone.
+phase_flipped_bits() {
+    build_checks
+    target/checks/flipped-bits --bits "$(length FLIPPED_BITS)" --seed "$SEED"
+}
+
+# Nodes that lead are killed: nothing may be lost. How soon shards come back is only printed: it depends on the machine.
+phase_failover() {
+    build_checks
+    target/checks/failover --samples "$(length FAILOVERS)" --seed "$SEED" --no-target
+}
+
+# From one node to seven and back to four, with kills, judged by the history checker. The bound on outages is the protocol's.
+phase_growth() {
+    build_checks
+    target/checks/growth --seed "$SEED" --gap-ms 10000
+}
+
+# Two regions and a witness cluster under a shop: handovers, kills and cut links. Pauses are only printed.
+phase_region_drills() {
+    build_checks
+    target/checks/regions
+}
+
+# Every fuzz target, two at a time; the command that replays a finding is printed.
+phase_fuzz() {
+    need c++ g++
+    tests/fuzz/run "$(length FUZZ_SECONDS)"
+}
+
+# Each deliberate bug must be caught by its test, which must pass without it.
+phase_deliberate_bugs() {
+    build_debug
+    target/debug/deliberate-bugs
+
+    # These need the simulator, built from the same patched copy.
+    local bug found
+    export CARGO_TARGET_DIR=$PWD/target
+    cd target/bugs/tests/sim || return
+    cargo build -q
+    for bug in region-sim-no-wait region-sim-early-cursor; do
+        found=$(DELIBERATE_BUG=$bug cargo run -q -- run --regions --seconds 40 --seeds 100..140) || true
+        grep -m 1 '^FAILED seed .*: R[16]' <<<"$found" || { echo "not caught: $bug"; return 1; }
+    done
+}

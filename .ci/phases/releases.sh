@@ -1,0 +1,76 @@
+# shellcheck shell=bash disable=SC2154
+# What earlier releases left behind, and the packages of the next one.
+
+# Programs, configuration files and stored data of the releases, against today's program and SDKs.
+phase_compat() {
+    need_languages
+    build_debug
+    tests/compat/check "$program"
+}
+
+# The releases' own tests of SDKs and middleware, against today's code.
+phase_released_tests() {
+    need_languages
+    build_debug
+    tests/compat/released-tests "$program"
+}
+
+# The same for the Rust client.
+phase_released_rust() {
+    need_languages
+    build_debug
+    tests/compat/released-tests "$program" rust
+}
+
+# upgrade_from COMMIT PROTOCOL: a rolling upgrade under load with the rollback, and results that pass between the gateways and
+# SDKs of both versions.
+upgrade_from() {
+    local release=$CI_DIR/releases/$1 status=0
+    need_languages
+    need_release "$1"
+    build_checks
+    target/checks/rolling-upgrade --from "$release/hapax" --protocol "$2" --kills "$(length UPGRADE_KILLS)" --seed "$SEED" ||
+        status=1
+    tests/compat/exchange "$release/hapax" "$release/src/sdk" "$2" target/checks/hapax-under-test || status=1
+    return "$status"
+}
+
+phase_last_release() {
+    upgrade_from 7543b62c 4
+}
+
+phase_older_release() {
+    upgrade_from 946a75a 3
+}
+
+phase_chart() {
+    need_from_conda helm kubernetes-helm
+    build_debug
+    deploy/helm/check "$program"
+}
+
+# All packages, without optimisation: each is installed outside the checkout, and the deployments run as containers.
+phase_packages() {
+    local tool status=0
+    need cc gcc
+    need_languages
+    need buildah
+    need_from_conda helm kubernetes-helm
+
+    # The other tests run without these.
+    for tool in podman runc iptables zsh fish /usr/lib/podman/{netavark,aardvark-dns}; do
+        (need "$tool" "${tool##*/}")
+    done
+    (need man man-db)
+    is_there kube-apiserver || from_conda kube-apiserver kubernetes-server kubernetes-client etcd || true
+    is_there docker-compose || from_conda docker-compose docker-compose || true
+    [ -z "$(git status --porcelain -- src deploy Cargo.*)" ] || echo "not checked: uncommitted changes, which no package holds"
+
+    # Packages and their callers are built as users build them.
+    unset RUSTFLAGS
+    DIST_PROFILE=quick deploy/packages/dist "$TMPDIR/packages"
+    tests/packages/check "$TMPDIR/packages" | tee "$TMPDIR/output" || status=1
+    tests/deploy/check "$TMPDIR/packages" | tee -a "$TMPDIR/output" || status=1
+    sed -nE 's/^test result:.* ([1-9][0-9]*) ignored;.*/not checked: \1 tests, which need root or a missing tool/p' "$TMPDIR/output"
+    return "$status"
+}

@@ -1,0 +1,184 @@
+# shellcheck shell=bash disable=SC2154
+# Chooses, runs and judges the phases of `plan`.
+#
+# Contract: each phase has a process group and a temporary directory, which end with it. A failed phase does not hide the later
+# ones. A phase is `ok` only if it succeeded, left nothing out, had its full length, and no file changed meanwhile.
+
+export CI_DIR=$PWD/target/ci
+source .ci/results.sh
+
+# The variables that set the length of a phase, with the full lengths.
+export CI_LENGTHS='FIXED_SIM_SECONDS=90 SIM_SECONDS=900 SECURE_SIM_SECONDS=180 REGION_SIM_SECONDS=120 CHAOS_MINUTES=5
+    SECURE_CHAOS_MINUTES=3 UPGRADE_KILLS=60 FUZZ_SECONDS=60 POWER_CUTS=15 FLIPPED_BITS=2000 FAILOVERS=30 GATEWAY_ORDERS=2500'
+PHASE_TIMEOUT=${PHASE_TIMEOUT:-45m}
+
+usage() {
+    local line
+    {
+        echo "${1:+error: $1$'\n'}usage: .ci/run [full [GROUP|PHASE]... | table]"
+        for line in "${plan[@]}"; do
+            xargs <<<"${line/ /: }" | tr -d '&'
+        done
+    } >&2
+    exit 2
+}
+
+# Prints `GROUP PHASE [&]` for the phases that these names choose, or for all, in the order of the plan.
+choose() {
+    local name names=' ' line group phase
+    for name in "$@"; do
+        names+="${aliases["${name:-?}"]:-$name} "
+    done
+
+    for line in "${plan[@]}"; do
+        group=${line%% *}
+        for phase in ${line#* }; do
+            if [[ $# = 0 || $names == *" $group "* || $names == *" ${phase%&} "* ]]; then
+                echo "$group ${phase/&/ \&}"
+            fi
+        done
+    done
+}
+
+# Ends a process group; its members get some time to end what they started outside it.
+end_group() {
+    local deadline=$((SECONDS + 10))
+    kill -TERM -- "-$1" 2>/dev/null || return 0
+    while kill -0 -- "-$1" 2>/dev/null && [ "$SECONDS" -lt "$deadline" ]; do
+        sleep 0.1
+    done
+    kill -KILL -- "-$1" 2>/dev/null || true
+}
+
+# run_phase PHASE [&]: runs it and notes its result. Without &, its output is shown as it comes.
+run_phase() {
+    local phase=$1 log=$CI_DIR/logs/$1.log begun=$SECONDS status=0 tree commit leader scratch
+    tree=$(tree_hash)
+    commit=$(commit_of "$tree")
+    # Servers that run as other users have their directories in it.
+    scratch=$(mktemp -d "$CI_WORK/XXX")
+    chmod 1777 "$scratch"
+    : >"$log"
+
+    # `timeout` leads a new process group. Signals that this shell ignores would be ignored by all that the tests start.
+    TMPDIR=$scratch timeout --kill-after=10 "$PHASE_TIMEOUT" env --default-signal \
+        bash -euo pipefail -c "source .ci/phases.sh; phase_${phase//-/_}" >>"$log" 2>&1 </dev/null &
+    leader=$!
+    echo "$leader" >"$CI_WORK/$phase.group"
+    if [ -z "${2:-}" ]; then
+        printf '\n== %s\n' "$phase"
+        tail -n +1 -s 0.1 -f --pid "$leader" "$log" &
+        wait $!
+    fi
+    wait "$leader" || status=$?
+    end_group "$leader"
+    rm -rf --one-file-system "$scratch" "$CI_WORK/$phase".{group,due} || true
+
+    local verdict=ok remark
+    remark=$(sed -nE 's/^(not checked|shortened): //p' "$log" | sort -u | tr '\t' ' ' | paste -sd ';')
+    if [ "$status" = 124 ]; then
+        verdict=FAILED remark="no end within $PHASE_TIMEOUT"
+    elif [ "$status" != 0 ]; then
+        verdict=FAILED remark="see ${log#"$PWD/"}"
+    elif grep -q '^not checked: ' "$log"; then
+        verdict=skipped
+    elif [ -n "$remark" ]; then
+        verdict=shortened
+    elif [ "$tree" != "$(tree_hash)" ]; then
+        verdict=stale remark='files changed while it ran'
+    fi
+    note_result "$phase" "$verdict" "$tree" "$commit" "$SEED" "$((SECONDS - begun))" "$remark"
+    printf '== %s: %s, %d s\n' "$phase" "$verdict" "$((SECONDS - begun))"
+}
+
+# Ends what still runs, and prints failures, the table and the count, whatever has happened.
+finish() {
+    local status=$? file phase verdict logs=()
+    trap '' INT TERM HUP
+    set +e
+    # First the shells that wait for a phase: one that is ended here has no result.
+    jobs -p | xargs -r kill 2>/dev/null
+    for file in "$CI_WORK"/*.group; do
+        [ ! -e "$file" ] || end_group "$(<"$file")"
+    done
+    for file in "$CI_WORK"/*.due; do
+        [ ! -e "$file" ] || [ "$status" != 0 ] || status=1
+    done
+
+    while IFS=$'\t' read -r phase verdict _; do
+        logs+=("$CI_DIR/logs/$phase.log")
+        if [ "$verdict" = FAILED ]; then
+            printf '\n== the end of %s\n' "$phase"
+            tail -n 100 "${logs[-1]}"
+            print_reasons "${logs[-1]}"
+            status=1
+        elif [[ $verdict = skipped && (${NO_SKIPS:-0} != 0 || " ${optional[*]} " != *" $phase "*) ]]; then
+            printf '\n== %s must not be skipped\n' "$phase"
+            status=1
+        fi
+    done <"$CI_WORK/results"
+
+    print_table <<<"$chosen"
+    printf '\ntotal: %d s\n' "$SECONDS"
+    print_count "${logs[@]}"
+    rm -rf --one-file-system "$CI_WORK"
+    exit "$status"
+}
+
+main() {
+    local name again=${AGAIN:-0} given_seed=${SEED:-}
+    case $#:${1:-} in
+    0:)
+        chosen=$(choose change) again=1
+        export SEED=${SEED:-0}
+        ;;
+    1:table | *:full)
+        for name in "${@:2}"; do
+            [ -n "$(choose "$name")" ] || usage "there is no group or phase '$name'"
+        done
+        chosen=$(choose "${@:2}")
+        export SEED=${SEED:-$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}
+        ;;
+    *) usage ;;
+    esac
+    [[ $SEED =~ ^(0|[1-9][0-9]{0,17})$ ]] || usage 'SEED is not a whole number'
+    for name in $CI_LENGTHS; do
+        name=${name%=*}
+        [[ ${!name:-1} =~ ^[1-9][0-9]{0,8}$ ]] || usage "$name is not a positive whole number"
+        [ -z "${!name:-}" ] || again=1
+    done
+
+    CI_WORK=$(mktemp -d -t ci.XXXX)
+    export CI_WORK
+    chmod 711 "$CI_WORK"
+    mkdir -p "$CI_DIR/logs"
+    touch "$results" "$CI_WORK/results"
+    if [ "${1:-}" = table ]; then
+        print_table <<<"$chosen"
+        rm -r "$CI_WORK"
+        return
+    fi
+    trap finish EXIT
+    trap 'exit 130' INT TERM HUP
+    [ $# = 0 ] || printf 'seed %s: repeat this run with SEED=%s AGAIN=1 .ci/run %s\n' "$SEED" "$SEED" "$*"
+
+    local group phase beside last_group=
+    while read -r _ phase _; do
+        if [ "$again" != 0 ] || ! is_green "$phase" "$given_seed"; then
+            touch "$CI_WORK/$phase.due"
+        fi
+    done <<<"$chosen"
+
+    while read -r group phase beside; do
+        [ "$group" = "$last_group" ] || wait
+        last_group=$group
+        if [ ! -e "$CI_WORK/$phase.due" ]; then
+            printf '== %s: green for this tree\n' "$phase"
+        elif [ -n "$beside" ]; then
+            run_phase "$phase" "$beside" &
+        else
+            run_phase "$phase"
+        fi
+    done <<<"$chosen"
+    wait
+}

@@ -1,0 +1,105 @@
+# shellcheck shell=bash
+# Provides the tools of a phase: Debian's in the system, all others below target/ci.
+#
+# Contract: a `need` returns only if its tool is there. Otherwise it ends the phase as skipped; `(need ...)` lets the rest run.
+
+# Installed frameworks and builds of the SDKs, shared by all phases.
+export HAPAX_SDK_WORK=${HAPAX_SDK_WORK:-$CI_DIR/sdk}
+venv=$CI_DIR/venv
+
+skip() {
+    echo "not checked: $1"
+    exit 0
+}
+
+# Phases run side by side, but install in turn.
+in_turn() {
+    flock --close "$CI_DIR/install.lock" "$@"
+}
+
+is_there() {
+    command -v "$1" >/dev/null || [[ $1 == /* && -e $1 ]]
+}
+
+# need PROGRAM|FILE [PACKAGE]: from Debian. A registry that does not answer is asked again.
+need() {
+    local backoff apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300)
+    [ "$(id -u)" = 0 ] || apt=(sudo -n "${apt[@]}")
+    for backoff in 0 5 5; do
+        is_there "$1" && return 0
+        sleep "$backoff"
+        in_turn "${apt[@]}" update || true
+        in_turn "${apt[@]}" install -y --no-install-recommends "${2:-$1}" >/dev/null || true
+    done
+    is_there "$1" || skip "$1 cannot be installed"
+}
+
+# from_conda PROGRAM PACKAGE...: puts conda-forge's build on the path, or fails.
+from_conda() {
+    local prefix=$CI_DIR/conda/$1
+    if [ ! -e "$prefix/whole" ]; then
+        rm -rf "$prefix"
+        is_there micromamba && in_turn micromamba create -q -y -p "$prefix" -c conda-forge "${@:2}" >/dev/null || return 1
+        touch "$prefix/whole"
+    fi
+    PATH=$prefix/bin:$PATH
+}
+
+need_from_conda() {
+    is_there "$1" || from_conda "$@" || skip "$1 is missing, and micromamba did not install it"
+}
+
+# need_from_pypi REQUIREMENT: into $venv.
+need_from_pypi() {
+    need_python
+    [ -x "$venv/bin/pip" ] || in_turn python3 -m venv "$venv"
+    in_turn "$venv/bin/pip" install -q --disable-pip-version-check "$1" || skip "$1 cannot be installed"
+}
+
+need_python() {
+    need python3
+    python3 -c 'import ensurepip' 2>/dev/null || need /var/lib/dpkg/info/python3-venv.list python3-venv
+}
+
+# Debian 12 has an older Go than 1.22.
+need_go() {
+    [[ $(go version 2>/dev/null) =~ \ go1\.(2[2-9]|[3-9][0-9]) ]] || from_conda go go-nocgo=1.22 || {
+        need /usr/lib/go-1.22/bin/go golang-1.22-go
+        PATH=/usr/lib/go-1.22/bin:$PATH
+    }
+}
+
+# What the four languages of the SDKs need.
+need_languages() {
+    need_python
+    need_go
+    need npm
+    need javac default-jdk-headless
+    need mvn maven
+    need xz xz-utils
+    need redis-server
+    mkdir -p "$HAPAX_SDK_WORK"/{python,typescript,go,java}
+}
+
+# What the tests of real nodes need.
+need_node_tools() {
+    need cc gcc
+    need curl
+    need openssl
+    need ip iproute2
+    need nft nftables
+}
+
+# need_release COMMIT: its sources, and its program `hapax`, in $CI_DIR/releases/COMMIT.
+need_release() {
+    local sources=$CI_DIR/releases/$1
+    [ ! -x "$sources/hapax" ] || return 0
+    git cat-file -e "$1^{commit}" || skip "the history lacks $1: run git fetch --unshallow"
+    need cc gcc
+
+    mkdir -p "$sources"
+    git archive "$1" | tar -x --touch -C "$sources"
+    # The releases share a build of their dependencies. The program appears last, and whole.
+    (cd "$sources" && flock ../lock sh -c 'cargo build -q --locked --profile quick --target-dir ../build &&
+        cp ../build/quick/hapax hapax.part && mv hapax.part hapax')
+}
