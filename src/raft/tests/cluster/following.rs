@@ -1,6 +1,6 @@
-//! One follower's consensus over the real log and state machine, with the test as its leader.
+//! Replication, with the test in place of the leader's consensus.
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, Setup};
 use crate::storage_suite::Builder;
 use futures_util::{TryStreamExt as _, stream};
 use hapax_core::LogTime;
@@ -12,7 +12,11 @@ use hapax_raft::shard::consensus::state_machine::RaftGroup;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::NodeId;
 use openraft::RaftLogReader as _;
+use openraft::RaftNetworkFactory as _;
 use openraft::RaftSnapshotBuilder as _;
+use openraft::errors::RPCError;
+use openraft::network::RPCOption;
+use openraft::network::v2::RaftNetworkV2 as _;
 use openraft::raft::AppendEntriesRequest;
 use openraft::storage::{RaftLogStorageExt as _, RaftStateMachine as _};
 use openraft::testing::log::StoreBuilder as _;
@@ -79,4 +83,24 @@ async fn a_backlog_keeps_its_commands_in_the_log_and_is_applied_whole() {
         let lost = Entry { log_id: lost, payload: Payload::Normal(Proposal::IN_LOG) };
         assert!(machine.apply(stream::iter([Ok((lost, None))])).await.is_err());
     }
+}
+
+/// openraft sends a follower no heartbeat while the last one is open.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_heartbeat_without_a_reply_is_given_up_long_before_an_append() {
+    let cluster = Cluster::form_with(Setup { wired: true, shards: 1, ..Setup::of(3) }).await;
+    let links = Arc::clone(&cluster.node(0).node.context().links);
+    cluster.wait("the link is up", |it| links.get(it.homes[1].id).is_some_and(|link| link.is_up())).await;
+    let timing = Timing { rpc_ms: 600_000, ..Timing::default() };
+    let me = cluster.homes[0].id.replica(0);
+    let mut network =
+        NetworkFactory::new(0, me, links, timing, StopFlag::new(), Arc::default(), Arc::default());
+    let mut client = network.new_heartbeat_client(cluster.homes[1].id.replica(0).as_u64(), &()).await;
+
+    cluster.hold(0, 1, true, false);
+    let vote = Vote::new_committed(0, me.as_u64());
+    let heartbeat =
+        AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    let reply = client.append_entries(heartbeat, RPCOption::new(Duration::ZERO)).await;
+    assert!(matches!(reply, Err(RPCError::Timeout(_))), "{reply:?}");
 }

@@ -14,6 +14,8 @@ use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_store::disk::Disk;
 use hapax_store::records::MemoryEngine;
 use hapax_wire::status::ShardRole;
+use openraft::Instant as _;
+use openraft::async_runtime::WatchReceiver as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -151,6 +153,33 @@ async fn a_follower_whose_reply_to_a_snapshot_is_lost_catches_up() {
     cluster.lose_snapshot_answers(away, false);
     fill(&cluster, leader, 0, "after", 20).await;
     cluster.check_agreement().await;
+}
+
+/// With one node down, the shard has no quorum for writes until this snapshot has arrived.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_outlasts_the_lease_of_its_leader() {
+    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let away = (leader + 1) % 3;
+    cluster.stop(away).await;
+    let left_at = cluster.replica(leader, 0).unwrap().applied_index;
+    fill(&cluster, leader, 0, "meanwhile", 200).await;
+    purged(&cluster, leader, 0, left_at + 1).await;
+    cluster.hold_snapshots(away, true);
+    cluster.start(away).await;
+    cluster.wait("a snapshot is under way", |cluster| cluster.snapshots_to(away) > 0).await;
+
+    cluster.stop(3 - leader - away).await;
+    cluster.hold(leader, away, false, true);
+    let replicas = cluster.node(leader).node.replicas().running();
+    let metrics = replicas.iter().find(|it| it.placement().shard == 0).unwrap().raft().metrics();
+    let silence = || metrics.borrow_watched().last_quorum_acked.unwrap().elapsed();
+    cluster.wait("the lease of 600 ms has ended", |_| silence() > Duration::from_millis(700)).await;
+    cluster.hold(leader, away, false, false);
+
+    cluster.hold_snapshots(away, false);
+    token_of(&cluster.ask(leader, claim("after", 1, 0)).await);
+    assert_eq!(cluster.snapshots_to(away), 1);
 }
 
 /// The log goes on meanwhile by more than is kept for followers that are away. Purged behind the snapshot, it would have the

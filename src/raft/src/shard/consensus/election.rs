@@ -7,6 +7,7 @@
 
 use crate::base::config::Timing;
 use openraft::Config;
+use std::time::Duration;
 
 /// The part of openraft's settings that decides when elections are held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,21 +31,33 @@ impl Election {
         Self { timeout_min, timeout_max: lease, quiet: 2 * lease }
     }
 
+    /// Whether a leader sends no heartbeats after its quorum has been silent for this long. Followers that still hear it would
+    /// elect no other; so after its lease, it is quiet and tries again in turns.
+    ///
+    /// openraft's `quorum_loss_probe_interval` would also abort a snapshot, which may be what restores the quorum.
+    #[must_use]
+    pub fn is_quiet_after(self, silence: Duration) -> bool {
+        let since_lease = silence.as_millis().checked_sub(self.timeout_max.into());
+        since_lease.is_some_and(|ms| (ms / u128::from(self.quiet)).is_multiple_of(2))
+    }
+
     /// Applies the timeouts to openraft's configuration.
     #[must_use]
     pub fn set(self, config: Config) -> Config {
-        Config {
-            election_timeout_min: self.timeout_min,
-            election_timeout_max: self.timeout_max,
-            quorum_loss_probe_interval: Some(self.quiet),
-            ..config
-        }
+        Config { election_timeout_min: self.timeout_min, election_timeout_max: self.timeout_max, ..config }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_leader_without_a_quorum_is_quiet_and_tries_again_in_turns() {
+        let is_quiet = |ms| Election::of(&Timing::default()).is_quiet_after(Duration::from_millis(ms));
+        assert_eq!([0, 499, 1500, 2499].map(is_quiet), [false; 4]);
+        assert_eq!([500, 1499, 2500].map(is_quiet), [true; 3]);
+    }
 
     #[test]
     fn a_follower_stands_for_election_within_the_configured_silence() {

@@ -13,6 +13,7 @@ pub mod log_store;
 pub mod network;
 mod pipeline;
 pub mod retained_log;
+pub mod roles;
 pub mod snapshot;
 pub mod snapshot_out;
 pub mod state;

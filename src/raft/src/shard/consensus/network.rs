@@ -97,8 +97,10 @@ impl Network {
         link.ok_or_else(|| Unreachable::from_string("no address is known"))
     }
 
+    /// The timeout of a request. openraft sends no heartbeat while one is open, so that ends when the next is due.
     fn rpc(&self) -> Duration {
-        Duration::from_millis(self.group.timing.rpc_ms)
+        let timing = &self.group.timing;
+        Duration::from_millis(if self.heartbeat { timing.heartbeat_ms } else { timing.rpc_ms })
     }
 
     fn error(&self, error: &LinkError, action: openraft::RPCTypes) -> RPCError<Types> {

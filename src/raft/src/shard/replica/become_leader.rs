@@ -18,6 +18,7 @@ use crate::log_time::begun::started_after;
 use crate::log_time::stamp::ColdStart;
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::log_store::{newest_stamped, term_before};
+use crate::shard::consensus::roles::Roles;
 use crate::shard::consensus::state::{Lead, ReplicaState};
 use crate::shard::consensus::state_machine::RaftGroup;
 use crate::shard::consensus::voters::Voters;
@@ -53,33 +54,33 @@ pub async fn watch(
     context: Arc<Context>,
     placement: Placement,
     raft: RaftGroup,
+    mut roles: Roles,
     shard: Arc<ReplicaState>,
     leadership: Arc<Leadership>,
     mut stop: Stopping,
 ) {
-    let mut metrics = raft.server_metrics();
     let mut previous = None;
     loop {
         let led = {
-            let metrics = metrics.borrow_watched();
-            let term = metrics.vote.leader_id.term;
-            let other = metrics.current_leader.map(ReplicaId::from_u64).filter(|it| *it != placement.replica);
+            let roles = roles.borrow();
+            let term = roles.vote.leader_id.term;
+            let other = roles.current_leader.map(ReplicaId::from_u64).filter(|it| *it != placement.replica);
             previous = other.map(|replica| PreviousLeader { replica, term }).or(previous);
-            (metrics.current_leader == Some(placement.replica.as_u64()) && metrics.state.is_leader())
-                .then(|| metrics.vote.leader_id.term)
+            (roles.current_leader == Some(placement.replica.as_u64()) && roles.state.is_leader())
+                .then(|| roles.vote.leader_id.term)
         };
         if led != shard.lead().map(|lead| lead.term) {
             resign(&shard);
             if let Some(term) = led {
                 tokio::select! {
                     () = take_over(&context, &placement, &raft, &shard, &leadership, term, previous) => {}
-                    _ = metrics.changed() => continue,
+                    _ = roles.changed() => continue,
                     () = stop.wait() => break,
                 }
             }
         }
         tokio::select! {
-            changed = metrics.changed() => if changed.is_err() { break },
+            changed = roles.changed() => if changed.is_err() { break },
             () = stop.wait() => break,
         }
     }

@@ -8,13 +8,13 @@
 
 use crate::base::own_replicas::Placement;
 use crate::shard::consensus::election::Election;
+use crate::shard::consensus::roles::Roles;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::consensus::state_machine::RaftGroup;
 use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::ReplicaId;
-use openraft::async_runtime::WatchReceiver;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -30,21 +30,21 @@ pub async fn watch(
     context: Arc<Context>,
     placement: Placement,
     raft: RaftGroup,
+    mut roles: Roles,
     shard: Arc<ReplicaState>,
     mut stop: Stopping,
 ) {
-    let mut metrics = raft.server_metrics();
     let lease = Duration::from_millis(Election::of(&context.config.timing).timeout_max);
     loop {
         let (leader, term) = {
-            let metrics = metrics.borrow_watched();
-            (metrics.current_leader, metrics.vote.leader_id.term)
+            let roles = roles.borrow();
+            (roles.current_leader, roles.vote.leader_id.term)
         };
         let leader = leader.map(ReplicaId::from_u64).filter(|leader| *leader != placement.replica);
         let link = leader.and_then(|leader| context.links.get(leader.node()));
         let (Some(leader), Some(link)) = (leader, link) else {
             tokio::select! {
-                changed = metrics.changed() => if changed.is_err() { return },
+                changed = roles.changed() => if changed.is_err() { return },
                 () = stop.wait() => return,
             }
             continue;
@@ -54,7 +54,7 @@ pub async fn watch(
         if link.is_up() {
             tokio::select! {
                 broken = breaks.changed() => if broken.is_err() { return },
-                changed = metrics.changed() => {
+                changed = roles.changed() => {
                     if changed.is_err() { return }
                     continue;
                 }
@@ -69,8 +69,8 @@ pub async fn watch(
             () = stop.wait() => return,
         }
         let is_vacant = {
-            let metrics = metrics.borrow_watched();
-            metrics.current_leader == Some(leader.as_u64()) && metrics.vote.leader_id.term == term
+            let roles = roles.borrow();
+            roles.current_leader == Some(leader.as_u64()) && roles.vote.leader_id.term == term
         };
         // Where this one would not take every claim another follower's turn comes, or the ordinary timeout.
         let is_left =
@@ -83,7 +83,7 @@ pub async fn watch(
         }
         // Once for each broken connection; if the election fails, the ordinary timeout applies.
         tokio::select! {
-            changed = metrics.changed() => if changed.is_err() { return },
+            changed = roles.changed() => if changed.is_err() { return },
             broken = breaks.changed() => if broken.is_err() { return },
             () = stop.wait() => return,
         }

@@ -20,6 +20,7 @@ use crate::shard::consensus::election::Election;
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::log_store::LogStore;
 use crate::shard::consensus::network::NetworkFactory;
+use crate::shard::consensus::roles::{self, Roles};
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::consensus::state_machine::{RaftGroup, StateMachine};
 use crate::shard::consensus::voters::Voters;
@@ -40,6 +41,7 @@ use tokio::time::timeout;
 /// A running replica.
 pub struct Replica {
     raft: RaftGroup,
+    roles: Roles,
     shard: Arc<ReplicaState>,
     leadership: Arc<Leadership>,
     queue: CallQueue,
@@ -91,6 +93,7 @@ impl Replica {
         let stop = StopFlag::new();
         let replica = Arc::new(Self {
             raft: raft.clone(),
+            roles: roles::follow(&raft),
             shard: Arc::clone(&shard),
             leadership: Arc::clone(&leadership),
             queue: queue.clone(),
@@ -132,6 +135,7 @@ impl Replica {
                 Arc::clone(context),
                 *placement,
                 raft.clone(),
+                replica.roles.clone(),
                 Arc::clone(&shard),
                 stop.subscribe(),
             )),
@@ -139,6 +143,7 @@ impl Replica {
                 Arc::clone(context),
                 *placement,
                 raft,
+                replica.roles.clone(),
                 shard,
                 leadership,
                 stop.subscribe(),

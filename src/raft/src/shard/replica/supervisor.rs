@@ -278,19 +278,18 @@ fn bootstrap(context: &Arc<Context>, replica: &Arc<Replica>) {
 
 /// Counts changes of the leader. Returns when the replica has failed, with the reason.
 async fn watch_group(context: &Context, replica: &Arc<Replica>) -> String {
-    // Not all metrics: those change with every entry, and each change would wake this task.
-    let mut metrics = replica.raft().server_metrics();
+    let mut roles = replica.roles.clone();
     let mut damaged = replica.state().damaged.subscribe();
     let mut differs = replica.state().differs.subscribe();
     let mut leader = None;
     loop {
-        let now = metrics.borrow_watched().current_leader;
+        let now = roles.borrow().current_leader;
         if now != leader {
             leader = now;
             context.leader_changes.send_modify(|changes| *changes += 1);
         }
         tokio::select! {
-            changed = metrics.changed() => if changed.is_err() {
+            changed = roles.changed() => if changed.is_err() {
                 // The consensus has dropped its metrics, after storing the reason.
                 let state = replica.raft().metrics().borrow_watched().running_state.clone();
                 return state.err().map_or_else(|| "the consensus ended".to_owned(), |fatal| fatal.to_string());

@@ -10,7 +10,9 @@ use crate::shard::consensus::election::Election;
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
 use hapax_host::stop::Stopping;
+use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -26,10 +28,14 @@ fn interval(timing: &Timing, led: u64) -> Duration {
     Duration::from_millis((led * 1_000 / HEARTBEATS_PER_S).min(longest_ms).max(timing.heartbeat_ms))
 }
 
+/// When each present leadership was first seen, by shard and term.
+type FirstSeen = BTreeMap<(u32, u64), Instant>;
+
 /// Runs until `stop`.
 pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
+    let mut first_seen = FirstSeen::new();
     loop {
-        let next = round(&replicas).await;
+        let next = round(&replicas, &mut first_seen).await;
         tokio::select! {
             () = sleep_until(next) => {}
             () = stop.wait() => return,
@@ -38,19 +44,37 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
 }
 
 /// Sends the heartbeats; returns the time of the next round.
-async fn round(replicas: &Replicas) -> Instant {
+async fn round(replicas: &Replicas, first_seen: &mut FirstSeen) -> Instant {
     let now = Instant::now();
-    let mut leaders = replicas.running();
-    leaders.retain(|it| is_leader(it));
-    for leader in &leaders {
-        // This only queues it. A group that has ended is restarted by its supervisor.
-        let _ended = leader.raft().trigger().heartbeat().await;
+    let timing = &replicas.context().config.timing;
+    let earlier = std::mem::take(first_seen);
+
+    for replica in replicas.running() {
+        let Some(term) = led_term(&replica) else { continue };
+        let leadership = (replica.placement().shard, term);
+        let since = earlier.get(&leadership).copied().unwrap_or(now);
+        first_seen.insert(leadership, since);
+
+        if !Election::of(timing).is_quiet_after(quorum_silence(&replica).unwrap_or(now - since)) {
+            // This only queues it. A group that has ended is restarted by its supervisor.
+            let _ended = replica.raft().trigger().heartbeat().await;
+        }
     }
-    now + interval(&replicas.context().config.timing, leaders.len() as u64)
+    now + interval(timing, first_seen.len() as u64)
 }
 
-fn is_leader(replica: &Replica) -> bool {
-    replica.raft().server_metrics().borrow_watched().state.is_leader()
+fn led_term(replica: &Replica) -> Option<u64> {
+    let metrics = replica.raft().server_metrics();
+    let metrics = metrics.borrow_watched();
+    metrics.state.is_leader().then_some(metrics.vote.leader_id.term)
+}
+
+/// The age of the last message that a quorum has answered; `None` if there is none in this term.
+fn quorum_silence(leader: &Replica) -> Option<Duration> {
+    if leader.voters().is_quorum(|voter| voter == leader.placement().replica) {
+        return Some(Duration::ZERO);
+    }
+    leader.raft().metrics().borrow_watched().last_quorum_acked.map(|sent| sent.elapsed())
 }
 
 #[cfg(test)]
