@@ -170,7 +170,9 @@ fn check_runs(runs: Vec<(Vec<Vec<Raw>>, u64, u64)>, idle: IdleWrite) {
     for (batches, power_off_after, seed) in runs {
         let mut history = History::starting_with(world);
         disk.power_off_at(disk.ops() + power_off_after);
-        if let Ok(node) = Node::open(&disk, small(), idle) {
+        // A whole batch must fit the queue. Otherwise a call overtakes one that waits for room, and the model's order is wrong.
+        let config = hapax_store::log::LogConfig { queue_bytes_max: 256 << 10, ..small() };
+        if let Ok(node) = Node::open(&disk, config, idle) {
             let _through = batches.iter().all(|batch| history.run_batch(&node, batch));
         }
         disk.crash(seed);
@@ -186,6 +188,13 @@ fn a_segment_whose_first_write_was_torn_is_not_missed_later() {
     for seed in 0..256 {
         check_runs(vec![(one(), 4, seed), (one(), 9, 0), (one(), 40, 0)], IdleWrite::Never);
     }
+}
+
+#[test]
+fn a_batch_of_large_appends_is_made_in_its_order() {
+    let append = |(group, amount, len)| Raw { group, kind: 0, amount, len };
+    let large = [(0, 2, 7000), (0, 2, 7000), (1, 2, 7681), (1, 0, 0), (0, 0, 0)].map(append);
+    check_runs(vec![(vec![vec![append((1, 0, 0))], large.to_vec()], 20, 0)], IdleWrite::Never);
 }
 
 proptest! {
