@@ -55,9 +55,9 @@ print_table() {
 
 # Why each failed test of a log failed, without the logs of its nodes and its backtrace.
 print_reasons() {
-    awk '/^---- .* stdout ----$/ { print; inside = 1; next }
+    awk '/^---- .* stdout ----$/ { print; inside = 3; next }
         /^(failures|[Ss]tack backtrace):$/ { left = 0; if ($0 == "failures:") inside = 0 }
-        inside && /^Error: |panicked at / { left = 8 }
+        inside && /^Error: |panicked at / { left = 8; inside-- }
         left > 0 { print substr($0, 1, 300); left-- }' "$1"
 }
 

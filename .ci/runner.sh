@@ -61,7 +61,7 @@ run_phase() {
     : >"$log"
 
     # `timeout` leads a new process group. Signals that this shell ignores would be ignored by all that the tests start.
-    TMPDIR=$scratch timeout --kill-after=10 "$PHASE_TIMEOUT" env --default-signal \
+    TMPDIR=$scratch timeout --verbose --kill-after=10 "$PHASE_TIMEOUT" env --default-signal \
         bash -euo pipefail -c "source .ci/phases.sh; phase_${phase//-/_}" >>"$log" 2>&1 </dev/null &
     leader=$!
     echo "$leader" >"$CI_WORK/$phase.group"
@@ -76,7 +76,7 @@ run_phase() {
 
     local verdict=ok remark
     remark=$(sed -nE 's/^(not checked|shortened): //p' "$log" | sort -u | tr '\t' ' ' | paste -sd ';')
-    if [ "$status" = 124 ]; then
+    if [ "$status" != 0 ] && grep -q 'timeout: sending signal TERM' "$log"; then
         verdict=FAILED remark="no end within $PHASE_TIMEOUT"
     elif [ "$status" != 0 ]; then
         verdict=FAILED remark="see ${log#"$PWD/"}"
@@ -93,7 +93,7 @@ run_phase() {
 
 # Ends what still runs, and prints failures, the table and the count, whatever has happened.
 finish() {
-    local status=$? file phase verdict logs=()
+    local status=$? file phase verdict rest logs=()
     trap '' INT TERM HUP
     set +e
     # First the shells that wait for a phase: one that is ended here has no result.
@@ -105,14 +105,15 @@ finish() {
         [ ! -e "$file" ] || [ "$status" != 0 ] || status=1
     done
 
-    while IFS=$'\t' read -r phase verdict _; do
+    while IFS=$'\t' read -r phase verdict rest; do
         logs+=("$CI_DIR/logs/$phase.log")
         if [ "$verdict" = FAILED ]; then
             printf '\n== the end of %s\n' "$phase"
             tail -n 100 "${logs[-1]}"
             print_reasons "${logs[-1]}"
             status=1
-        elif [[ $verdict = skipped && (${NO_SKIPS:-0} != 0 || " ${optional[*]} " != *" $phase "*) ]]; then
+        elif [[ $verdict = skipped && (${NO_SKIPS:-0} != 0 || $rest = *'apt cannot'* ||
+            " ${optional[*]} " != *" $phase "*) ]]; then
             printf '\n== %s must not be skipped\n' "$phase"
             status=1
         fi

@@ -31,7 +31,7 @@ need() {
         in_turn "${apt[@]}" update || true
         in_turn "${apt[@]}" install -y --no-install-recommends "${2:-$1}" >/dev/null || true
     done
-    is_there "$1" || skip "$1 cannot be installed"
+    is_there "$1" || skip "apt cannot install $1"
 }
 
 # from_conda PROGRAM PACKAGE...: puts conda-forge's build on the path, or fails.
@@ -88,6 +88,8 @@ need_node_tools() {
     need openssl
     need ip iproute2
     need nft nftables
+    need python3
+    (need systemd-sysusers systemd-standalone-sysusers)
 }
 
 # need_release COMMIT: its sources, and its program `hapax`, in $CI_DIR/releases/COMMIT.

@@ -41,3 +41,11 @@ macro_rules! note {
 pub fn write_note(text: &str) {
     println!("{text}");
 }
+
+/// Reports what a test leaves out for lack of a tool or a right. The line is not captured, so that `.ci/run` sees it.
+pub fn not_checked(what: &str) {
+    use std::io::Write as _;
+    std::io::stderr()
+        .write_all(format!("\nnot checked: {what}\n").as_bytes())
+        .expect("standard error is open");
+}

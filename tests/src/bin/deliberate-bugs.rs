@@ -74,7 +74,7 @@ impl Suite {
     /// Runs a test, and returns what to say of it.
     fn run(&self, test: &str, bug: &str) -> Result<&'static str> {
         let mut command = Command::new("timeout");
-        command.args(["--kill-after=5", TEST_SECONDS]).arg(&self.program).args([
+        command.args(["--foreground", "--kill-after=5", TEST_SECONDS]).arg(&self.program).args([
             "--include-ignored",
             "--exact",
             test,

@@ -316,7 +316,7 @@ async fn the_page_runs(api: &Api) -> Result<()> {
             .stderr(Stdio::piped())
             .kill_on_drop(true);
         let Ok(mut python) = command.spawn() else {
-            note!("python3 is not there: the example of docs/guides/http.md was not run");
+            hapax_tests::not_checked("the example of docs/guides/http.md, which needs python3");
             return Ok(());
         };
         python.stdin.take().context("no input")?.write_all(example.as_bytes()).await?;

@@ -68,7 +68,7 @@ async fn free_mib(cluster: &TestCluster) -> Result<u64> {
 async fn a_disk_full_of_expired_results_takes_writes_again_although_nobody_calls() -> Result<()> {
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(4).extra(CONFIG))?;
     let Some(small) = Small::mount(&cluster.data_dir(0), DISK_MIB)? else {
-        note!("not run: this process may not mount a file system");
+        hapax_tests::not_checked("a full disk, since this process may not mount a file system");
         return cluster.finish();
     };
     cluster.launch(0)?;

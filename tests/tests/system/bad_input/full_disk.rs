@@ -4,7 +4,7 @@
 use super::{charge, claim, keep, kept};
 use anyhow::{Result, ensure};
 use hapax_client::{Client, ErrorCode};
-use hapax_tests::{Spec, TestCluster, note, program, until};
+use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -81,7 +81,7 @@ async fn a_full_file_system_loses_nothing() -> Result<()> {
     let spec = Spec::nodes(1).shards(4).extra("reserve_bytes = 134217728\nsegment_bytes = 50331648");
     let cluster = TestCluster::prepare(program!(), spec)?;
     let Some(small) = Small::mount(&cluster.data_dir(0), 512)? else {
-        note!("not run: this process may not mount a file system");
+        hapax_tests::not_checked("a full disk, since this process may not mount a file system");
         return cluster.finish();
     };
     cluster.launch(0)?;

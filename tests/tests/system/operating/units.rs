@@ -2,7 +2,7 @@
 
 use super::text;
 use anyhow::{Context as _, Result, ensure};
-use hapax_tests::{Spec, TestCluster, files, note, program};
+use hapax_tests::{Spec, TestCluster, files, program};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -55,7 +55,7 @@ async fn after_its_steps_each_service_can_read_its_own_key() -> Result<()> {
     if !rustix::process::geteuid().is_root()
         || Command::new("systemd-sysusers").arg("--version").output().is_err()
     {
-        note!("the steps of the units were not run: they need root and systemd-sysusers");
+        hapax_tests::not_checked("the steps of the units, which need root and systemd-sysusers");
         return Ok(());
     }
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).secure())?;
