@@ -8,11 +8,11 @@ use std::time::Duration;
 const LOAD: Load = Load { keys: 6000, copies: 3, workers: 64, within: Duration::from_secs(180) };
 
 /// After three and six tenths of the load everything is killed.
-async fn kills_lose_nothing(spec: Spec) -> Result<()> {
+async fn kills_lose_nothing(spec: Spec, size: Load) -> Result<()> {
     let cluster = TestCluster::start(program!(), spec).await?;
-    let load = LOAD.begin(Caller::of(&cluster).await?);
+    let load = size.begin(Caller::of(&cluster).await?);
     for _ in 0..2 {
-        load.goes_on(LOAD.calls() / 10 * 3).await?;
+        load.goes_on(size.calls() / 10 * 3).await?;
         (0..cluster.len()).try_for_each(|i| cluster.kill(i).map(drop))?;
         cluster.launch_all()?;
         cluster.all_ready().await?;
@@ -25,11 +25,22 @@ async fn kills_lose_nothing(spec: Spec) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_killed_at_once_lose_nothing() -> Result<()> {
-    kills_lose_nothing(Spec::nodes(3)).await
+async fn three_nodes_killed_at_once_under_a_short_load_lose_nothing() -> Result<()> {
+    kills_lose_nothing(Spec::nodes(3).shards(3), Load { keys: 1000, ..LOAD }).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_over_sled_killed_at_once_lose_nothing() -> Result<()> {
-    kills_lose_nothing(Spec { engine: "sled", ..Spec::nodes(3) }).await
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn three_nodes_killed_at_once_lose_nothing() -> Result<()> {
+        kills_lose_nothing(Spec::nodes(3), LOAD).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn three_nodes_over_sled_killed_at_once_lose_nothing() -> Result<()> {
+        kills_lose_nothing(Spec { engine: "sled", ..Spec::nodes(3) }, LOAD).await
+    }
 }

@@ -78,36 +78,43 @@ async fn every_privileged_call_has_its_lines_whatever_its_frame_holds_and_whoeve
     cluster.finish()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn who_is_locked_out_while_nodes_start_stays_out() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;
-    let leaver = cluster.certificates()?.client(cluster.program(), "leaver")?;
-    cluster.certificates()?.grant("[clients.leaver]\ncaller = [\"*\"]")?;
-    for i in [0, 1] {
-        cluster.launch(i)?;
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn who_is_locked_out_while_nodes_start_stays_out() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;
+        let leaver = cluster.certificates()?.client(cluster.program(), "leaver")?;
+        cluster.certificates()?.grant("[clients.leaver]\ncaller = [\"*\"]")?;
+        for i in [0, 1] {
+            cluster.launch(i)?;
+        }
+        for i in [0, 1] {
+            until("a node to wait for the third", WITHIN, async || {
+                match hapax_tests::http::get_over(cluster.tls(), &cluster.http_addr(i), "/readyz").await {
+                    Ok((503, text)) if text.contains("waiting for node-3") => Ok(()),
+                    other => Err(format!("{other:?}")),
+                }
+            })
+            .await?;
+        }
+        cluster.certificates()?.grant("")?;
+        cluster.launch(2)?;
+        cluster.all_ready().await?;
+        for i in 0..cluster.len() {
+            let config = ClientConfig {
+                security: Some(leaver.clone()),
+                ..ClientConfig::from_list(&cluster.client_addr(i))
+            };
+            until("a client to be locked out", IN_FORCE, async || {
+                match Client::connect(config.clone()).await {
+                    Err(error) if error.code() == ErrorCode::Unauthenticated => Ok(()),
+                    other => Err(format!("{:?}", other.map(drop))),
+                }
+            })
+            .await?;
+        }
+        cluster.finish()
     }
-    for i in [0, 1] {
-        until("a node to wait for the third", WITHIN, async || {
-            match hapax_tests::http::get_over(cluster.tls(), &cluster.http_addr(i), "/readyz").await {
-                Ok((503, text)) if text.contains("waiting for node-3") => Ok(()),
-                other => Err(format!("{other:?}")),
-            }
-        })
-        .await?;
-    }
-    cluster.certificates()?.grant("")?;
-    cluster.launch(2)?;
-    cluster.all_ready().await?;
-    for i in 0..cluster.len() {
-        let config = ClientConfig {
-            security: Some(leaver.clone()),
-            ..ClientConfig::from_list(&cluster.client_addr(i))
-        };
-        until("a client to be locked out", IN_FORCE, async || match Client::connect(config.clone()).await {
-            Err(error) if error.code() == ErrorCode::Unauthenticated => Ok(()),
-            other => Err(format!("{:?}", other.map(drop))),
-        })
-        .await?;
-    }
-    cluster.finish()
 }

@@ -17,40 +17,6 @@ const LOAD: Load = Load { keys: 100_000, copies: 3, workers: 16, within: Duratio
 /// promised.
 const IN_FORCE: Duration = Duration::from_secs(60);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_open_cluster_becomes_secure_with_one_restart_and_loses_nothing() -> Result<()> {
-    let mut cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
-    let ledger = Arc::new(Ledger::new("orders.place"));
-    let run = async |cluster: &TestCluster, calls: u32| {
-        let progress = Arc::new(Progress::default());
-        let callers = Caller::of(cluster).await?;
-        let running = tokio::spawn(LOAD.run(callers, Arc::clone(&ledger), Arc::clone(&progress)));
-        until("the load to go on", LOAD.within, async || match progress.done() {
-            done if done >= calls => Ok(()),
-            done => Err(format!("{done} calls done")),
-        })
-        .await?;
-        progress.no_more(LOAD.copies);
-        running.await??;
-        Ok::<_, anyhow::Error>(())
-    };
-    run(&cluster, 2000).await?;
-    let before = ledger.keys();
-    for i in 0..cluster.len() {
-        ensure!(cluster.stop(i).await?.success(), "node {} did not stop well", i + 1);
-    }
-    cluster.make_secure()?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    // The same requests again: each is answered with what was kept. Then new ones.
-    run(&cluster, 3 * before + 2000).await?;
-    ledger.unbroken()?;
-    let (keys, read) = (ledger.keys(), ledger.check_on_every_node(&cluster).await?);
-    note!("{before} keys in an open cluster, {} more in the secure one", keys - before);
-    ensure!(keys > before && read == 3 * usize::try_from(keys)?, "{before}, {keys}, {read}");
-    cluster.finish()
-}
-
 /// Copies some files from one security directory to another, one after the other, as a person does.
 fn copy(names: &[&str], from: &Path, to: &Path) -> Result<()> {
     for name in names {
@@ -81,55 +47,6 @@ async fn taken(cluster: &TestCluster, times: usize) -> Result<()> {
         }
     })
     .await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_authority_and_all_certificates_are_replaced_under_load_without_a_failed_call() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).secure()).await?;
-    let load = LOAD.begin(Caller::patient(&cluster).await?);
-    load.goes_on(500).await?;
-
-    // A new authority, and a certificate of it for everybody.
-    let (new, config) = (cluster.path("pki-2"), cluster.config_file(0));
-    let text = |path: &Path| path.to_string_lossy().into_owned();
-    let hapax = Hapax::new(cluster.program(), "127.0.0.1:1");
-    let client = text(&new.join(ALL));
-    for arguments in [
-        vec!["cert", "init", "--config", &text(&config), "--out", &text(&new)],
-        vec!["cert", "client", ALL, "--ca", &text(&new.join("ca")), "--out", &client],
-    ] {
-        let ran = hapax.run(&arguments).await?;
-        ensure!(ran.status == 0, "{ran:?}");
-    }
-    let old = cluster.certificates()?;
-    let everybody: Vec<(PathBuf, PathBuf)> =
-        ["node-1", "node-2", "node-3", ALL].iter().map(|name| (new.join(name), old.of(name))).collect();
-
-    // Both are trusted; then everybody shows the new one; then the old one is trusted no more.
-    let both = [std::fs::read(old.of("ca").join("ca.crt"))?, std::fs::read(new.join("ca/ca.crt"))?].concat();
-    for (_, own) in &everybody {
-        std::fs::write(own.join("ca.crt"), &both)?;
-    }
-    taken(&cluster, 1).await?;
-    let of_before = tls(&old.of(ALL))?;
-    for (new, own) in &everybody {
-        copy(&["own.crt", "own.key"], new, own)?;
-    }
-    taken(&cluster, 2).await?;
-    let mut kept_open = of_before.dial(Port::Http, TcpStream::connect(cluster.api_addr(0)).await?).await?;
-    ensure!(status_over(&mut kept_open).await? == "200", "both authorities are trusted");
-    for (new, own) in &everybody {
-        copy(&["ca.crt"], new, own)?;
-    }
-    taken(&cluster, 3).await?;
-    let status = status_over(&mut kept_open).await?;
-    ensure!(status == "401", "an open connection outlives its authority: {status}");
-    load.goes_on(500).await?;
-    let progress = load.progress.clone();
-    let keys = load.end().await?.keys();
-    note!("{keys} keys while the authority was replaced; {} errors", progress.errors());
-    ensure!(progress.errors() == 0, "{} calls failed", progress.errors());
-    cluster.finish()
 }
 
 /// It asks its peers for its records before it listens itself.
@@ -168,4 +85,96 @@ async fn a_secure_node_with_damaged_records_gets_them_from_its_peers() -> Result
     let read = ledger.check_on_every_node(&cluster).await?;
     ensure!(read == 3 * usize::try_from(ledger.keys())?, "{read}");
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_authority_and_all_certificates_are_replaced_under_load_without_a_failed_call() -> Result<()>
+    {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).secure()).await?;
+        let load = LOAD.begin(Caller::patient(&cluster).await?);
+        load.goes_on(500).await?;
+
+        // A new authority, and a certificate of it for everybody.
+        let (new, config) = (cluster.path("pki-2"), cluster.config_file(0));
+        let text = |path: &Path| path.to_string_lossy().into_owned();
+        let hapax = Hapax::new(cluster.program(), "127.0.0.1:1");
+        let client = text(&new.join(ALL));
+        for arguments in [
+            vec!["cert", "init", "--config", &text(&config), "--out", &text(&new)],
+            vec!["cert", "client", ALL, "--ca", &text(&new.join("ca")), "--out", &client],
+        ] {
+            let ran = hapax.run(&arguments).await?;
+            ensure!(ran.status == 0, "{ran:?}");
+        }
+        let old = cluster.certificates()?;
+        let everybody: Vec<(PathBuf, PathBuf)> =
+            ["node-1", "node-2", "node-3", ALL].iter().map(|name| (new.join(name), old.of(name))).collect();
+
+        // Both are trusted; then everybody shows the new one; then the old one is trusted no more.
+        let both =
+            [std::fs::read(old.of("ca").join("ca.crt"))?, std::fs::read(new.join("ca/ca.crt"))?].concat();
+        for (_, own) in &everybody {
+            std::fs::write(own.join("ca.crt"), &both)?;
+        }
+        taken(&cluster, 1).await?;
+        let of_before = tls(&old.of(ALL))?;
+        for (new, own) in &everybody {
+            copy(&["own.crt", "own.key"], new, own)?;
+        }
+        taken(&cluster, 2).await?;
+        let mut kept_open =
+            of_before.dial(Port::Http, TcpStream::connect(cluster.api_addr(0)).await?).await?;
+        ensure!(status_over(&mut kept_open).await? == "200", "both authorities are trusted");
+        for (new, own) in &everybody {
+            copy(&["ca.crt"], new, own)?;
+        }
+        taken(&cluster, 3).await?;
+        let status = status_over(&mut kept_open).await?;
+        ensure!(status == "401", "an open connection outlives its authority: {status}");
+        load.goes_on(500).await?;
+        let progress = load.progress.clone();
+        let keys = load.end().await?.keys();
+        note!("{keys} keys while the authority was replaced; {} errors", progress.errors());
+        ensure!(progress.errors() == 0, "{} calls failed", progress.errors());
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn an_open_cluster_becomes_secure_with_one_restart_and_loses_nothing() -> Result<()> {
+        let mut cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
+        let ledger = Arc::new(Ledger::new("orders.place"));
+        let run = async |cluster: &TestCluster, calls: u32| {
+            let progress = Arc::new(Progress::default());
+            let callers = Caller::of(cluster).await?;
+            let running = tokio::spawn(LOAD.run(callers, Arc::clone(&ledger), Arc::clone(&progress)));
+            until("the load to go on", LOAD.within, async || match progress.done() {
+                done if done >= calls => Ok(()),
+                done => Err(format!("{done} calls done")),
+            })
+            .await?;
+            progress.no_more(LOAD.copies);
+            running.await??;
+            Ok::<_, anyhow::Error>(())
+        };
+        run(&cluster, 2000).await?;
+        let before = ledger.keys();
+        for i in 0..cluster.len() {
+            ensure!(cluster.stop(i).await?.success(), "node {} did not stop well", i + 1);
+        }
+        cluster.make_secure()?;
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        // The same requests again: each is answered with what was kept. Then new ones.
+        run(&cluster, 3 * before + 2000).await?;
+        ledger.unbroken()?;
+        let (keys, read) = (ledger.keys(), ledger.check_on_every_node(&cluster).await?);
+        note!("{before} keys in an open cluster, {} more in the secure one", keys - before);
+        ensure!(keys > before && read == 3 * usize::try_from(keys)?, "{before}, {keys}, {read}");
+        cluster.finish()
+    }
 }

@@ -9,73 +9,6 @@ use std::time::Duration;
 const LOAD: Load = Load { keys: 6_000, copies: 2, workers: 16, within: Duration::from_secs(240) };
 const LITTLE: Load = Load { keys: 300, copies: 2, workers: 8, within: Duration::from_secs(60) };
 
-#[tokio::test(flavor = "multi_thread")]
-async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(4).joining(1).secure()).await?;
-    let load = LOAD.begin(Caller::of(&cluster).await?);
-
-    // A fourth node joins, and takes over from the first one.
-    cluster.launch(3)?;
-    cluster.ready(3).await?;
-    until("the join to be in an audit log", Duration::from_secs(20), async || {
-        let read = |i| std::fs::read_to_string(cluster.data_dir(i).join("audit/0000000000000001.jsonl"));
-        let has_it = (0..3).flat_map(read).any(|log| log.contains(r#""event":"joined","client":"node-4""#));
-        if has_it { Ok(()) } else { Err("it is in none".to_owned()) }
-    })
-    .await?;
-    let drained = cluster.command().run(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
-    ensure!(drained.status == 0, "{drained:?}");
-    cluster.settled(&[1, 2, 3]).await?;
-    // The removed node may be the one that answers. Its peers refuse its reads, so it shows its own map until it next polls.
-    until("node-1 to be no longer listed", Duration::from_secs(20), async || {
-        let listed =
-            cluster.command().run(&["node", "list"]).await.map_err(|error| error.to_string())?.text();
-        if listed.contains("node-4") && !listed.contains("node-1") { Ok(()) } else { Err(listed) }
-    })
-    .await?;
-    cluster.kill(0)?;
-
-    // The other two lose their disks, one after the other.
-    for founder in [1, 2] {
-        cluster.kill(founder)?;
-        let listed = cluster.command().run(&["node", "list"]).await?.text();
-        let is_silent = |line: &str| line.contains(&format!("node-{}", founder + 1)) && line.contains(" NO ");
-        ensure!(listed.lines().any(is_silent) && listed.contains(" yes "), "{listed}");
-        std::fs::remove_dir_all(cluster.data_dir(founder))?;
-        cluster.launch(founder)?;
-        cluster.ready(founder).await?;
-        cluster.settled(&[1, 2, 3]).await?;
-    }
-    let ledger = load.finish().await?;
-    cluster.all_ready().await?;
-    let read = ledger.check_on_every_node(&cluster).await?;
-    ensure!(read > 0, "no result was read back");
-    cluster.finish()
-}
-
-/// Its configuration knows no other node: alone, it would found a new cluster, and grant each key again.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Result<()> {
-    let spec = Spec::nodes(1).shards(4).joining(2).environment("HAPAX_TIMING_FOUNDING_MS", "3000");
-    let cluster = TestCluster::start(program!(), spec).await?;
-    for joining in [1, 2] {
-        cluster.launch(joining)?;
-        cluster.ready(joining).await?;
-    }
-    cluster.settled(&[0, 1, 2]).await?;
-    let ledger = LITTLE.begin(Caller::of(&cluster).await?).finish().await?;
-
-    cluster.kill(0)?;
-    std::fs::remove_dir_all(cluster.data_dir(0))?;
-    std::fs::create_dir_all(cluster.data_dir(0).join("lost+found"))?;
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    cluster.settled(&[0, 1, 2]).await?;
-    let read = ledger.check_on_every_node(&cluster).await?;
-    ensure!(read > 0, "no result was read back");
-    cluster.finish()
-}
-
 /// The map has the old addresses, and cannot be corrected before the nodes have found each other.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_of_a_cluster_that_has_changed_move_to_other_addresses_at_once() -> Result<()> {
@@ -94,4 +27,79 @@ async fn all_nodes_of_a_cluster_that_has_changed_move_to_other_addresses_at_once
     ensure!(ledger.check_on_every_node(&new).await? == 900);
     old.finish()?;
     new.finish()
+}
+
+mod slow {
+    use super::*;
+
+    /// Its configuration knows no other node: alone, it would found a new cluster, and grant each key again.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Result<()> {
+        let spec = Spec::nodes(1).shards(4).joining(2).environment("HAPAX_TIMING_FOUNDING_MS", "3000");
+        let cluster = TestCluster::start(program!(), spec).await?;
+        for joining in [1, 2] {
+            cluster.launch(joining)?;
+            cluster.ready(joining).await?;
+        }
+        cluster.settled(&[0, 1, 2]).await?;
+        let ledger = LITTLE.begin(Caller::of(&cluster).await?).finish().await?;
+
+        cluster.kill(0)?;
+        std::fs::remove_dir_all(cluster.data_dir(0))?;
+        std::fs::create_dir_all(cluster.data_dir(0).join("lost+found"))?;
+        cluster.launch(0)?;
+        cluster.ready(0).await?;
+        cluster.settled(&[0, 1, 2]).await?;
+        let read = ledger.check_on_every_node(&cluster).await?;
+        ensure!(read > 0, "no result was read back");
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(4).joining(1).secure()).await?;
+        let load = LOAD.begin(Caller::of(&cluster).await?);
+
+        // A fourth node joins, and takes over from the first one.
+        cluster.launch(3)?;
+        cluster.ready(3).await?;
+        until("the join to be in an audit log", Duration::from_secs(20), async || {
+            let read = |i| std::fs::read_to_string(cluster.data_dir(i).join("audit/0000000000000001.jsonl"));
+            let has_it =
+                (0..3).flat_map(read).any(|log| log.contains(r#""event":"joined","client":"node-4""#));
+            if has_it { Ok(()) } else { Err("it is in none".to_owned()) }
+        })
+        .await?;
+        let drained = cluster.command().run(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
+        ensure!(drained.status == 0, "{drained:?}");
+        cluster.settled(&[1, 2, 3]).await?;
+        // The removed node may be the one that answers. Its peers refuse its reads, so it shows its own map until it next polls.
+        until("node-1 to be no longer listed", Duration::from_secs(20), async || {
+            let listed =
+                cluster.command().run(&["node", "list"]).await.map_err(|error| error.to_string())?.text();
+            if listed.contains("node-4") && !listed.contains("node-1") { Ok(()) } else { Err(listed) }
+        })
+        .await?;
+        cluster.kill(0)?;
+
+        // The other two lose their disks, one after the other.
+        for founder in [1, 2] {
+            cluster.kill(founder)?;
+            let listed = cluster.command().run(&["node", "list"]).await?.text();
+            let is_silent =
+                |line: &str| line.contains(&format!("node-{}", founder + 1)) && line.contains(" NO ");
+            ensure!(listed.lines().any(is_silent) && listed.contains(" yes "), "{listed}");
+            std::fs::remove_dir_all(cluster.data_dir(founder))?;
+            cluster.launch(founder)?;
+            cluster.ready(founder).await?;
+            cluster.settled(&[1, 2, 3]).await?;
+        }
+        let ledger = load.finish().await?;
+        cluster.all_ready().await?;
+        let read = ledger.check_on_every_node(&cluster).await?;
+        ensure!(read > 0, "no result was read back");
+        cluster.finish()
+    }
 }

@@ -45,77 +45,6 @@ fn key_of(shard: u32, salt: u32) -> Result<Address> {
     anyhow::bail!("no key falls on shard {shard}")
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn two_dead_nodes_that_share_no_majority_stop_nothing() -> Result<()> {
-    // Replicas of a shard are spread over zones: two nodes of one zone never share a shard.
-    let spec = Spec::nodes(5).zones(&["a", "a", "b", "b", "c"]);
-    let cluster = TestCluster::start(program!(), spec).await?;
-    let client = cluster.client().await?;
-    let kept = replicas(&client, 5).await?;
-    ensure!(kept.len() == SHARDS as usize && kept.values().all(|nodes| nodes.len() == 3), "{kept:?}");
-    for pair in [[0, 1], [2, 3]] {
-        let shared = kept.values().filter(|nodes| pair.iter().all(|node| nodes.contains(node))).count();
-        ensure!(shared == 0, "nodes {pair:?} of one zone share {shared} shards");
-    }
-    let load = Load { keys: 3000, copies: 3, workers: 32, within: Duration::from_secs(120) };
-    let running = load.begin(Caller::of(&cluster).await?);
-    running.goes_on(load.calls() / 3).await?;
-    cluster.kill(2)?;
-    cluster.kill(3)?;
-    let killed = Instant::now();
-    for shard in 0..SHARDS {
-        let within = client.within(SERVES_WITHIN);
-        claim_and_complete(&within, &key_of(shard, 1)?, "r")
-            .await
-            .with_context(|| format!("shard {shard}"))?;
-    }
-    note!("all shards served {:?} after two nodes were killed", killed.elapsed());
-    let ledger = running.finish().await?;
-    let read = ledger.check_on_every_node(&cluster).await?;
-    ensure!(read == 3 * load.keys as usize, "only {read} results were read back");
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_shard_without_its_majority_refuses_alone_and_comes_back() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(5)).await?;
-    let client = cluster.client().await?;
-    let kept = replicas(&client, 5).await?;
-    for shard in 0..SHARDS {
-        claim_and_complete(&client, &key_of(shard, 0)?, "r").await?;
-    }
-    // Two of three replicas of shard 0: those that are not the first node of the three.
-    let (left, dead) = (kept[&0][0], [kept[&0][1], kept[&0][2]]);
-    for node in dead {
-        cluster.kill(node)?;
-    }
-    let stopped = |shard: &u32| kept[shard].iter().filter(|node| dead.contains(node)).count() == 2;
-    let (without, with): (Vec<u32>, Vec<u32>) = (0..SHARDS).partition(stopped);
-    ensure!(without.contains(&0) && !with.is_empty(), "{kept:?}");
-    for shard in &with {
-        let within = client.within(SERVES_WITHIN);
-        claim_and_complete(&within, &key_of(*shard, 1)?, "r")
-            .await
-            .with_context(|| format!("shard {shard}"))?;
-    }
-    note!("{} shards served on, {} had lost their majority", with.len(), without.len());
-    for shard in &without {
-        refused(&cluster.client_addr(left), &client, *shard).await?;
-    }
-    for node in dead {
-        cluster.launch(node)?;
-    }
-    cluster.all_ready().await?;
-    for shard in 0..SHARDS {
-        let reply = client.claim(claim(&key_of(shard, 0)?)).await?.reply;
-        ensure!(matches!(reply, ClaimReply::Replayed(_)), "shard {shard}: {reply:?}");
-        claim_and_complete(&client, &key_of(shard, 2)?, "r")
-            .await
-            .with_context(|| format!("shard {shard}"))?;
-    }
-    cluster.finish()
-}
-
 /// A shard without a quorum answers nothing but errors, at a node and through the client.
 async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
     let address = key_of(shard, 3)?;
@@ -146,4 +75,81 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
     ensure!([ErrorCode::Unavailable, ErrorCode::Deadline].contains(&error.code()), "shard {shard}: {error}");
     note!("shard {shard}: the node says {refusal}; the client says {error}");
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_shard_without_its_majority_refuses_alone_and_comes_back() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(5)).await?;
+        let client = cluster.client().await?;
+        let kept = replicas(&client, 5).await?;
+        for shard in 0..SHARDS {
+            claim_and_complete(&client, &key_of(shard, 0)?, "r").await?;
+        }
+        // Two of three replicas of shard 0: those that are not the first node of the three.
+        let (left, dead) = (kept[&0][0], [kept[&0][1], kept[&0][2]]);
+        for node in dead {
+            cluster.kill(node)?;
+        }
+        let stopped = |shard: &u32| kept[shard].iter().filter(|node| dead.contains(node)).count() == 2;
+        let (without, with): (Vec<u32>, Vec<u32>) = (0..SHARDS).partition(stopped);
+        ensure!(without.contains(&0) && !with.is_empty(), "{kept:?}");
+        for shard in &with {
+            let within = client.within(SERVES_WITHIN);
+            claim_and_complete(&within, &key_of(*shard, 1)?, "r")
+                .await
+                .with_context(|| format!("shard {shard}"))?;
+        }
+        note!("{} shards served on, {} had lost their majority", with.len(), without.len());
+        for shard in &without {
+            refused(&cluster.client_addr(left), &client, *shard).await?;
+        }
+        for node in dead {
+            cluster.launch(node)?;
+        }
+        cluster.all_ready().await?;
+        for shard in 0..SHARDS {
+            let reply = client.claim(claim(&key_of(shard, 0)?)).await?.reply;
+            ensure!(matches!(reply, ClaimReply::Replayed(_)), "shard {shard}: {reply:?}");
+            claim_and_complete(&client, &key_of(shard, 2)?, "r")
+                .await
+                .with_context(|| format!("shard {shard}"))?;
+        }
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn two_dead_nodes_that_share_no_majority_stop_nothing() -> Result<()> {
+        // Replicas of a shard are spread over zones: two nodes of one zone never share a shard.
+        let spec = Spec::nodes(5).zones(&["a", "a", "b", "b", "c"]);
+        let cluster = TestCluster::start(program!(), spec).await?;
+        let client = cluster.client().await?;
+        let kept = replicas(&client, 5).await?;
+        ensure!(kept.len() == SHARDS as usize && kept.values().all(|nodes| nodes.len() == 3), "{kept:?}");
+        for pair in [[0, 1], [2, 3]] {
+            let shared = kept.values().filter(|nodes| pair.iter().all(|node| nodes.contains(node))).count();
+            ensure!(shared == 0, "nodes {pair:?} of one zone share {shared} shards");
+        }
+        let load = Load { keys: 3000, copies: 3, workers: 32, within: Duration::from_secs(120) };
+        let running = load.begin(Caller::of(&cluster).await?);
+        running.goes_on(load.calls() / 3).await?;
+        cluster.kill(2)?;
+        cluster.kill(3)?;
+        let killed = Instant::now();
+        for shard in 0..SHARDS {
+            let within = client.within(SERVES_WITHIN);
+            claim_and_complete(&within, &key_of(shard, 1)?, "r")
+                .await
+                .with_context(|| format!("shard {shard}"))?;
+        }
+        note!("all shards served {:?} after two nodes were killed", killed.elapsed());
+        let ledger = running.finish().await?;
+        let read = ledger.check_on_every_node(&cluster).await?;
+        ensure!(read == 3 * load.keys as usize, "only {read} results were read back");
+        cluster.finish()
+    }
 }

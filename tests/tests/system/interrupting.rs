@@ -96,28 +96,6 @@ async fn every_signal_reaches_all_of_a_command_and_what_it_cut_short_is_no_resul
     cluster.finish()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_run_without_a_cluster_says_when_its_lease_decides() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
-    let (hapax, file) = (cluster.command(), cluster.path("pid"));
-    let line = noted(&file);
-    let arguments = ["run", "jobs.cut", "k", "--lease", "10s", "--timeout", "1s", "--", "sh", "-c", &line];
-    let run = hapax.command(&arguments).spawn()?;
-    appears(&file).await?;
-    cluster.kill(0)?;
-    kill_process(Pid::from_child(&run), Signal::TERM)?;
-    let ended = end(run).await?;
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    ensure!(ended.status.code() == Some(143), "{ended:?}");
-    ensure!(said.contains("in doubt when its lease ends, at 20"), "{said}");
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    let doubt = hapax.run(&arguments).await?;
-    ensure!(doubt.status == 12, "its mark did it: {doubt:?}");
-    ensure!(paste(&hapax, &said, "if it is done:").await?.status == 0);
-    cluster.finish()
-}
-
 fn granted(token: u64) -> Reply {
     Reply::Granted(Granted {
         token: Token::from(token),
@@ -304,4 +282,32 @@ async fn another_input_is_another_request() -> Result<()> {
     let none = ["run", "reports.sort", "k", "--no-stdin", "--", "sort"];
     ensure!(hapax.run_with(b"b\na\n", &none).await?.status == 13);
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn an_interrupted_run_without_a_cluster_says_when_its_lease_decides() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+        let (hapax, file) = (cluster.command(), cluster.path("pid"));
+        let line = noted(&file);
+        let arguments =
+            ["run", "jobs.cut", "k", "--lease", "10s", "--timeout", "1s", "--", "sh", "-c", &line];
+        let run = hapax.command(&arguments).spawn()?;
+        appears(&file).await?;
+        cluster.kill(0)?;
+        kill_process(Pid::from_child(&run), Signal::TERM)?;
+        let ended = end(run).await?;
+        let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+        ensure!(ended.status.code() == Some(143), "{ended:?}");
+        ensure!(said.contains("in doubt when its lease ends, at 20"), "{said}");
+        cluster.launch(0)?;
+        cluster.ready(0).await?;
+        let doubt = hapax.run(&arguments).await?;
+        ensure!(doubt.status == 12, "its mark did it: {doubt:?}");
+        ensure!(paste(&hapax, &said, "if it is done:").await?.status == 0);
+        cluster.finish()
+    }
 }

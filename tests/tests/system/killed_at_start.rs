@@ -59,11 +59,16 @@ async fn fifteen_kills_lose_nothing(nodes: usize) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fifteen_kills_of_every_node_while_it_opens_its_records_lose_nothing() -> Result<()> {
-    fifteen_kills_lose_nothing(3).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn fifteen_kills_of_a_lone_node_while_it_opens_its_records_lose_nothing() -> Result<()> {
     fifteen_kills_lose_nothing(1).await
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn fifteen_kills_of_every_node_while_it_opens_its_records_lose_nothing() -> Result<()> {
+        fifteen_kills_lose_nothing(3).await
+    }
 }

@@ -14,42 +14,6 @@ use std::time::Duration;
 const LOAD: Load = Load { keys: 300, copies: 2, workers: 8, within: Duration::from_secs(60) };
 const RECOVER: [&str; 5] = ["shard", "recover", "all", "--lost", "node-2,node-3"];
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_is_recovered_from_its_last_node_and_grows_again() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(2)).await?;
-    let (hapax, client) = (cluster.command(), cluster.client().await?);
-    let ledger = LOAD.begin(Caller::of(&cluster).await?).finish().await?;
-    replicas_agree(&client, 3).await?;
-    hapax.fails(&RECOVER, "node-2 is not lost").await?;
-
-    // Only the two nodes that are lost know of this grant.
-    cluster.kill(0)?;
-    let lost_token = granted(&client, &charge("lost")?).await?;
-    (1..3).try_for_each(|i| cluster.kill(i).map(drop))?;
-    cluster.launch(0)?;
-    hapax
-        .fails(&["shard", "recover", "all", "--lost", "node-2", "--timeout", "60s"], "node-3 does not answer")
-        .await?;
-    let ran = hapax.run_with(b"all\n", &RECOVER).await?;
-    ensure!(ran.status == 0 && ran.text() == "recovered: 0 1 meta\n", "{ran:?}");
-    cluster.settled(&[0]).await?;
-    ensure!(ledger.check_on_every_node(&cluster).await? == 300);
-    ensure!(granted(&client, &charge("lost")?).await?.epoch() > lost_token.epoch());
-    hapax.fails(&["shard", "drop-old", "all"], "add nodes first").await?;
-
-    // They come back after all, as a quorum of every old group, and must not serve.
-    (1..3).try_for_each(|i| cluster.launch(i))?;
-    for i in 1..3 {
-        ensure!(!cluster.stopped(i).await?.success() && cluster.log(i).contains("was removed"));
-        std::fs::remove_dir_all(cluster.data_dir(i))?;
-    }
-    cluster.launch_all()?;
-    cluster.settled(&[0, 1, 2]).await?;
-    ensure!(hapax.succeeds(&["shard", "drop-old", "all"]).await?.text() == "dropped: 0 1 meta\n");
-    ledger.is_everywhere(&cluster).await?;
-    cluster.finish()
-}
-
 /// Its records would become those of every new replica, whose digests would then agree.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Result<()> {
@@ -95,4 +59,48 @@ async fn lost_nodes_that_return_do_not_stop_a_survivor_that_was_set_back() -> Re
     granted(&cluster.client().await?, &charge("after")?).await?;
     cluster.end();
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_cluster_is_recovered_from_its_last_node_and_grows_again() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(2)).await?;
+        let (hapax, client) = (cluster.command(), cluster.client().await?);
+        let ledger = LOAD.begin(Caller::of(&cluster).await?).finish().await?;
+        replicas_agree(&client, 3).await?;
+        hapax.fails(&RECOVER, "node-2 is not lost").await?;
+
+        // Only the two nodes that are lost know of this grant.
+        cluster.kill(0)?;
+        let lost_token = granted(&client, &charge("lost")?).await?;
+        (1..3).try_for_each(|i| cluster.kill(i).map(drop))?;
+        cluster.launch(0)?;
+        hapax
+            .fails(
+                &["shard", "recover", "all", "--lost", "node-2", "--timeout", "60s"],
+                "node-3 does not answer",
+            )
+            .await?;
+        let ran = hapax.run_with(b"all\n", &RECOVER).await?;
+        ensure!(ran.status == 0 && ran.text() == "recovered: 0 1 meta\n", "{ran:?}");
+        cluster.settled(&[0]).await?;
+        ensure!(ledger.check_on_every_node(&cluster).await? == 300);
+        ensure!(granted(&client, &charge("lost")?).await?.epoch() > lost_token.epoch());
+        hapax.fails(&["shard", "drop-old", "all"], "add nodes first").await?;
+
+        // They come back after all, as a quorum of every old group, and must not serve.
+        (1..3).try_for_each(|i| cluster.launch(i))?;
+        for i in 1..3 {
+            ensure!(!cluster.stopped(i).await?.success() && cluster.log(i).contains("was removed"));
+            std::fs::remove_dir_all(cluster.data_dir(i))?;
+        }
+        cluster.launch_all()?;
+        cluster.settled(&[0, 1, 2]).await?;
+        ensure!(hapax.succeeds(&["shard", "drop-old", "all"]).await?.text() == "dropped: 0 1 meta\n");
+        ledger.is_everywhere(&cluster).await?;
+        cluster.finish()
+    }
 }

@@ -116,50 +116,60 @@ async fn page_shows(port: u16, what: &str, is_wanted: impl Fn(&Value) -> bool) -
     .await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_walkthrough_does_what_it_says_and_the_regions_start_again() -> Result<()> {
-    let (dir, ports, began) = (tempfile::tempdir()?, Ports::take()?, Instant::now());
-    let dev = Dev::start(&ports, dir.path(), "first.log").await?;
-    let steps = paste(&dev.said, dir.path()).await?;
-    let transcript: Vec<String> = steps.iter().map(|it| format!("$ {}\n{}", it.line, it.output)).collect();
-    println!("{}the walkthrough ended after {:?}", transcript.concat(), began.elapsed());
-    check(&steps)?;
+mod slow {
+    use super::*;
 
-    let eu = Hapax::new(program!().as_ref(), &format!("127.0.0.1:{}", ports.base() + 1));
-    ensure!(eu.succeeds(&["region", "conflicts", "*", "--json"]).await?.json()? == json!({"conflicts": []}));
-    eu.fails(
-        &["region", "ack", "default", "payments.charge", "k", "--token", "1", "--reason", "x"],
-        "no conflict",
-    )
-    .await?;
-    eu.fails(&["region", "handover", "*", "--to", "ap"], "(nothing was done)").await?;
-    let job = ["run", "jobs.hello", "kept", "--", "sh", "-c", "echo $$"];
-    let first = eu.succeeds(&job).await?;
-    let cluster = dir.path().join("a cluster");
-    let cut = ["dev", "--dir", cluster.to_str().context("a path is no text")?, "--cut", "ap"];
-    eu.succeeds(&cut).await?;
-    page_shows(ports.base() + 21, "the silent witness", |state| {
-        let route = &state["regions"]["routes"][0];
-        (&route["home"], &route["conflicts"], &state["condition"])
-            == (&json!("eu"), &json!(0), &json!("degraded"))
-            && state["reasons"].as_array().is_some_and(|all| all.contains(&json!("route *: ap is silent")))
-    })
-    .await?;
-    let config = cluster.join("regions/eu/node-1/config.toml");
-    let doctor = eu
-        .run(&["doctor", "--json", "--config", config.to_str().context("a path is no text")?])
-        .await?
-        .json()?;
-    for name in ["region-voters", "region-first-sent"] {
-        let is_it = |check: &Value| check["name"] == name && check["grade"] == "warning";
-        ensure!(doctor["checks"].as_array().is_some_and(|all| all.iter().any(is_it)), "{name}: {doctor}");
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_walkthrough_does_what_it_says_and_the_regions_start_again() -> Result<()> {
+        let (dir, ports, began) = (tempfile::tempdir()?, Ports::take()?, Instant::now());
+        let dev = Dev::start(&ports, dir.path(), "first.log").await?;
+        let steps = paste(&dev.said, dir.path()).await?;
+        let transcript: Vec<String> =
+            steps.iter().map(|it| format!("$ {}\n{}", it.line, it.output)).collect();
+        println!("{}the walkthrough ended after {:?}", transcript.concat(), began.elapsed());
+        check(&steps)?;
+
+        let eu = Hapax::new(program!().as_ref(), &format!("127.0.0.1:{}", ports.base() + 1));
+        ensure!(
+            eu.succeeds(&["region", "conflicts", "*", "--json"]).await?.json()? == json!({"conflicts": []})
+        );
+        eu.fails(
+            &["region", "ack", "default", "payments.charge", "k", "--token", "1", "--reason", "x"],
+            "no conflict",
+        )
+        .await?;
+        eu.fails(&["region", "handover", "*", "--to", "ap"], "(nothing was done)").await?;
+        let job = ["run", "jobs.hello", "kept", "--", "sh", "-c", "echo $$"];
+        let first = eu.succeeds(&job).await?;
+        let cluster = dir.path().join("a cluster");
+        let cut = ["dev", "--dir", cluster.to_str().context("a path is no text")?, "--cut", "ap"];
+        eu.succeeds(&cut).await?;
+        page_shows(ports.base() + 21, "the silent witness", |state| {
+            let route = &state["regions"]["routes"][0];
+            (&route["home"], &route["conflicts"], &state["condition"])
+                == (&json!("eu"), &json!(0), &json!("degraded"))
+                && state["reasons"]
+                    .as_array()
+                    .is_some_and(|all| all.contains(&json!("route *: ap is silent")))
+        })
+        .await?;
+        let config = cluster.join("regions/eu/node-1/config.toml");
+        let doctor = eu
+            .run(&["doctor", "--json", "--config", config.to_str().context("a path is no text")?])
+            .await?
+            .json()?;
+        for name in ["region-voters", "region-first-sent"] {
+            let is_it = |check: &Value| check["name"] == name && check["grade"] == "warning";
+            ensure!(doctor["checks"].as_array().is_some_and(|all| all.iter().any(is_it)), "{name}: {doctor}");
+        }
+        dev.end().await?;
+        eu.fails(&cut, "no `hapax dev --regions 2` runs").await?;
+
+        // It is ready only with the witness, so the start has healed the cut.
+        let dev = Dev::start(&ports, dir.path(), "second.log").await?;
+        let replayed = eu.succeeds(&job).await?;
+        ensure!(replayed.stdout == first.stdout, "{replayed:?}");
+        dev.end().await
     }
-    dev.end().await?;
-    eu.fails(&cut, "no `hapax dev --regions 2` runs").await?;
-
-    // It is ready only with the witness, so the start has healed the cut.
-    let dev = Dev::start(&ports, dir.path(), "second.log").await?;
-    let replayed = eu.succeeds(&job).await?;
-    ensure!(replayed.stdout == first.stdout, "{replayed:?}");
-    dev.end().await
 }

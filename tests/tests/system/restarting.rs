@@ -16,42 +16,6 @@ const SHARDS: usize = 16;
 const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_under_load_loses_nothing_and_leaders_spread_again() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
-    let client = cluster.client().await?;
-    spread(&client, SHARDS).await?;
-    let load = Load { keys: 100_000, copies: 3, workers: 32, within: Duration::from_secs(180) };
-    let load = load.begin(Caller::of(&cluster).await?);
-    let progress = load.progress.clone();
-    for i in 0..cluster.len() {
-        load.goes_on(3000).await?;
-        let begun = (Instant::now(), progress.done());
-        let status = cluster.stop(i).await?;
-        ensure!(status.success(), "node {} ended with {status}", i + 1);
-        let stopped = (Instant::now(), progress.done());
-        cluster.launch(i)?;
-        cluster.ready(i).await?;
-        note!(
-            "node {} stopped in {:?}, {} calls done meanwhile; ready again in {:?}",
-            i + 1,
-            stopped.0 - begun.0,
-            stopped.1 - begun.1,
-            stopped.0.elapsed()
-        );
-        ensure!(!cluster.log(i).contains("no node took over these leaderships"), "node {}", i + 1);
-        ensure!(cluster.log(i).contains("stopped"), "node {} did not say that it has stopped", i + 1);
-    }
-    load.goes_on(3000).await?;
-    let ledger = load.end().await?;
-    let keys = ledger.keys();
-    note!("{keys} keys; {} errors reached the workers", progress.errors());
-    ensure!(keys > 1000, "only {keys} keys under load");
-    ledger.is_everywhere(&cluster).await?;
-    spread(&client, SHARDS).await?;
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_node_hands_its_leaders_over_before_it_goes() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
     let client = cluster.client().await?;
@@ -94,4 +58,45 @@ async fn other_users_cannot_read_what_a_node_stores() -> Result<()> {
         ensure!(mode & 0o007 == 0, "{name}: {mode:o}");
     }
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_rolling_restart_under_load_loses_nothing_and_leaders_spread_again() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
+        let client = cluster.client().await?;
+        spread(&client, SHARDS).await?;
+        let load = Load { keys: 100_000, copies: 3, workers: 32, within: Duration::from_secs(180) };
+        let load = load.begin(Caller::of(&cluster).await?);
+        let progress = load.progress.clone();
+        for i in 0..cluster.len() {
+            load.goes_on(3000).await?;
+            let begun = (Instant::now(), progress.done());
+            let status = cluster.stop(i).await?;
+            ensure!(status.success(), "node {} ended with {status}", i + 1);
+            let stopped = (Instant::now(), progress.done());
+            cluster.launch(i)?;
+            cluster.ready(i).await?;
+            note!(
+                "node {} stopped in {:?}, {} calls done meanwhile; ready again in {:?}",
+                i + 1,
+                stopped.0 - begun.0,
+                stopped.1 - begun.1,
+                stopped.0.elapsed()
+            );
+            ensure!(!cluster.log(i).contains("no node took over these leaderships"), "node {}", i + 1);
+            ensure!(cluster.log(i).contains("stopped"), "node {} did not say that it has stopped", i + 1);
+        }
+        load.goes_on(3000).await?;
+        let ledger = load.end().await?;
+        let keys = ledger.keys();
+        note!("{keys} keys; {} errors reached the workers", progress.errors());
+        ensure!(keys > 1000, "only {keys} keys under load");
+        ledger.is_everywhere(&cluster).await?;
+        spread(&client, SHARDS).await?;
+        cluster.finish()
+    }
 }

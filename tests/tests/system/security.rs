@@ -48,25 +48,6 @@ fn as_client(cluster: &TestCluster, dir: &Path) -> Hapax {
     cluster.command().with_certificate(dir)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_secure_cluster_lets_in_who_proves_it_and_nobody_else() -> Result<()> {
-    let begun = Instant::now();
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;
-    let token = clients(&cluster).await?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    handshakes(&cluster).await?;
-    certificates(&cluster).await?;
-    scopes(&cluster).await?;
-    one_of_many(&cluster).await?;
-    stricter(&cluster).await?;
-    http(&cluster, &token).await?;
-    peers(&cluster).await?;
-    revoked(&cluster).await?;
-    note!("the attacks on a secure cluster: {:.1} s", begun.elapsed().as_secs_f64());
-    cluster.finish()
-}
-
 /// What each client may do. They are there before the nodes are, which take changes only after some seconds.
 const GRANTS: &str = "\
 [clients.payments]\ncaller = [\"acme:pay.*\"]\n[clients.anna]\noperator = [\"acme\"]\n[clients.many]\ncaller = [\"acme\"]\n\
@@ -439,41 +420,6 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_grant_that_is_taken_away_ends_what_waits_on_it() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).secure())?;
-    let made = cluster.certificates()?;
-    let dir = made.client(cluster.program(), "waiter")?;
-    made.grant("[clients.waiter]\ncaller = [\"default\"]")?;
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    let made = cluster.certificates()?;
-    let holder = cluster.command().run(&["claim", "pay", "k1", "--lease", "60s", "--json"]).await?;
-    let token = holder.field("token")?;
-    let mut waiting = as_client(&cluster, &dir)
-        .command(&["claim", "pay", "k1", "--wait", "50s", "--timeout", "2s"])
-        .spawn()?;
-    until("a claim to wait", WITHIN, async || {
-        let text = cluster.metrics(0).await.map_err(|error| error.to_string())?;
-        let waiters = hapax_tests::http::metric(&text, "hapax_waiters", &[]);
-        if waiters == 1.0 { Ok(()) } else { Err(format!("{waiters} wait")) }
-    })
-    .await?;
-    made.grant("[clients.waiter]\nmonitor = true")?;
-    until("the waiting claim to end", IN_FORCE, async || {
-        match waiting.try_wait().map_err(|error| error.to_string())? {
-            Some(status) if !status.success() => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
-    })
-    .await?;
-    let released = cluster.command().run(&["release", "pay", "k1", "--token", &token]).await?;
-    ensure!(released.status == 0, "{released:?}");
-    let state = cluster.command().run(&["get", "pay", "k1", "--json"]).await?.field("state")?;
-    ensure!(state == "open", "it was granted to who may not have it: {state}");
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_others_can_reach_needs_certificates_or_a_plain_word() -> Result<()> {
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1))?;
     let config = std::fs::read_to_string(cluster.config_file(0))?;
@@ -489,4 +435,64 @@ async fn a_node_that_others_can_reach_needs_certificates_or_a_plain_word() -> Re
     let taken = cluster.command().run(&start).await?;
     ensure!(taken.status == 0, "{taken:?}");
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_grant_that_is_taken_away_ends_what_waits_on_it() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).secure())?;
+        let made = cluster.certificates()?;
+        let dir = made.client(cluster.program(), "waiter")?;
+        made.grant("[clients.waiter]\ncaller = [\"default\"]")?;
+        cluster.launch(0)?;
+        cluster.ready(0).await?;
+        let made = cluster.certificates()?;
+        let holder = cluster.command().run(&["claim", "pay", "k1", "--lease", "60s", "--json"]).await?;
+        let token = holder.field("token")?;
+        let mut waiting = as_client(&cluster, &dir)
+            .command(&["claim", "pay", "k1", "--wait", "50s", "--timeout", "2s"])
+            .spawn()?;
+        until("a claim to wait", WITHIN, async || {
+            let text = cluster.metrics(0).await.map_err(|error| error.to_string())?;
+            let waiters = hapax_tests::http::metric(&text, "hapax_waiters", &[]);
+            if waiters == 1.0 { Ok(()) } else { Err(format!("{waiters} wait")) }
+        })
+        .await?;
+        made.grant("[clients.waiter]\nmonitor = true")?;
+        until("the waiting claim to end", IN_FORCE, async || {
+            match waiting.try_wait().map_err(|error| error.to_string())? {
+                Some(status) if !status.success() => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await?;
+        let released = cluster.command().run(&["release", "pay", "k1", "--token", &token]).await?;
+        ensure!(released.status == 0, "{released:?}");
+        let state = cluster.command().run(&["get", "pay", "k1", "--json"]).await?.field("state")?;
+        ensure!(state == "open", "it was granted to who may not have it: {state}");
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_secure_cluster_lets_in_who_proves_it_and_nobody_else() -> Result<()> {
+        let begun = Instant::now();
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;
+        let token = clients(&cluster).await?;
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        handshakes(&cluster).await?;
+        certificates(&cluster).await?;
+        scopes(&cluster).await?;
+        one_of_many(&cluster).await?;
+        stricter(&cluster).await?;
+        http(&cluster, &token).await?;
+        peers(&cluster).await?;
+        revoked(&cluster).await?;
+        note!("the attacks on a secure cluster: {:.1} s", begun.elapsed().as_secs_f64());
+        cluster.finish()
+    }
 }

@@ -20,23 +20,6 @@ use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(30);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_stricter_node_decides() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
-    let made = cluster.certificates()?;
-    made.client(cluster.program(), "leaver")?;
-    made.grant("[clients.leaver]\ncaller = [\"*\"]\nadmin = [\"*\"]")?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    forwarded_principals(&cluster).await?;
-    forgotten_node(&cluster).await?;
-    broken_files(&cluster).await?;
-    ensure!(cluster.stop(0).await?.success(), "it did not stop well");
-    ensure!(cluster.log(0).contains("the head of the audit log"), "the last lines have no witness");
-    cluster.end();
-    Ok(())
-}
-
 /// Waits until a node's metric has this value.
 async fn metric_is(cluster: &TestCluster, node: usize, name: &str, expected: u8) -> Result<()> {
     until(&format!("{name} to be {expected}"), WITHIN, async || {
@@ -184,4 +167,26 @@ async fn broken_files(cluster: &TestCluster) -> Result<()> {
         metric_is(cluster, node, "hapax_security_reload_failed", 0).await?;
     }
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_stricter_node_decides() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
+        let made = cluster.certificates()?;
+        made.client(cluster.program(), "leaver")?;
+        made.grant("[clients.leaver]\ncaller = [\"*\"]\nadmin = [\"*\"]")?;
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        forwarded_principals(&cluster).await?;
+        forgotten_node(&cluster).await?;
+        broken_files(&cluster).await?;
+        ensure!(cluster.stop(0).await?.success(), "it did not stop well");
+        ensure!(cluster.log(0).contains("the head of the audit log"), "the last lines have no witness");
+        cluster.end();
+        Ok(())
+    }
 }

@@ -64,41 +64,50 @@ async fn a_claim_is_ended_while_no_node_has_room_for_new_ones() -> Result<()> {
     what_is_held_is_ended_on_full_disks(3).await
 }
 
-/// One disk of three fills up, then stands still: the node leads nothing any more, says so, and every key is served.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_takes_nothing_leads_nothing_and_says_so() -> Result<()> {
-    const SHARDS: u32 = 6;
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(SHARDS).faulty()).await?;
-    let client = cluster.client().await?;
-    spread(&client, SHARDS as usize).await?;
-    let troubles = [
-        ("full", Disk { full: true, ..Disk::default() }),
-        ("stalled", Disk { stalled: true, ..Disk::default() }),
-    ];
-    for (name, trouble) in troubles {
-        cluster.order_now(0, |orders| orders.disk = trouble).await?;
-        let mut n = 0;
-        let all_led = until("the other nodes to lead all", Duration::from_secs(20), async || {
-            // Whether a disk stands still shows only where something is written.
-            n += 1;
-            let probe = charge(&format!("{name}-probe-{n}")).map_err(|error| error.to_string())?;
-            let _maybe_late = client.within(Duration::from_millis(500)).claim(claim(&probe)).await;
-            let leads = leads(&client).await?;
-            let led =
-                |node: &str| leads.iter().find(|(name, _)| name == node).map_or(0, |(_, led)| led.len());
-            let others = led("node-2") + led("node-3");
-            if led("node-1") == 0 && others == SHARDS as usize { Ok(()) } else { Err(format!("{leads:?}")) }
-        });
-        all_led.await?;
-        let (status, text) = http::get(&cluster.http_addr(0), "/readyz").await?;
-        ensure!(status == 503 && text.contains("the disk"), "{name}: {status} {text}");
-        ensure!(metric(&cluster.metrics(0).await?, "hapax_can_lead", &[]) == 0.0);
-        for n in 0..24 {
-            granted(&client.within(Duration::from_secs(10)), &charge(&format!("{name}-{n}"))?).await?;
-        }
-        cluster.order_now(0, |orders| orders.disk = Disk::default()).await?;
-        cluster.ready(0).await?;
+mod slow {
+    use super::*;
+
+    /// One disk of three fills up, then stands still: the node leads nothing any more, says so, and every key is served.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_node_whose_disk_takes_nothing_leads_nothing_and_says_so() -> Result<()> {
+        const SHARDS: u32 = 6;
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(SHARDS).faulty()).await?;
+        let client = cluster.client().await?;
         spread(&client, SHARDS as usize).await?;
+        let troubles = [
+            ("full", Disk { full: true, ..Disk::default() }),
+            ("stalled", Disk { stalled: true, ..Disk::default() }),
+        ];
+        for (name, trouble) in troubles {
+            cluster.order_now(0, |orders| orders.disk = trouble).await?;
+            let mut n = 0;
+            let all_led = until("the other nodes to lead all", Duration::from_secs(20), async || {
+                // Whether a disk stands still shows only where something is written.
+                n += 1;
+                let probe = charge(&format!("{name}-probe-{n}")).map_err(|error| error.to_string())?;
+                let _maybe_late = client.within(Duration::from_millis(500)).claim(claim(&probe)).await;
+                let leads = leads(&client).await?;
+                let led =
+                    |node: &str| leads.iter().find(|(name, _)| name == node).map_or(0, |(_, led)| led.len());
+                let others = led("node-2") + led("node-3");
+                if led("node-1") == 0 && others == SHARDS as usize {
+                    Ok(())
+                } else {
+                    Err(format!("{leads:?}"))
+                }
+            });
+            all_led.await?;
+            let (status, text) = http::get(&cluster.http_addr(0), "/readyz").await?;
+            ensure!(status == 503 && text.contains("the disk"), "{name}: {status} {text}");
+            ensure!(metric(&cluster.metrics(0).await?, "hapax_can_lead", &[]) == 0.0);
+            for n in 0..24 {
+                granted(&client.within(Duration::from_secs(10)), &charge(&format!("{name}-{n}"))?).await?;
+            }
+            cluster.order_now(0, |orders| orders.disk = Disk::default()).await?;
+            cluster.ready(0).await?;
+            spread(&client, SHARDS as usize).await?;
+        }
+        cluster.finish()
     }
-    cluster.finish()
 }

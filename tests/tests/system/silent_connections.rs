@@ -47,52 +47,53 @@ async fn bother(n: usize, port: SocketAddr, made: Arc<AtomicUsize>) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_silent_connections_take_nothing_from_who_is_connected() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(3).secure()).await?;
-    let callers = Caller::patient(&cluster).await?;
-    let (made, mut silent) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
-    let ports: Vec<SocketAddr> = [cluster.client_addr(0), cluster.peer_addr(0), cluster.api_addr(0)]
-        .iter()
-        .map(|at| at.parse())
-        .collect::<Result<_, _>>()?;
-    for (n, port) in (0..CONNECTIONS).zip(ports.iter().cycle()) {
-        silent.spawn(bother(n / 3, *port, Arc::clone(&made)));
-    }
-    until("the silent ones to connect", Duration::from_secs(120), async || {
-        match made.load(Ordering::Relaxed) {
-            all if all >= CONNECTIONS => Ok(()),
-            some => Err(format!("{some} have")),
-        }
-    })
-    .await?;
-    let load = LOAD.begin(callers);
-    let progress = load.progress.clone();
-    load.finish().await?;
-    note!(
-        "{} silent connections were made; {} calls failed",
-        made.load(Ordering::Relaxed),
-        progress.errors()
-    );
-    ensure!(progress.errors() == 0, "{} calls failed", progress.errors());
+mod slow {
+    use super::*;
 
-    // Who says something at once gets in all the same.
-    until("a new client", Duration::from_secs(30), async || match cluster.client().await {
-        Ok(_) => Ok(()),
-        Err(error) => Err(error.to_string()),
-    })
-    .await?;
-    until("a request to the HTTP API", Duration::from_secs(30), async || match hapax_tests::http::get_over(
-        cluster.tls(),
-        &cluster.api_addr(0),
-        "/healthz",
-    )
-    .await
-    {
-        Ok((200, _)) => Ok(()),
-        other => Err(format!("{other:?}")),
-    })
-    .await?;
-    drop(silent);
-    cluster.finish()
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn ten_thousand_silent_connections_take_nothing_from_who_is_connected() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(3).secure()).await?;
+        let callers = Caller::patient(&cluster).await?;
+        let (made, mut silent) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+        let ports: Vec<SocketAddr> = [cluster.client_addr(0), cluster.peer_addr(0), cluster.api_addr(0)]
+            .iter()
+            .map(|at| at.parse())
+            .collect::<Result<_, _>>()?;
+        for (n, port) in (0..CONNECTIONS).zip(ports.iter().cycle()) {
+            silent.spawn(bother(n / 3, *port, Arc::clone(&made)));
+        }
+        until("the silent ones to connect", Duration::from_secs(120), async || {
+            match made.load(Ordering::Relaxed) {
+                all if all >= CONNECTIONS => Ok(()),
+                some => Err(format!("{some} have")),
+            }
+        })
+        .await?;
+        let load = LOAD.begin(callers);
+        let progress = load.progress.clone();
+        load.finish().await?;
+        note!(
+            "{} silent connections were made; {} calls failed",
+            made.load(Ordering::Relaxed),
+            progress.errors()
+        );
+        ensure!(progress.errors() == 0, "{} calls failed", progress.errors());
+
+        // Who says something at once gets in all the same.
+        until("a new client", Duration::from_secs(30), async || match cluster.client().await {
+            Ok(_) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        })
+        .await?;
+        until("a request to the HTTP API", Duration::from_secs(30), async || {
+            match hapax_tests::http::get_over(cluster.tls(), &cluster.api_addr(0), "/healthz").await {
+                Ok((200, _)) => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await?;
+        drop(silent);
+        cluster.finish()
+    }
 }

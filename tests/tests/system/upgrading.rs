@@ -8,29 +8,6 @@ use hapax_tests::{Spec, TestCluster, note, program, until};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_are_upgraded_one_by_one_lose_nothing_and_then_know_more() -> Result<()> {
-    let mut cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(4))?;
-    let ways = Ways::lay(&cluster).await?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    let old = ways.old_client().await?;
-    let upgrade = |cluster: &mut TestCluster, i: usize| {
-        ways.upgrade(i);
-        cluster.launch(i)
-    };
-    let report = roll(&mut cluster, &ways.seeds(), upgrade, async |name| serves(&old, name).await).await?;
-    reads_what_was_omitted(&old).await?;
-    let seen = ways.check()?;
-    note!("{report:?}; {seen} commands and calls went to nodes of the previous version");
-    ensure!(report.keys > 1000 && seen > 1000, "too little was done to show anything");
-    for i in 0..cluster.len() {
-        let format = metric(&cluster.metrics(i).await?, "hapax_command_format", &[]);
-        ensure!(format == f64::from(hapax_core::command::FORMAT), "node {} says format {format}", i + 1);
-    }
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_held_node_that_was_away_when_the_level_rose_says_what_to_do() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
     cluster.kill(2)?;
@@ -59,4 +36,33 @@ async fn a_held_node_that_was_away_when_the_level_rose_says_what_to_do() -> Resu
     cluster.launch(2)?;
     cluster.all_ready().await?;
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn nodes_that_are_upgraded_one_by_one_lose_nothing_and_then_know_more() -> Result<()> {
+        let mut cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(4))?;
+        let ways = Ways::lay(&cluster).await?;
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        let old = ways.old_client().await?;
+        let upgrade = |cluster: &mut TestCluster, i: usize| {
+            ways.upgrade(i);
+            cluster.launch(i)
+        };
+        let report =
+            roll(&mut cluster, &ways.seeds(), upgrade, async |name| serves(&old, name).await).await?;
+        reads_what_was_omitted(&old).await?;
+        let seen = ways.check()?;
+        note!("{report:?}; {seen} commands and calls went to nodes of the previous version");
+        ensure!(report.keys > 1000 && seen > 1000, "too little was done to show anything");
+        for i in 0..cluster.len() {
+            let format = metric(&cluster.metrics(i).await?, "hapax_command_format", &[]);
+            ensure!(format == f64::from(hapax_core::command::FORMAT), "node {} says format {format}", i + 1);
+        }
+        cluster.finish()
+    }
 }

@@ -78,42 +78,51 @@ fn keep(history: &History) -> Result<PathBuf> {
     Ok(path)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_load_hears_every_reply_and_its_history_is_whole() -> Result<()> {
-    let spec = Spec::nodes(3).shards(SHARDS).extra(&policy::toml(1)?);
-    let cluster = TestCluster::start(program!(), spec).await?;
-    let world = WorkloadWorld::real(SEED);
-    let targets = Targets { nodes: (0..3).map(|i| cluster.client_addr(i)).collect(), shards: SHARDS };
-    let recorder = Recorder::in_memory(header()?, run_clock());
-    let load = Workload::start(world.clone(), targets.clone(), Settings::real(), recorder.clone());
-    let missing = || {
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_load_hears_every_reply_and_its_history_is_whole() -> Result<()> {
+        let spec = Spec::nodes(3).shards(SHARDS).extra(&policy::toml(1)?);
+        let cluster = TestCluster::start(program!(), spec).await?;
+        let world = WorkloadWorld::real(SEED);
+        let targets = Targets { nodes: (0..3).map(|i| cluster.client_addr(i)).collect(), shards: SHARDS };
+        let recorder = Recorder::in_memory(header()?, run_clock());
+        let load = Workload::start(world.clone(), targets.clone(), Settings::real(), recorder.clone());
+        let missing = || {
+            let tally = recorder.tally();
+            let replies = REPLIES.iter().filter(|kind| !tally.replies.contains_key(**kind));
+            let states = STATES.iter().filter(|state| !tally.states.contains_key(**state));
+            let give_ups = GIVE_UPS.0.iter().filter(|it| tally.give_ups.get(**it) < Some(&GIVE_UPS.1));
+            replies.chain(states).chain(give_ups).copied().collect::<Vec<&str>>()
+        };
+        let overload = load.overload(BURST, Duration::from_secs(30)).await;
+        until("every reply and so many operations", Duration::from_secs(90), async || {
+            let (missing, done) = (missing(), recorder.tally().operations());
+            if missing.is_empty() && done >= OPERATIONS {
+                Ok(())
+            } else {
+                Err(format!("{done}, {missing:?}"))
+            }
+        })
+        .await?;
+        load.stop().await;
+        recorder.set_phase(Phase::Healed);
+        let took_us = recorder.now_us();
+        let read = final_scan(&world, &targets, &recorder, Duration::from_secs(60)).await?;
         let tally = recorder.tally();
-        let replies = REPLIES.iter().filter(|kind| !tally.replies.contains_key(**kind));
-        let states = STATES.iter().filter(|state| !tally.states.contains_key(**state));
-        let give_ups = GIVE_UPS.0.iter().filter(|it| tally.give_ups.get(**it) < Some(&GIVE_UPS.1));
-        replies.chain(states).chain(give_ups).copied().collect::<Vec<&str>>()
-    };
-    let overload = load.overload(BURST, Duration::from_secs(30)).await;
-    until("every reply and so many operations", Duration::from_secs(90), async || {
-        let (missing, done) = (missing(), recorder.tally().operations());
-        if missing.is_empty() && done >= OPERATIONS { Ok(()) } else { Err(format!("{done}, {missing:?}")) }
-    })
-    .await?;
-    load.stop().await;
-    recorder.set_phase(Phase::Healed);
-    let took_us = recorder.now_us();
-    let read = final_scan(&world, &targets, &recorder, Duration::from_secs(60)).await?;
-    let tally = recorder.tally();
-    note!("{} operations in {} ms; final reads: {read}", tally.operations(), took_us / 1000);
-    note!("overload: {overload:?}; {tally:?}");
-    let history = recorder.finish()?.context("it is in memory")?;
-    ensure!(history.operations.len() as u64 == tally.operations(), "operations are missing");
-    let verdict = check(&history, &Options::default());
-    note!("{verdict}");
-    ensure!(verdict.operations == tally.operations(), "operations were not judged");
-    if !verdict.is_accepted() {
-        bail!("the history is rejected; it is in {}", keep(&history)?.display());
+        note!("{} operations in {} ms; final reads: {read}", tally.operations(), took_us / 1000);
+        note!("overload: {overload:?}; {tally:?}");
+        let history = recorder.finish()?.context("it is in memory")?;
+        ensure!(history.operations.len() as u64 == tally.operations(), "operations are missing");
+        let verdict = check(&history, &Options::default());
+        note!("{verdict}");
+        ensure!(verdict.operations == tally.operations(), "operations were not judged");
+        if !verdict.is_accepted() {
+            bail!("the history is rejected; it is in {}", keep(&history)?.display());
+        }
+        ensure!(verdict.marks.apart.all > 0 && verdict.marks.with_claim.all > 0, "executions are missing");
+        cluster.finish()
     }
-    ensure!(verdict.marks.apart.all > 0 && verdict.marks.with_claim.all > 0, "executions are missing");
-    cluster.finish()
 }

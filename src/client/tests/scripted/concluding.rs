@@ -178,57 +178,6 @@ async fn who_does_not_know_goes_on_telling_it_to_a_cluster_that_is_away() {
     assert!(releases(&world).is_empty());
 }
 
-/// Thousands of customers wait for others, and a charge that was made must be recorded.
-#[tokio::test(start_paused = true)]
-async fn what_ends_or_extends_a_claim_gets_through_beside_as_many_waits_as_a_connection_takes() {
-    let world = World::new(1, 1, |seen| match seen.request.ask {
-        Ask::Claim(_) => Act::Silence,
-        _ => hold(seen),
-    });
-    let client = world.default_client().await;
-    let wait = Duration::from_secs(50);
-    let waits = (0..4096).map(|i| client.claim(claim(&format!("k{i}")).wait(wait)));
-    let waiting = async {
-        let replies = join_all(waits).await;
-        replies
-            .into_iter()
-            .filter(|reply| reply.as_ref().is_err_and(hapax_client::Error::is_definite))
-            .count()
-    };
-    let ending = async {
-        world.until(3000, |event| is_call(event, "claim")).await;
-        sleep(Duration::from_secs(1)).await;
-        let (address, token) = (address("t", "o", "charged").expect("ok"), Token::from(TOKEN));
-        let renew = RenewAsk {
-            address: address.clone(),
-            token,
-            seq: 1,
-            lease_ms: None,
-            checkpoint: None,
-            mark: true,
-        };
-        client.renew(renew).await.expect("it has a place");
-        let release = ReleaseAsk { address: address.clone(), token, reason: None };
-        client.release_unknown(release.clone()).await.expect("it has a place");
-        client.release(release).await.expect("it has a place");
-        let outcome = |i: u32| {
-            let (class, result) = (OutcomeClass::Success, i.to_string().as_str().into());
-            Outcome { class, result, metadata: Metadata::default() }
-        };
-        // More at once than there are places of their own: they take turns.
-        let completes = (0..2000).map(|i| {
-            let ask =
-                CompleteAsk { address: address.clone(), token, outcome: outcome(i), retention_ms: None };
-            client.complete(ask)
-        });
-        assert!(join_all(completes).await.iter().all(Result::is_ok));
-        client.refresh_table().await.expect("a question has a place, too");
-        assert!(world.calls().iter().filter(|seen| seen.request.ask.name() == "claim").count() <= 3584);
-    };
-    let (refused, ()) = tokio::join!(waiting, ending);
-    assert_eq!(refused, 512, "the rest of the waits are refused, definitely");
-}
-
 /// A connection that takes longer than each of its callers has time is made all the same.
 #[tokio::test(start_paused = true)]
 async fn callers_without_time_do_not_keep_a_connection_from_being_made() {
@@ -271,4 +220,60 @@ async fn a_forgotten_result_is_not_replayed_by_the_cache() {
     let answers = client.batch(vec![hapax_client::Ask::Forget(forget)]).await.expect("within the bound");
     assert!(answers[0].is_ok());
     assert_eq!(run().await.expect("told").name(), "spent");
+}
+
+mod slow {
+    use super::*;
+
+    /// Thousands of customers wait for others, and a charge that was made must be recorded.
+    #[tokio::test(start_paused = true)]
+    #[ignore = "run by .ci/run"]
+    async fn what_ends_or_extends_a_claim_gets_through_beside_as_many_waits_as_a_connection_takes() {
+        let world = World::new(1, 1, |seen| match seen.request.ask {
+            Ask::Claim(_) => Act::Silence,
+            _ => hold(seen),
+        });
+        let client = world.default_client().await;
+        let wait = Duration::from_secs(50);
+        let waits = (0..4096).map(|i| client.claim(claim(&format!("k{i}")).wait(wait)));
+        let waiting = async {
+            let replies = join_all(waits).await;
+            replies
+                .into_iter()
+                .filter(|reply| reply.as_ref().is_err_and(hapax_client::Error::is_definite))
+                .count()
+        };
+        let ending = async {
+            world.until(3000, |event| is_call(event, "claim")).await;
+            sleep(Duration::from_secs(1)).await;
+            let (address, token) = (address("t", "o", "charged").expect("ok"), Token::from(TOKEN));
+            let renew = RenewAsk {
+                address: address.clone(),
+                token,
+                seq: 1,
+                lease_ms: None,
+                checkpoint: None,
+                mark: true,
+            };
+            client.renew(renew).await.expect("it has a place");
+            let release = ReleaseAsk { address: address.clone(), token, reason: None };
+            client.release_unknown(release.clone()).await.expect("it has a place");
+            client.release(release).await.expect("it has a place");
+            let outcome = |i: u32| {
+                let (class, result) = (OutcomeClass::Success, i.to_string().as_str().into());
+                Outcome { class, result, metadata: Metadata::default() }
+            };
+            // More at once than there are places of their own: they take turns.
+            let completes = (0..2000).map(|i| {
+                let ask =
+                    CompleteAsk { address: address.clone(), token, outcome: outcome(i), retention_ms: None };
+                client.complete(ask)
+            });
+            assert!(join_all(completes).await.iter().all(Result::is_ok));
+            client.refresh_table().await.expect("a question has a place, too");
+            assert!(world.calls().iter().filter(|seen| seen.request.ask.name() == "claim").count() <= 3584);
+        };
+        let (refused, ()) = tokio::join!(waiting, ending);
+        assert_eq!(refused, 512, "the rest of the waits are refused, definitely");
+    }
 }

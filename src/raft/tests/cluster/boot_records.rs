@@ -214,25 +214,6 @@ async fn start_copy_alone(cluster: &mut Cluster) -> Storage {
     newest
 }
 
-/// A load test on a copy, for example.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
-    let mut cluster = cluster_with_one_voter(&[0]).await;
-    let newest = start_copy_alone(&mut cluster).await;
-    // Growth is counted by the half second: this is more than twice what the node has written since the copy.
-    let began = Instant::now();
-    for n in (0..).take_while(|_| began.elapsed() < 20 * boot_exchange::EXCHANGE_INTERVAL) {
-        cluster.insist(0, claim(&format!("alone-{n}"), 1, 0)).await;
-        sleep(boot_exchange::EXCHANGE_INTERVAL / 4).await;
-    }
-    cluster.start(1).await;
-    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0)).await;
-    cluster.stop(0).await;
-    cluster.homes[0].storage = newest;
-    cluster.start(0).await;
-    replays_all(&cluster, 0, "charge").await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_map_of_a_refused_copy_reaches_no_peer() {
     let mut cluster = cluster_with_one_voter(&[0, META_SHARD]).await;
@@ -343,4 +324,28 @@ async fn no_greeting_ends_before_a_new_life_is_stored() {
     gate.set(false);
     assert_eq!(waits, [true; 2]);
     assert_eq!(tokio::join!(first, second), (Standing::Newest(77), Standing::Newest(77)));
+}
+
+mod slow {
+    use super::*;
+
+    /// A load test on a copy, for example.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
+        let mut cluster = cluster_with_one_voter(&[0]).await;
+        let newest = start_copy_alone(&mut cluster).await;
+        // Growth is counted by the half second: this is more than twice what the node has written since the copy.
+        let began = Instant::now();
+        for n in (0..).take_while(|_| began.elapsed() < 20 * boot_exchange::EXCHANGE_INTERVAL) {
+            cluster.insist(0, claim(&format!("alone-{n}"), 1, 0)).await;
+            sleep(boot_exchange::EXCHANGE_INTERVAL / 4).await;
+        }
+        cluster.start(1).await;
+        cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0)).await;
+        cluster.stop(0).await;
+        cluster.homes[0].storage = newest;
+        cluster.start(0).await;
+        replays_all(&cluster, 0, "charge").await;
+    }
 }

@@ -157,48 +157,53 @@ pub(crate) async fn trouble(cluster: &RwLock<Cluster>, step: u64) {
     sleep(Duration::from_millis(1_200)).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whatever_happens_to_the_nodes_each_key_is_granted_once_and_its_result_stays() {
-    let cluster = Cluster::form_with(Setup { shards: 3, wired: true, ..Setup::of(3) }).await;
-    let cluster = Arc::new(RwLock::new(cluster));
-    let (history, running) = (Arc::new(History::default()), Arc::new(AtomicBool::new(true)));
-    let workers: Vec<_> = (0..WORKERS)
-        .map(|number| {
-            let (cluster, history, running) =
-                (Arc::clone(&cluster), Arc::clone(&history), Arc::clone(&running));
-            tokio::spawn(Worker { number, cluster, history, running }.run())
-        })
-        .collect();
-    for step in 0..10 {
-        trouble(&cluster, step).await;
-    }
-    cluster.read().await.wait_ready().await;
-    sleep(Duration::from_millis(500)).await;
-    running.store(false, Ordering::Relaxed);
-    for worker in workers {
-        worker.await.unwrap();
-    }
-    let cluster = cluster.read().await;
-    let seen = std::mem::take(&mut *history.0.lock());
-    let history = seen.into_iter().map(|(key, seen)| {
-        assert!(seen.tokens.len() <= 1, "{key} was granted as {:?}", seen.tokens);
-        assert!(seen.results.len() <= 1, "{key} gave {:?}", seen.results);
-        (key, seen.results.first().cloned(), seen.is_acknowledged)
-    });
-    let history: Vec<_> = history.collect();
-    let acknowledged = history.iter().filter(|(_, _, is_acknowledged)| *is_acknowledged).count();
-    assert!(acknowledged > 100, "only {acknowledged} keys were completed");
-    for (n, (key, result, is_acknowledged)) in history.iter().enumerate() {
-        match cluster.ask(n % 3, get(key, 0)).await.reply {
-            Reply::State(view) if *is_acknowledged => {
-                assert_eq!(view.state, StateKind::Completed, "{key}");
-                let detail = view.detail.unwrap();
-                let kept = detail.outcome.map(|kept| kept.result);
-                assert_eq!(kept, result.as_ref().map(|result| Payload::from(result.as_str())), "{key}");
-            }
-            Reply::State(_) => {}
-            other => panic!("{other:?}"),
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn whatever_happens_to_the_nodes_each_key_is_granted_once_and_its_result_stays() {
+        let cluster = Cluster::form_with(Setup { shards: 3, wired: true, ..Setup::of(3) }).await;
+        let cluster = Arc::new(RwLock::new(cluster));
+        let (history, running) = (Arc::new(History::default()), Arc::new(AtomicBool::new(true)));
+        let workers: Vec<_> = (0..WORKERS)
+            .map(|number| {
+                let (cluster, history, running) =
+                    (Arc::clone(&cluster), Arc::clone(&history), Arc::clone(&running));
+                tokio::spawn(Worker { number, cluster, history, running }.run())
+            })
+            .collect();
+        for step in 0..10 {
+            trouble(&cluster, step).await;
         }
+        cluster.read().await.wait_ready().await;
+        sleep(Duration::from_millis(500)).await;
+        running.store(false, Ordering::Relaxed);
+        for worker in workers {
+            worker.await.unwrap();
+        }
+        let cluster = cluster.read().await;
+        let seen = std::mem::take(&mut *history.0.lock());
+        let history = seen.into_iter().map(|(key, seen)| {
+            assert!(seen.tokens.len() <= 1, "{key} was granted as {:?}", seen.tokens);
+            assert!(seen.results.len() <= 1, "{key} gave {:?}", seen.results);
+            (key, seen.results.first().cloned(), seen.is_acknowledged)
+        });
+        let history: Vec<_> = history.collect();
+        let acknowledged = history.iter().filter(|(_, _, is_acknowledged)| *is_acknowledged).count();
+        assert!(acknowledged > 100, "only {acknowledged} keys were completed");
+        for (n, (key, result, is_acknowledged)) in history.iter().enumerate() {
+            match cluster.ask(n % 3, get(key, 0)).await.reply {
+                Reply::State(view) if *is_acknowledged => {
+                    assert_eq!(view.state, StateKind::Completed, "{key}");
+                    let detail = view.detail.unwrap();
+                    let kept = detail.outcome.map(|kept| kept.result);
+                    assert_eq!(kept, result.as_ref().map(|result| Payload::from(result.as_str())), "{key}");
+                }
+                Reply::State(_) => {}
+                other => panic!("{other:?}"),
+            }
+        }
+        cluster.check_agreement().await;
     }
-    cluster.check_agreement().await;
 }

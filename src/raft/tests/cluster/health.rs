@@ -30,41 +30,6 @@ fn reasons(cluster: &Cluster, i: usize) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_room_leads_nothing_until_it_has_room_again() {
-    let mut cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
-    cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;
-    fill(&cluster, 0, true);
-    cluster
-        .wait("its leads are led elsewhere", |cluster| {
-            let leads = cluster.leads();
-            leads[0] == 0 && leads.iter().sum::<usize>() == 3
-        })
-        .await;
-    assert!(reasons(&cluster, 0).contains("storage.reserve_bytes"), "{}", reasons(&cluster, 0));
-    // New keys of every shard are taken, also by way of that node.
-    for shard in 0..3 {
-        let key = key_in(shard, 3, "new");
-        assert!(matches!(cluster.insist(0, claim(&key, 1, 0)).await, Reply::Granted(_)));
-    }
-    // Nor does it stand where another leader goes, as long as one is left that can write.
-    cluster.cut_power(1, 7);
-    cluster.wait("the last one that can leads all", |cluster| cluster.leads() == [0, 0, 3]).await;
-    // Longer than it takes to hand a lead back to the preferred replica.
-    let since = Instant::now();
-    cluster
-        .wait("time has passed", |cluster| {
-            assert_eq!(cluster.leads()[0], 0, "it got a lead back");
-            since.elapsed() > Duration::from_secs(7)
-        })
-        .await;
-    fill(&cluster, 0, false);
-    cluster.start(1).await;
-    cluster.wait("leads are spread again", |cluster| cluster.leads() == [1, 1, 1]).await;
-    cluster.wait_ready().await;
-    cluster.check_agreement().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn where_no_node_has_room_leaders_stay_and_end_what_was_begun() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     let token = token_of(&cluster.ask(0, claim("held", 1, 0)).await);
@@ -183,4 +148,44 @@ async fn a_node_that_cannot_connect_to_a_majority_gets_no_leadership() {
     cluster.wait("they lead all", |cluster| cluster.leads()[1..].iter().sum::<usize>() == 3).await;
     hold(false);
     cluster.wait("leads are spread again", |cluster| cluster.leads() == [1, 1, 1]).await;
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_node_without_room_leads_nothing_until_it_has_room_again() {
+        let mut cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
+        cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;
+        fill(&cluster, 0, true);
+        cluster
+            .wait("its leads are led elsewhere", |cluster| {
+                let leads = cluster.leads();
+                leads[0] == 0 && leads.iter().sum::<usize>() == 3
+            })
+            .await;
+        assert!(reasons(&cluster, 0).contains("storage.reserve_bytes"), "{}", reasons(&cluster, 0));
+        // New keys of every shard are taken, also by way of that node.
+        for shard in 0..3 {
+            let key = key_in(shard, 3, "new");
+            assert!(matches!(cluster.insist(0, claim(&key, 1, 0)).await, Reply::Granted(_)));
+        }
+        // Nor does it stand where another leader goes, as long as one is left that can write.
+        cluster.cut_power(1, 7);
+        cluster.wait("the last one that can leads all", |cluster| cluster.leads() == [0, 0, 3]).await;
+        // Longer than it takes to hand a lead back to the preferred replica.
+        let since = Instant::now();
+        cluster
+            .wait("time has passed", |cluster| {
+                assert_eq!(cluster.leads()[0], 0, "it got a lead back");
+                since.elapsed() > Duration::from_secs(7)
+            })
+            .await;
+        fill(&cluster, 0, false);
+        cluster.start(1).await;
+        cluster.wait("leads are spread again", |cluster| cluster.leads() == [1, 1, 1]).await;
+        cluster.wait_ready().await;
+        cluster.check_agreement().await;
+    }
 }

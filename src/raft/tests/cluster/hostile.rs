@@ -64,40 +64,6 @@ async fn still_serves(cluster: &Cluster, name: &str) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_before_the_handshake_is_refused_and_costs_nothing() {
-    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
-    let addr = cluster.peer_addr(0);
-    let random = Env::real();
-    for length in [1, 11, 12, 13, 64, 5_000, 100_000] {
-        let mut bytes = vec![0; length];
-        random.entropy.fill(&mut bytes);
-        spit(addr, &bytes).await;
-    }
-    let good = hello(Some(CLUSTER), Versions::SPOKEN);
-    let started = Instant::now();
-    for cut in [0, 1, good.len() / 2, good.len() - 1] {
-        // It says no more; the node waits for as long as a handshake may take.
-        assert!(spit(addr, &good[..cut]).await.is_empty());
-    }
-    assert!(started.elapsed() < Duration::from_secs(4 * 3));
-    let mut oversized = good.clone();
-    oversized[..4].copy_from_slice(&u32::MAX.to_le_bytes());
-    spit(addr, &oversized).await;
-    oversized[..4].copy_from_slice(&u32::MAX.to_be_bytes());
-    spit(addr, &oversized).await;
-    let other = spit(addr, &hello(Some(ClusterId([1; 16])), Versions::SPOKEN)).await;
-    assert_eq!(refusal(&other), ErrorCode::WrongCluster);
-    let none = spit(addr, &hello(None, Versions::SPOKEN)).await;
-    assert_eq!(refusal(&none), ErrorCode::WrongCluster, "a peer must say to which cluster it belongs");
-    let newer = Versions { min: 900, max: 901 };
-    assert_eq!(refusal(&spit(addr, &hello(Some(CLUSTER), newer)).await), ErrorCode::Version);
-    let wrong = Introduction { cluster: ClusterId([1; 16]), ..stranger() };
-    let refused = dial(addr, &wrong, Channel::Snapshot, Duration::from_secs(5)).await;
-    assert!(matches!(refused, Err(HandshakeError::Refused(_))), "{refused:?}");
-    still_serves(&cluster, "after").await;
-}
-
 /// A connection that has been let in.
 struct Inside {
     stream: Stream,
@@ -214,4 +180,43 @@ async fn messages_that_make_no_sense_to_a_group_are_refused_and_its_consensus_li
     still_serves(&cluster, "after").await;
     assert!(cluster.homes.iter().all(|home| home.observer.anomalies.lock().is_empty()), "no group has died");
     cluster.check_agreement().await;
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn garbage_before_the_handshake_is_refused_and_costs_nothing() {
+        let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+        let addr = cluster.peer_addr(0);
+        let random = Env::real();
+        for length in [1, 11, 12, 13, 64, 5_000, 100_000] {
+            let mut bytes = vec![0; length];
+            random.entropy.fill(&mut bytes);
+            spit(addr, &bytes).await;
+        }
+        let good = hello(Some(CLUSTER), Versions::SPOKEN);
+        let started = Instant::now();
+        for cut in [0, 1, good.len() / 2, good.len() - 1] {
+            // It says no more; the node waits for as long as a handshake may take.
+            assert!(spit(addr, &good[..cut]).await.is_empty());
+        }
+        assert!(started.elapsed() < Duration::from_secs(4 * 3));
+        let mut oversized = good.clone();
+        oversized[..4].copy_from_slice(&u32::MAX.to_le_bytes());
+        spit(addr, &oversized).await;
+        oversized[..4].copy_from_slice(&u32::MAX.to_be_bytes());
+        spit(addr, &oversized).await;
+        let other = spit(addr, &hello(Some(ClusterId([1; 16])), Versions::SPOKEN)).await;
+        assert_eq!(refusal(&other), ErrorCode::WrongCluster);
+        let none = spit(addr, &hello(None, Versions::SPOKEN)).await;
+        assert_eq!(refusal(&none), ErrorCode::WrongCluster, "a peer must say to which cluster it belongs");
+        let newer = Versions { min: 900, max: 901 };
+        assert_eq!(refusal(&spit(addr, &hello(Some(CLUSTER), newer)).await), ErrorCode::Version);
+        let wrong = Introduction { cluster: ClusterId([1; 16]), ..stranger() };
+        let refused = dial(addr, &wrong, Channel::Snapshot, Duration::from_secs(5)).await;
+        assert!(matches!(refused, Err(HandshakeError::Refused(_))), "{refused:?}");
+        still_serves(&cluster, "after").await;
+    }
 }

@@ -46,30 +46,6 @@ async fn a_peer_with_other_timing_is_no_better_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leaders_spread_when_calls_pile_up() {
-    let cluster = gathered().await;
-    // No entry is committed while the followers cannot write, so the calls stay at the leader.
-    let gate = Arc::new(Gate::default());
-    for (i, gate) in [1, 2].map(|i| (i, Arc::clone(&gate))) {
-        disk(&cluster, i).stall_with(move |_| gate.pass());
-    }
-    gate.set(true);
-    let node = cluster.node(0);
-    let callers = (0..1_000).map(|n| async move {
-        loop {
-            ask_node(node, claim(&format!("key-{n}"), n + 1, 0), 10_000).await;
-            tokio::task::yield_now().await;
-        }
-    });
-    tokio::select! {
-        () = cluster.wait("the node is busy", |_| node.node.context().health.load().wants_spread) => {}
-        _ = futures_util::future::join_all(callers) => {}
-    }
-    gate.set(false);
-    cluster.wait("leaders have spread", |cluster| cluster.leads() == [1, 1, 1]).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_with_slow_syncs_leads_nothing() {
     let cluster = gathered().await;
     let clock = Arc::clone(&cluster.homes[0].clock);
@@ -90,5 +66,34 @@ async fn a_node_with_slow_syncs_leads_nothing() {
     tokio::select! {
         () = cluster.wait("the faster nodes lead", has_left) => {}
         () = traffic => {}
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn leaders_spread_when_calls_pile_up() {
+        let cluster = gathered().await;
+        // No entry is committed while the followers cannot write, so the calls stay at the leader.
+        let gate = Arc::new(Gate::default());
+        for (i, gate) in [1, 2].map(|i| (i, Arc::clone(&gate))) {
+            disk(&cluster, i).stall_with(move |_| gate.pass());
+        }
+        gate.set(true);
+        let node = cluster.node(0);
+        let callers = (0..1_000).map(|n| async move {
+            loop {
+                ask_node(node, claim(&format!("key-{n}"), n + 1, 0), 10_000).await;
+                tokio::task::yield_now().await;
+            }
+        });
+        tokio::select! {
+            () = cluster.wait("the node is busy", |_| node.node.context().health.load().wants_spread) => {}
+            _ = futures_util::future::join_all(callers) => {}
+        }
+        gate.set(false);
+        cluster.wait("leaders have spread", |cluster| cluster.leads() == [1, 1, 1]).await;
     }
 }

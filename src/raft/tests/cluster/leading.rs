@@ -34,21 +34,6 @@ async fn leads_are_spread_evenly_handed_over_at_shutdown_and_spread_again_after_
     cluster.check_agreement().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_node_is_gone_is_followed_as_soon_as_its_lease_is_over() {
-    // By silence alone a follower would stand after 11.9 s at the earliest; the lease takes 6 s.
-    let timing = Timing { election_min_ms: 11_900, election_max_ms: 12_000, ..Setup::of(3).timing };
-    let mut cluster = Cluster::form_with(Setup { shards: 1, timing, ..Setup::of(3) }).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let follower = (leader + 1) % 3;
-    token_of(&cluster.ask(leader, claim("before", 1, 0)).await);
-    cluster.cut_power(leader, 1);
-    let gone = Instant::now();
-    assert!(matches!(cluster.insist(follower, claim("after", 1, 0)).await, Reply::Granted(_)));
-    let took = gone.elapsed();
-    assert!(took > Duration::from_secs(5) && took < Duration::from_secs(10), "{took:?}");
-}
-
 /// Writers that claim and complete keys until they are told to stop, and what they were told.
 struct Load {
     running: Arc<AtomicBool>,
@@ -176,38 +161,6 @@ async fn a_rolling_restart_under_load_loses_nothing_that_was_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn power_cuts_of_one_node_and_then_of_all_lose_nothing_that_was_acknowledged() {
-    let cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
-    let cluster = Arc::new(RwLock::new(cluster));
-    let load = Load::start(&cluster, 8);
-    for (seed, i) in (1..).zip([0, 1, 2, 1]) {
-        load.completes(100).await;
-        cluster.write().await.cut_power(i, seed);
-        // Less than an election takes: the node returns while the others still wait for it.
-        sleep(Duration::from_millis(300)).await;
-        cluster.write().await.start(i).await;
-        cluster.read().await.wait_ready().await;
-    }
-    load.completes(100).await;
-    {
-        let mut cluster = cluster.write().await;
-        for i in 0..3 {
-            cluster.cut_power(i, 40 + i as u64);
-        }
-        for i in 0..3 {
-            cluster.start(i).await;
-        }
-        cluster.wait_ready().await;
-    }
-    load.completes(100).await;
-    let acknowledged = load.stop().await;
-    let cluster = cluster.read().await;
-    assert!(acknowledged.len() > 100, "only {} keys were completed", acknowledged.len());
-    check_replays(&cluster, &acknowledged, 3).await;
-    cluster.check_agreement().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_of_before_a_change_of_leader_still_completes_after_it() {
     let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     let leader = cluster.leader_of(0).unwrap();
@@ -218,5 +171,58 @@ async fn a_token_of_before_a_change_of_leader_still_completes_after_it() {
     match cluster.ask(leader, get("k", 0)).await.reply {
         Reply::State(view) => assert_eq!(view.state, StateKind::Completed),
         other => panic!("{other:?}"),
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_leader_whose_node_is_gone_is_followed_as_soon_as_its_lease_is_over() {
+        // By silence alone a follower would stand after 11.9 s at the earliest; the lease takes 6 s.
+        let timing = Timing { election_min_ms: 11_900, election_max_ms: 12_000, ..Setup::of(3).timing };
+        let mut cluster = Cluster::form_with(Setup { shards: 1, timing, ..Setup::of(3) }).await;
+        let leader = cluster.leader_of(0).unwrap();
+        let follower = (leader + 1) % 3;
+        token_of(&cluster.ask(leader, claim("before", 1, 0)).await);
+        cluster.cut_power(leader, 1);
+        let gone = Instant::now();
+        assert!(matches!(cluster.insist(follower, claim("after", 1, 0)).await, Reply::Granted(_)));
+        let took = gone.elapsed();
+        assert!(took > Duration::from_secs(5) && took < Duration::from_secs(10), "{took:?}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn power_cuts_of_one_node_and_then_of_all_lose_nothing_that_was_acknowledged() {
+        let cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
+        let cluster = Arc::new(RwLock::new(cluster));
+        let load = Load::start(&cluster, 8);
+        for (seed, i) in (1..).zip([0, 1, 2, 1]) {
+            load.completes(100).await;
+            cluster.write().await.cut_power(i, seed);
+            // Less than an election takes: the node returns while the others still wait for it.
+            sleep(Duration::from_millis(300)).await;
+            cluster.write().await.start(i).await;
+            cluster.read().await.wait_ready().await;
+        }
+        load.completes(100).await;
+        {
+            let mut cluster = cluster.write().await;
+            for i in 0..3 {
+                cluster.cut_power(i, 40 + i as u64);
+            }
+            for i in 0..3 {
+                cluster.start(i).await;
+            }
+            cluster.wait_ready().await;
+        }
+        load.completes(100).await;
+        let acknowledged = load.stop().await;
+        let cluster = cluster.read().await;
+        assert!(acknowledged.len() > 100, "only {} keys were completed", acknowledged.len());
+        check_replays(&cluster, &acknowledged, 3).await;
+        cluster.check_agreement().await;
     }
 }

@@ -63,35 +63,43 @@ async fn ask(cluster: &RwLock<Cluster>, from: u64, ask: hapax_core::Ask) -> Opti
     Some(ask_node(node, ask, 1_000).await.reply)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_holders_never_act_at_the_same_time_whatever_happens_to_nodes_and_clocks() {
-    let cluster = Cluster::form_with(Setup { shards: 2, wired: true, ..Setup::of(3) }).await;
-    let cluster = Arc::new(RwLock::new(cluster));
-    let (holds, running) = (Arc::new(Holds::default()), Arc::new(AtomicBool::new(true)));
-    let workers: Vec<_> = (0..WORKERS)
-        .map(|number| {
-            tokio::spawn(work(number, Arc::clone(&cluster), Arc::clone(&holds), Arc::clone(&running)))
-        })
-        .collect();
-    // Most wall clocks are wrong, and change. No step is a cold start, which would be allowed to jump.
-    for (step, offset) in [0, 1, 2, 3, 5, 6, 7].into_iter().zip([HOUR_MS, -HOUR_MS].into_iter().cycle()) {
-        for node in [step % 3, (step + 1) % 3] {
-            cluster.read().await.homes[usize::try_from(node).unwrap()].clock.set_wall_offset(offset);
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn two_holders_never_act_at_the_same_time_whatever_happens_to_nodes_and_clocks() {
+        let cluster = Cluster::form_with(Setup { shards: 2, wired: true, ..Setup::of(3) }).await;
+        let cluster = Arc::new(RwLock::new(cluster));
+        let (holds, running) = (Arc::new(Holds::default()), Arc::new(AtomicBool::new(true)));
+        let workers: Vec<_> = (0..WORKERS)
+            .map(|number| {
+                tokio::spawn(work(number, Arc::clone(&cluster), Arc::clone(&holds), Arc::clone(&running)))
+            })
+            .collect();
+        // Most wall clocks are wrong, and change. No step is a cold start, which would be allowed to jump.
+        for (step, offset) in [0, 1, 2, 3, 5, 6, 7].into_iter().zip([HOUR_MS, -HOUR_MS].into_iter().cycle()) {
+            for node in [step % 3, (step + 1) % 3] {
+                cluster.read().await.homes[usize::try_from(node).unwrap()].clock.set_wall_offset(offset);
+            }
+            trouble(&cluster, step).await;
         }
-        trouble(&cluster, step).await;
-    }
-    running.store(false, Ordering::Relaxed);
-    for worker in workers {
-        worker.await.unwrap();
-    }
-    let mut changes = 0;
-    for (key, holds) in holds.lock().iter() {
-        // Tokens rise with every change of hands.
-        for ((first, (_, ends)), (second, (begins, _))) in holds.iter().zip(holds.iter().skip(1)) {
-            let overlap = ends.saturating_duration_since(*begins);
-            assert!(overlap.is_zero(), "{key}: {first:?} and {second:?} were held together for {overlap:?}");
-            changes += 1;
+        running.store(false, Ordering::Relaxed);
+        for worker in workers {
+            worker.await.unwrap();
         }
+        let mut changes = 0;
+        for (key, holds) in holds.lock().iter() {
+            // Tokens rise with every change of hands.
+            for ((first, (_, ends)), (second, (begins, _))) in holds.iter().zip(holds.iter().skip(1)) {
+                let overlap = ends.saturating_duration_since(*begins);
+                assert!(
+                    overlap.is_zero(),
+                    "{key}: {first:?} and {second:?} were held together for {overlap:?}"
+                );
+                changes += 1;
+            }
+        }
+        assert!(changes > 20, "the keys changed hands only {changes} times");
     }
-    assert!(changes > 20, "the keys changed hands only {changes} times");
 }

@@ -158,47 +158,6 @@ async fn a_leader_that_still_counts_refuses_only_new_keys_under_a_quota() {
     token_of(&cluster.ask(0, claim("new", 1, 0)).await);
 }
 
-/// A node that is preferred as a leader gets its leadership back once it knows what holds quotas, which a snapshot brought.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_leads_again_once_it_has_counted_what_a_snapshot_brought() {
-    const KEYS: u64 = 60;
-    let limits = NodeLimits { log_kept_entries: 8, ..NodeLimits::default() };
-    let setup = one_shard(3, Policy { max_records: Some(KEYS), ..Policy::default() });
-    let mut cluster = Cluster::form_with(Setup { limits, wired: true, ..setup }).await;
-    cluster.wait("the preferred one leads", |cluster| cluster.leader_of(0) == Some(0)).await;
-    token_of(&cluster.ask(0, claim("first", 1, 0)).await);
-    cluster.stop(0).await;
-    cluster.wait("another leads", |cluster| cluster.leader_of(0).is_some()).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let left_at = cluster.replica(leader, 0).unwrap().applied_index;
-    for n in 1..KEYS {
-        token_of(&cluster.ask(leader, claim(&format!("k{n}"), 1, 0)).await);
-    }
-    let purged = |cluster: &Cluster| {
-        let leader = cluster.leader_of(0).and_then(|leader| cluster.replica(leader, 0));
-        leader.is_some_and(|leader| leader.purged_index > left_at)
-    };
-    cluster.wait("the log is purged", purged).await;
-    cluster.hold_snapshots(0, true);
-    cluster.start(0).await;
-    cluster.wait("a snapshot is under way", |cluster| cluster.snapshots_to(0) > 0).await;
-    // The records are replaced by those of the snapshot, which are read once for that, and not counted.
-    let gate = hold_scans(&cluster, 0, 1);
-    cluster.hold_snapshots(0, false);
-    cluster.wait("it counts", |_| gate.waiting() > 0).await;
-    // Longer than it takes to hand a leadership back to the preferred replica.
-    let since = Instant::now();
-    cluster
-        .wait("time has passed", |cluster| {
-            assert_ne!(cluster.leader_of(0), Some(0), "it leads and does not know what holds the quota");
-            since.elapsed() > Duration::from_secs(7)
-        })
-        .await;
-    gate.set(false);
-    cluster.wait("the preferred one leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
-    assert_eq!(refused(&cluster, 0, claim("one too many", 1, 0)).await, ErrorCode::Quota);
-}
-
 /// Sets the policies, and waits until every replica has a ledger if they have a quota, and none otherwise.
 async fn set_quota(cluster: &Cluster, replaces: u64, max_records: Option<u64>) {
     let table = PolicyTable { default: Policy { max_records, ..Policy::default() }, rules: vec![] };
@@ -235,4 +194,50 @@ async fn a_quota_set_at_run_time_counts_earlier_records_and_refuses_nothing_mean
 
     set_quota(&cluster, 1, None).await;
     token_of(&cluster.ask(leader, claim("third", 3, 0)).await);
+}
+
+mod slow {
+    use super::*;
+
+    /// A node that is preferred as a leader gets its leadership back once it knows what holds quotas, which a snapshot brought.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_node_leads_again_once_it_has_counted_what_a_snapshot_brought() {
+        const KEYS: u64 = 60;
+        let limits = NodeLimits { log_kept_entries: 8, ..NodeLimits::default() };
+        let setup = one_shard(3, Policy { max_records: Some(KEYS), ..Policy::default() });
+        let mut cluster = Cluster::form_with(Setup { limits, wired: true, ..setup }).await;
+        cluster.wait("the preferred one leads", |cluster| cluster.leader_of(0) == Some(0)).await;
+        token_of(&cluster.ask(0, claim("first", 1, 0)).await);
+        cluster.stop(0).await;
+        cluster.wait("another leads", |cluster| cluster.leader_of(0).is_some()).await;
+        let leader = cluster.leader_of(0).unwrap();
+        let left_at = cluster.replica(leader, 0).unwrap().applied_index;
+        for n in 1..KEYS {
+            token_of(&cluster.ask(leader, claim(&format!("k{n}"), 1, 0)).await);
+        }
+        let purged = |cluster: &Cluster| {
+            let leader = cluster.leader_of(0).and_then(|leader| cluster.replica(leader, 0));
+            leader.is_some_and(|leader| leader.purged_index > left_at)
+        };
+        cluster.wait("the log is purged", purged).await;
+        cluster.hold_snapshots(0, true);
+        cluster.start(0).await;
+        cluster.wait("a snapshot is under way", |cluster| cluster.snapshots_to(0) > 0).await;
+        // The records are replaced by those of the snapshot, which are read once for that, and not counted.
+        let gate = hold_scans(&cluster, 0, 1);
+        cluster.hold_snapshots(0, false);
+        cluster.wait("it counts", |_| gate.waiting() > 0).await;
+        // Longer than it takes to hand a leadership back to the preferred replica.
+        let since = Instant::now();
+        cluster
+            .wait("time has passed", |cluster| {
+                assert_ne!(cluster.leader_of(0), Some(0), "it leads and does not know what holds the quota");
+                since.elapsed() > Duration::from_secs(7)
+            })
+            .await;
+        gate.set(false);
+        cluster.wait("the preferred one leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
+        assert_eq!(refused(&cluster, 0, claim("one too many", 1, 0)).await, ErrorCode::Quota);
+    }
 }

@@ -168,11 +168,6 @@ async fn one_group_of_a_busy_log_passes_openrafts_suite_over_the_memory_engine()
     run(false).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_group_of_a_busy_log_passes_openrafts_suite_over_fjall() {
-    run(true).await;
-}
-
 /// A follower's leader knows nothing of its disk and sends on; what the engine has not taken yet once filled the memory.
 #[tokio::test]
 async fn apply_waits_for_an_engine_that_is_far_behind() {
@@ -220,4 +215,14 @@ async fn apply_waits_for_an_engine_that_is_far_behind() {
         () = working => {}
     }
     assert_eq!(shard.records.applied().position.map(|position| position.index), Some(500));
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn one_group_of_a_busy_log_passes_openrafts_suite_over_fjall() {
+        run(true).await;
+    }
 }

@@ -258,35 +258,6 @@ async fn a_follower_that_installs_slowly_takes_no_further_copies_meanwhile() {
     cluster.check_agreement().await;
 }
 
-/// Installing a snapshot takes as long as the disk takes. A replica that was started meanwhile would have its records
-/// replaced under it.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only_after_that() {
-    let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let away = (leader + 1) % 3;
-    let gate = hold_installation(&mut cluster, leader, away).await;
-    let group = cluster.node(away).node.replicas().running().remove(0);
-    let raft = group.raft().clone();
-    drop(group);
-    let ended = tokio::spawn(async move { raft.shutdown().await });
-    let runs = |cluster: &Cluster| cluster.node(away).node.replicas().of(0).is_some();
-    cluster.wait("the replica stops", |cluster| !runs(cluster)).await;
-    // Longer than a replica that stops is waited for, and than the pause after that.
-    let since = Instant::now();
-    cluster
-        .wait("time has passed", |cluster| {
-            assert!(!runs(cluster), "two replicas work on the same records");
-            since.elapsed() > Duration::from_secs(9)
-        })
-        .await;
-    gate.set(false);
-    cluster.wait("it is started again", runs).await;
-    drop(ended);
-    fill(&cluster, leader, 0, "after", 20).await;
-    cluster.check_agreement().await;
-}
-
 /// Gets sent in one frame, one of which is likely to be read right when a snapshot replaces the records.
 const READ_AT_ONCE: usize = 2_000;
 
@@ -441,16 +412,6 @@ async fn check_that_no_disputed_replica_is_copied(meanwhile: fn(&Cluster)) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_digest_is_in_dispute_sends_no_snapshot() {
-    check_that_no_disputed_replica_is_copied(|_| {}).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lost_records_are_not_rebuilt_from_a_replica_whose_digest_is_in_dispute() {
-    check_that_no_disputed_replica_is_copied(|cluster| lose_records(cluster, 2)).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_whose_log_is_damaged_takes_no_part_and_the_others_serve_on() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
     fill(&cluster, 0, 0, "k", 200).await;
@@ -551,4 +512,50 @@ async fn a_damaged_record_is_never_answered_and_the_replica_is_made_again() {
     cluster.wait_ready().await;
     check_filled(&cluster, 0, 0, "k", 200).await;
     cluster.check_agreement().await;
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_leader_whose_digest_is_in_dispute_sends_no_snapshot() {
+        check_that_no_disputed_replica_is_copied(|_| {}).await;
+    }
+
+    /// Installing a snapshot takes as long as the disk takes. A replica that was started meanwhile would have its records
+    /// replaced under it.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only_after_that() {
+        let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
+        let leader = cluster.leader_of(0).unwrap();
+        let away = (leader + 1) % 3;
+        let gate = hold_installation(&mut cluster, leader, away).await;
+        let group = cluster.node(away).node.replicas().running().remove(0);
+        let raft = group.raft().clone();
+        drop(group);
+        let ended = tokio::spawn(async move { raft.shutdown().await });
+        let runs = |cluster: &Cluster| cluster.node(away).node.replicas().of(0).is_some();
+        cluster.wait("the replica stops", |cluster| !runs(cluster)).await;
+        // Longer than a replica that stops is waited for, and than the pause after that.
+        let since = Instant::now();
+        cluster
+            .wait("time has passed", |cluster| {
+                assert!(!runs(cluster), "two replicas work on the same records");
+                since.elapsed() > Duration::from_secs(9)
+            })
+            .await;
+        gate.set(false);
+        cluster.wait("it is started again", runs).await;
+        drop(ended);
+        fill(&cluster, leader, 0, "after", 20).await;
+        cluster.check_agreement().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn lost_records_are_not_rebuilt_from_a_replica_whose_digest_is_in_dispute() {
+        check_that_no_disputed_replica_is_copied(|cluster| lose_records(cluster, 2)).await;
+    }
 }

@@ -66,22 +66,6 @@ async fn lease_lasts(cluster: &Cluster, key: &str) -> (Duration, Duration) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wrong_wall_clock_moves_no_lease_by_more_than_5_percent() {
-    for offsets in [[HOUR_MS, 0, 0], [-HOUR_MS, 0, 0], [0, HOUR_MS, HOUR_MS], [0, -HOUR_MS, -HOUR_MS]] {
-        let cluster = Cluster::form_with(one_shard(3)).await;
-        assert_eq!(cluster.leader_of(0), Some(0), "the preferred one leads a new shard");
-        // What a clock shows moves on a running cluster, as a bad time server does it.
-        for (home, offset) in cluster.homes.iter().zip(offsets) {
-            home.clock.set_wall_offset(offset);
-        }
-        sleep(Duration::from_millis(1_200)).await;
-        let (at_least, at_most) = lease_lasts(&cluster, "k").await;
-        assert!(at_most >= Duration::from_millis(1_900), "{offsets:?}: {at_most:?}");
-        assert!(at_least <= Duration::from_millis(2_110 + 800), "{offsets:?}: {at_least:?}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wall_clocks_that_stand_still_and_boot_clocks_that_drift_do_not_stop_log_time() {
     let cluster = Cluster::form_with(Setup { drifts_permille: vec![30, 0, -30], ..one_shard(3) }).await;
     cluster.homes.iter().for_each(|home| home.clock.freeze_wall());
@@ -271,4 +255,25 @@ async fn an_idle_shard_writes_nothing_and_its_time_goes_on() {
     let after = log_time(&cluster, leader, "b").await;
     let elapsed = u64::try_from(started.elapsed().as_millis()).unwrap();
     assert!(after.0 - before.0 >= 1_900 && after.0 - before.0 <= elapsed * 106 / 100 + 300);
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "run by .ci/run"]
+    async fn a_wrong_wall_clock_moves_no_lease_by_more_than_5_percent() {
+        for offsets in [[HOUR_MS, 0, 0], [-HOUR_MS, 0, 0], [0, HOUR_MS, HOUR_MS], [0, -HOUR_MS, -HOUR_MS]] {
+            let cluster = Cluster::form_with(one_shard(3)).await;
+            assert_eq!(cluster.leader_of(0), Some(0), "the preferred one leads a new shard");
+            // What a clock shows moves on a running cluster, as a bad time server does it.
+            for (home, offset) in cluster.homes.iter().zip(offsets) {
+                home.clock.set_wall_offset(offset);
+            }
+            sleep(Duration::from_millis(1_200)).await;
+            let (at_least, at_most) = lease_lasts(&cluster, "k").await;
+            assert!(at_most >= Duration::from_millis(1_900), "{offsets:?}: {at_most:?}");
+            assert!(at_least <= Duration::from_millis(2_110 + 800), "{offsets:?}: {at_least:?}");
+        }
+    }
 }

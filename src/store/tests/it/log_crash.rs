@@ -53,28 +53,6 @@ fn the_script_does_what_it_is_for() {
 }
 
 #[test]
-fn a_crash_at_every_call_to_the_disk_keeps_what_was_acknowledged() {
-    for idle in [IdleWrite::Never, IdleWrite::AtOnce] {
-        let disk = SimDisk::new();
-        let (_, finished) = run(&disk, &small(), idle);
-        assert!(finished, "without faults it runs through");
-        let calls = disk.ops();
-        assert!(calls > 70, "{calls} calls are few");
-        for call in 0..calls {
-            for seed in [call * 3, call * 3 + 1, call * 3 + 2] {
-                let disk = SimDisk::new();
-                disk.power_off_at(call);
-                let (history, finished) = run(&disk, &small(), idle);
-                assert!(!finished, "the power was off at {call}");
-                disk.crash(seed);
-                let context = format!("{idle:?}, power off at call {call}, seed {seed}");
-                history.check(&disk, &small(), &context);
-            }
-        }
-    }
-}
-
-#[test]
 fn a_crash_at_every_call_of_the_recovery_itself_loses_nothing() {
     // Two histories: one whose last write was torn in the middle of a roll, one that just stopped.
     for call in [40, 41, 42, 57, 58, 59, 60, 61] {
@@ -203,5 +181,32 @@ proptest! {
     #[test]
     fn any_calls_and_any_crashes_agree_with_the_model(runs in prop::collection::vec(run_until_crash(), 1..5), idle: bool) {
         check_runs(runs, if idle { IdleWrite::AtOnce } else { IdleWrite::Never });
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    #[ignore = "run by .ci/run"]
+    fn a_crash_at_every_call_to_the_disk_keeps_what_was_acknowledged() {
+        for idle in [IdleWrite::Never, IdleWrite::AtOnce] {
+            let disk = SimDisk::new();
+            let (_, finished) = run(&disk, &small(), idle);
+            assert!(finished, "without faults it runs through");
+            let calls = disk.ops();
+            assert!(calls > 70, "{calls} calls are few");
+            for call in 0..calls {
+                for seed in [call * 3, call * 3 + 1, call * 3 + 2] {
+                    let disk = SimDisk::new();
+                    disk.power_off_at(call);
+                    let (history, finished) = run(&disk, &small(), idle);
+                    assert!(!finished, "the power was off at {call}");
+                    disk.crash(seed);
+                    let context = format!("{idle:?}, power off at call {call}, seed {seed}");
+                    history.check(&disk, &small(), &context);
+                }
+            }
+        }
     }
 }

@@ -52,30 +52,6 @@ async fn a_directory_in_use_is_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_of_another_node_is_refused() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
-    let client = cluster.client().await?;
-    for n in 0..32 {
-        keep(&client, &format!("kept-{n}")).await?;
-    }
-    cluster.stop(0).await?;
-    cluster.stop(1).await?;
-    let config = fs::read_to_string(cluster.config_file(0))?;
-    let swapped = cluster.path("swapped.toml");
-    let (own, others) = (cluster.data_dir(0), cluster.data_dir(1));
-    fs::write(&swapped, config.replace(&*own.to_string_lossy(), &others.to_string_lossy()))?;
-    let said = refuses(&cluster, &swapped).await?;
-    ensure!(said.contains("node.data_dir") && said.contains("another node, node-2"), "{said}");
-    cluster.launch(0)?;
-    cluster.launch(1)?;
-    cluster.all_ready().await?;
-    for n in 0..32 {
-        kept(&client, &format!("kept-{n}")).await?;
-    }
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_that_changed_its_shape_is_refused() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
     keep(&cluster.client().await?, "kept").await?;
@@ -108,4 +84,33 @@ async fn a_node_without_its_peers_says_so_and_serves_once_they_come() -> Result<
     cluster.all_ready().await?;
     keep(&cluster.client().await?, "after").await?;
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_directory_of_another_node_is_refused() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
+        let client = cluster.client().await?;
+        for n in 0..32 {
+            keep(&client, &format!("kept-{n}")).await?;
+        }
+        cluster.stop(0).await?;
+        cluster.stop(1).await?;
+        let config = fs::read_to_string(cluster.config_file(0))?;
+        let swapped = cluster.path("swapped.toml");
+        let (own, others) = (cluster.data_dir(0), cluster.data_dir(1));
+        fs::write(&swapped, config.replace(&*own.to_string_lossy(), &others.to_string_lossy()))?;
+        let said = refuses(&cluster, &swapped).await?;
+        ensure!(said.contains("node.data_dir") && said.contains("another node, node-2"), "{said}");
+        cluster.launch(0)?;
+        cluster.launch(1)?;
+        cluster.all_ready().await?;
+        for n in 0..32 {
+            kept(&client, &format!("kept-{n}")).await?;
+        }
+        cluster.finish()
+    }
 }

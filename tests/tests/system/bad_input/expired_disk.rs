@@ -64,44 +64,49 @@ async fn free_mib(cluster: &TestCluster) -> Result<u64> {
     Ok(bytes as u64 >> 20)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_disk_full_of_expired_results_takes_writes_again_although_nobody_calls() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(4).extra(CONFIG))?;
-    let Some(small) = Small::mount(&cluster.data_dir(0), DISK_MIB)? else {
-        hapax_tests::not_checked("a full disk, since this process may not mount a file system");
-        return cluster.finish();
-    };
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    for round in ["running", "restarted"] {
-        let client = cluster.client().await?;
-        let names = ["a", "b", "c", "d"].map(|name| format!("{round}-{name}"));
-        let stored =
-            futures_util::future::try_join_all(names.iter().map(|name| write(&client, name))).await?;
-        let (last_write, free) = (Instant::now(), free_mib(&cluster).await?);
-        note!("{round}: {} results stored, {free} MiB free", stored.iter().sum::<u64>());
-        drop(client);
-        if round == "restarted" {
-            cluster.kill(0)?;
-            cluster.launch(0)?;
-        }
-        // Nothing but this looks at the node. What stays is the log's segment in use, its spare one, and fjall's journal.
-        let least = u64::from(DISK_MIB) / 2;
-        until("the space to come back", WITHIN, async || match free_mib(&cluster).await {
-            Ok(free) if free >= least => Ok(()),
-            Ok(free) => Err(format!("{free} MiB are free, {least} should be")),
-            Err(error) => Err(format!("{error:#}")),
-        })
-        .await?;
-        note!("{round}: free again after {} s", last_write.elapsed().as_secs());
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_disk_full_of_expired_results_takes_writes_again_although_nobody_calls() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(4).extra(CONFIG))?;
+        let Some(small) = Small::mount(&cluster.data_dir(0), DISK_MIB)? else {
+            hapax_tests::not_checked("a full disk, since this process may not mount a file system");
+            return cluster.finish();
+        };
+        cluster.launch(0)?;
         cluster.ready(0).await?;
-        let client = cluster.client().await?;
-        let address = address("acme", "payments.charge", format!("{round}-after"))?;
-        let reply = client.claim(claim(&address)).await?.reply;
-        ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+        for round in ["running", "restarted"] {
+            let client = cluster.client().await?;
+            let names = ["a", "b", "c", "d"].map(|name| format!("{round}-{name}"));
+            let stored =
+                futures_util::future::try_join_all(names.iter().map(|name| write(&client, name))).await?;
+            let (last_write, free) = (Instant::now(), free_mib(&cluster).await?);
+            note!("{round}: {} results stored, {free} MiB free", stored.iter().sum::<u64>());
+            drop(client);
+            if round == "restarted" {
+                cluster.kill(0)?;
+                cluster.launch(0)?;
+            }
+            // Nothing but this looks at the node. What stays is the log's segment in use, its spare one, and fjall's journal.
+            let least = u64::from(DISK_MIB) / 2;
+            until("the space to come back", WITHIN, async || match free_mib(&cluster).await {
+                Ok(free) if free >= least => Ok(()),
+                Ok(free) => Err(format!("{free} MiB are free, {least} should be")),
+                Err(error) => Err(format!("{error:#}")),
+            })
+            .await?;
+            note!("{round}: free again after {} s", last_write.elapsed().as_secs());
+            cluster.ready(0).await?;
+            let client = cluster.client().await?;
+            let address = address("acme", "payments.charge", format!("{round}-after"))?;
+            let reply = client.claim(claim(&address)).await?.reply;
+            ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+        }
+        cluster.kill(0)?;
+        // Before the directory that it is mounted on is removed.
+        drop(small);
+        cluster.finish()
     }
-    cluster.kill(0)?;
-    // Before the directory that it is mounted on is removed.
-    drop(small);
-    cluster.finish()
 }

@@ -72,70 +72,6 @@ impl Drop for Small {
     }
 }
 
-/// What the log has allocated already counts as free, so the reserve is larger than that.
-///
-/// On a real small file system, filled up beside the node: needs the right to mount, and where that
-/// is missing only the test above speaks for the node.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_file_system_loses_nothing() -> Result<()> {
-    let spec = Spec::nodes(1).shards(4).extra("reserve_bytes = 134217728\nsegment_bytes = 50331648");
-    let cluster = TestCluster::prepare(program!(), spec)?;
-    let Some(small) = Small::mount(&cluster.data_dir(0), 512)? else {
-        hapax_tests::not_checked("a full disk, since this process may not mount a file system");
-        return cluster.finish();
-    };
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    let client = cluster.client().await?;
-    for n in 0..RECORDS {
-        keep(&client, &format!("kept-{n}")).await?;
-    }
-    let filler = small.0.join("filler");
-    fill(&filler)?;
-    refused(&client, "refused").await?;
-    for n in 0..RECORDS {
-        kept(&client, &format!("kept-{n}")).await?;
-    }
-    fs::remove_file(&filler)?;
-    let serves = until("writes to go on", Duration::from_secs(20), async || {
-        keep(&client, "refused").await.map_err(|error| error.to_string())
-    });
-    serves.await?;
-    fill(&filler)?;
-    cluster.kill(0)?;
-    // A start begins a segment of the log: the one that was set aside.
-    cluster.launch(0)?;
-    cluster.ready_but_for(0, Some("disk")).await?;
-    let client = cluster.client().await?;
-    for n in 0..RECORDS {
-        kept(&client, &format!("kept-{n}")).await?;
-    }
-    refused(&client, "refused again").await?;
-    cluster.kill(0)?;
-    // None is set aside any more, and what the last one had left is taken by others: what the start gives back of it is
-    // enough for a short one, to vote in.
-    fill(&small.0.join("filler-2"))?;
-    cluster.launch(0)?;
-    cluster.ready_but_for(0, Some("disk")).await?;
-    let client = cluster.client().await?;
-    for n in 0..RECORDS {
-        kept(&client, &format!("kept-{n}")).await?;
-    }
-    refused(&client, "refused for a third time").await?;
-    fs::remove_file(small.0.join("filler-2"))?;
-    fs::remove_file(&filler)?;
-    cluster.ready(0).await?;
-    let client = cluster.client().await?;
-    for n in 0..RECORDS {
-        kept(&client, &format!("kept-{n}")).await?;
-    }
-    kept(&client, "refused").await?;
-    cluster.kill(0)?;
-    // Before the directory that it is mounted on is removed.
-    drop(small);
-    cluster.finish()
-}
-
 /// Takes all that is left.
 fn fill(file: &Path) -> Result<()> {
     use std::io::Write as _;
@@ -145,4 +81,73 @@ fn fill(file: &Path) -> Result<()> {
         while out.write_all(&block[..step]).is_ok() {}
     }
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    /// What the log has allocated already counts as free, so the reserve is larger than that.
+    ///
+    /// On a real small file system, filled up beside the node: needs the right to mount, and where that
+    /// is missing only the test above speaks for the node.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_full_file_system_loses_nothing() -> Result<()> {
+        let spec = Spec::nodes(1).shards(4).extra("reserve_bytes = 134217728\nsegment_bytes = 50331648");
+        let cluster = TestCluster::prepare(program!(), spec)?;
+        let Some(small) = Small::mount(&cluster.data_dir(0), 512)? else {
+            hapax_tests::not_checked("a full disk, since this process may not mount a file system");
+            return cluster.finish();
+        };
+        cluster.launch(0)?;
+        cluster.ready(0).await?;
+        let client = cluster.client().await?;
+        for n in 0..RECORDS {
+            keep(&client, &format!("kept-{n}")).await?;
+        }
+        let filler = small.0.join("filler");
+        fill(&filler)?;
+        refused(&client, "refused").await?;
+        for n in 0..RECORDS {
+            kept(&client, &format!("kept-{n}")).await?;
+        }
+        fs::remove_file(&filler)?;
+        let serves = until("writes to go on", Duration::from_secs(20), async || {
+            keep(&client, "refused").await.map_err(|error| error.to_string())
+        });
+        serves.await?;
+        fill(&filler)?;
+        cluster.kill(0)?;
+        // A start begins a segment of the log: the one that was set aside.
+        cluster.launch(0)?;
+        cluster.ready_but_for(0, Some("disk")).await?;
+        let client = cluster.client().await?;
+        for n in 0..RECORDS {
+            kept(&client, &format!("kept-{n}")).await?;
+        }
+        refused(&client, "refused again").await?;
+        cluster.kill(0)?;
+        // None is set aside any more, and what the last one had left is taken by others: what the start gives back of it is
+        // enough for a short one, to vote in.
+        fill(&small.0.join("filler-2"))?;
+        cluster.launch(0)?;
+        cluster.ready_but_for(0, Some("disk")).await?;
+        let client = cluster.client().await?;
+        for n in 0..RECORDS {
+            kept(&client, &format!("kept-{n}")).await?;
+        }
+        refused(&client, "refused for a third time").await?;
+        fs::remove_file(small.0.join("filler-2"))?;
+        fs::remove_file(&filler)?;
+        cluster.ready(0).await?;
+        let client = cluster.client().await?;
+        for n in 0..RECORDS {
+            kept(&client, &format!("kept-{n}")).await?;
+        }
+        kept(&client, "refused").await?;
+        cluster.kill(0)?;
+        // Before the directory that it is mounted on is removed.
+        drop(small);
+        cluster.finish()
+    }
 }

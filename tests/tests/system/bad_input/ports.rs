@@ -60,32 +60,6 @@ async fn strangers_on_every_port_are_turned_away() -> Result<()> {
     cluster.finish()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn who_says_nothing_or_half_is_closed_in_time() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
-    let hello = hello()?;
-    for address in [cluster.client_addr(0), cluster.peer_addr(0)] {
-        for sent in [0, 1, 11, 12, hello.len() - 1] {
-            let mut raw = Raw::connect(&address).await?;
-            raw.send(&hello[..sent]).await?;
-            raw.closed(CLOSED_WITHIN).await.with_context(|| format!("{address}, {sent} bytes of a hello"))?;
-        }
-    }
-    // A frame after the handshake that is damaged on the way.
-    let (mut raw, _) = Raw::greeted(&cluster.client_addr(0)).await?;
-    let mut damaged = hello.clone();
-    damaged[hello.len() - 1] ^= 0x40;
-    raw.send(&damaged).await?;
-    raw.closed(CLOSED_WITHIN).await.context("a damaged frame")?;
-    // Half a frame after the handshake, and gone.
-    let (mut raw, _) = Raw::greeted(&cluster.client_addr(0)).await?;
-    let call = hapax_tests::raw::call(1, 1000, get())?;
-    raw.send(&call[..call.len() - 1]).await?;
-    drop(raw);
-    keep(&cluster.client().await?, "after").await?;
-    cluster.finish()
-}
-
 fn get() -> hapax_core::Ask {
     hapax_core::Ask::List(hapax_core::request::ListAsk {
         shard: 0,
@@ -160,4 +134,37 @@ fn oversized() -> Result<Vec<u8>> {
 fn crc32c(bytes: &[u8]) -> u32 {
     let step = |crc: u32| if crc & 1 == 1 { (crc >> 1) ^ 0x82f6_3b78 } else { crc >> 1 };
     !bytes.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), |crc, _| step(crc)))
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn who_says_nothing_or_half_is_closed_in_time() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+        let hello = hello()?;
+        for address in [cluster.client_addr(0), cluster.peer_addr(0)] {
+            for sent in [0, 1, 11, 12, hello.len() - 1] {
+                let mut raw = Raw::connect(&address).await?;
+                raw.send(&hello[..sent]).await?;
+                raw.closed(CLOSED_WITHIN)
+                    .await
+                    .with_context(|| format!("{address}, {sent} bytes of a hello"))?;
+            }
+        }
+        // A frame after the handshake that is damaged on the way.
+        let (mut raw, _) = Raw::greeted(&cluster.client_addr(0)).await?;
+        let mut damaged = hello.clone();
+        damaged[hello.len() - 1] ^= 0x40;
+        raw.send(&damaged).await?;
+        raw.closed(CLOSED_WITHIN).await.context("a damaged frame")?;
+        // Half a frame after the handshake, and gone.
+        let (mut raw, _) = Raw::greeted(&cluster.client_addr(0)).await?;
+        let call = hapax_tests::raw::call(1, 1000, get())?;
+        raw.send(&call[..call.len() - 1]).await?;
+        drop(raw);
+        keep(&cluster.client().await?, "after").await?;
+        cluster.finish()
+    }
 }

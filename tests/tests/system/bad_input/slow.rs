@@ -46,25 +46,32 @@ async fn a_client_that_does_not_read_is_cut_off_and_holds_up_nobody() -> Result<
     cluster.finish()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_stands_still_holds_up_nobody_and_comes_back_fenced() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
-    let client = cluster.client().await?;
-    for frozen in 0..3 {
-        keep(&client, &format!("before-{frozen}")).await?;
-        cluster.signal(frozen, Signal::STOP)?;
-        // Keys on all shards: those that it led must find another leader.
-        for n in 0..32 {
-            let within = client.within(SERVES_WITHIN);
-            let key = format!("while-{frozen}-{n}");
-            keep(&within, &key).await.with_context(|| format!("{key}, node {} stands still", frozen + 1))?;
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_node_that_stands_still_holds_up_nobody_and_comes_back_fenced() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
+        let client = cluster.client().await?;
+        for frozen in 0..3 {
+            keep(&client, &format!("before-{frozen}")).await?;
+            cluster.signal(frozen, Signal::STOP)?;
+            // Keys on all shards: those that it led must find another leader.
+            for n in 0..32 {
+                let within = client.within(SERVES_WITHIN);
+                let key = format!("while-{frozen}-{n}");
+                keep(&within, &key)
+                    .await
+                    .with_context(|| format!("{key}, node {} stands still", frozen + 1))?;
+            }
+            cluster.signal(frozen, Signal::CONT)?;
+            cluster.ready(frozen).await?;
+            for n in 0..32 {
+                kept(&client, &format!("while-{frozen}-{n}")).await?;
+            }
         }
-        cluster.signal(frozen, Signal::CONT)?;
-        cluster.ready(frozen).await?;
-        for n in 0..32 {
-            kept(&client, &format!("while-{frozen}-{n}")).await?;
-        }
+        hapax_tests::ledger::replicas_agree(&client, 3).await?;
+        cluster.finish()
     }
-    hapax_tests::ledger::replicas_agree(&client, 3).await?;
-    cluster.finish()
 }

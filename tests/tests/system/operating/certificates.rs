@@ -23,30 +23,6 @@ fn reissue(cluster: &TestCluster, holder: (Kind, &str), left_s: i64) -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_end_of_a_certificate_is_announced_and_named_at_both_ends() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
-    let (made, hapax) = (cluster.certificates()?, cluster.command());
-    let late = hapax.with_certificate(&made.client(cluster.program(), "late")?);
-    reissue(&cluster, (Kind::Client, "late"), -10)?;
-    reissue(&cluster, (Kind::Client, hapax_tests::certificates::ALL), 1800)?;
-    reissue(&cluster, (Kind::Node, "node-1"), 1800)?;
-    cluster.launch_all()?;
-    logs(&cluster, 0, "node-1 expires in").await?;
-    cluster.all_ready().await?;
-    hapax.run(&["status"]).await?;
-    logs(&cluster, 0, "a client's certificate expires soon").await?;
-    late.fails(&["status", "--cluster", &cluster.client_addr(0)], "the certificate has expired").await?;
-    logs(&cluster, 0, "refused a certificate that has expired holder=hapax://").await?;
-    // A node takes only a certificate that is still valid.
-    cluster.stop(0).await?;
-    reissue(&cluster, (Kind::Node, "node-1"), 8)?;
-    cluster.launch(0)?;
-    logs(&cluster, 0, "node-1 expired at").await?;
-    hapax.fails(&["status"], "the node's certificate has expired").await?;
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn one_certificate_serves_all_nodes_under_the_names_of_a_kubernetes_secret() -> Result<()> {
     let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
     let (made, hapax, config) = (cluster.certificates()?, cluster.command(), cluster.config_file(0));
@@ -110,4 +86,33 @@ async fn every_kind_of_request_counts_against_the_rate_and_a_backup_still_ends()
     })
     .await?;
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_end_of_a_certificate_is_announced_and_named_at_both_ends() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
+        let (made, hapax) = (cluster.certificates()?, cluster.command());
+        let late = hapax.with_certificate(&made.client(cluster.program(), "late")?);
+        reissue(&cluster, (Kind::Client, "late"), -10)?;
+        reissue(&cluster, (Kind::Client, hapax_tests::certificates::ALL), 1800)?;
+        reissue(&cluster, (Kind::Node, "node-1"), 1800)?;
+        cluster.launch_all()?;
+        logs(&cluster, 0, "node-1 expires in").await?;
+        cluster.all_ready().await?;
+        hapax.run(&["status"]).await?;
+        logs(&cluster, 0, "a client's certificate expires soon").await?;
+        late.fails(&["status", "--cluster", &cluster.client_addr(0)], "the certificate has expired").await?;
+        logs(&cluster, 0, "refused a certificate that has expired holder=hapax://").await?;
+        // A node takes only a certificate that is still valid.
+        cluster.stop(0).await?;
+        reissue(&cluster, (Kind::Node, "node-1"), 8)?;
+        cluster.launch(0)?;
+        logs(&cluster, 0, "node-1 expired at").await?;
+        hapax.fails(&["status"], "the node's certificate has expired").await?;
+        cluster.finish()
+    }
 }

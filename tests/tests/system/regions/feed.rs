@@ -87,27 +87,6 @@ async fn a_default_policy_that_requires_first_sent_does_not_block_the_cluster_it
     world.finish()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn a_standby_that_lags_beyond_grace_drops_its_copy_and_gets_a_new_one() -> Result<()> {
-    let world = start(3).await?;
-    let eu = world.client(EU, WITHIN)?;
-    world.add(RouteSettings { grace_ms: 5_000, max_stale_ms: 5_000, ..short() }).await?;
-    keep_many(&eu, "before", 10).await?;
-    ensure!(exports_agree(&world).await? == 10);
-    world.cut(EU, US);
-    let reset =
-        ["forget", "payments.charge", "before-0", "--tenant", "acme", "--reset", "--reason", "a test"];
-    world.cluster(EU).command().succeeds(&[&reset[..], &["--timeout", "60s"]].concat()).await?;
-    keep_many(&eu, "meanwhile", 10).await?;
-    world.sees(US, "that its copy is too old", |route| route.lag_ms.is_none()).await?;
-    world.heal();
-    world.steady().await?;
-    ensure!(world.cluster(US).log(0).contains("emptying"), "it has kept its copy");
-    ensure!(exports_agree(&world).await? == 19);
-    world.finish()
-}
-
 /// The leader of each shard: its node, and its state.
 async fn leaders(client: &Client, shards: usize) -> Result<BTreeMap<u32, (usize, ShardStatus)>> {
     until("a leader of each shard", WITHIN, async || {
@@ -123,40 +102,66 @@ async fn leaders(client: &Client, shards: usize) -> Result<BTreeMap<u32, (usize,
     .await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn three_shards_feed_two_through_kills_of_leaders_and_a_purged_log() -> Result<()> {
-    let region = |shards| Spec::nodes(3).shards(shards).extra("[limits]\nlog_entries_per_shard = 16");
-    let world =
-        World::start(program!(), vec![region(3), region(2), Spec::nodes(1).shards(1)], ROUND_TRIP).await?;
-    let (eu, mut stored) = (world.client(EU, WITHIN)?, 0);
-    world.add(manual()).await?;
-    let mut store = async || {
-        let names: Vec<String> = (0..4).map(|caller| format!("{stored}-{caller}")).collect();
-        try_join_all(names.iter().map(|name| keep_many(&eu, name, 10))).await?;
-        stored += 40;
-        anyhow::Ok(stored)
-    };
-    for (region, shards, shard) in [(EU, 3, 0), (US, 2, META_SHARD), (EU, 3, META_SHARD), (US, 2, 1)] {
-        let (cluster, client) = (world.cluster(region), world.client(region, WITHIN)?);
-        let (node, _) = *leaders(&client, shards).await?.get(&shard).context("no such shard")?;
-        store().await?;
-        cluster.kill(node)?;
-        store().await?;
-        world.launch_all().await?;
-    }
-    ensure!(exports_agree(&world).await? == store().await? - 40);
+mod long {
+    use super::*;
 
-    world.cut(EU, US);
-    let at_cut = leaders(&eu, 3).await?;
-    let stored = until("the home to purge what the feeds need", WITHIN * 3, async || {
-        let stored = store().await.map_err(|error| format!("{error:#}"))?;
-        let now = leaders(&eu, 3).await.map_err(|error| format!("{error:#}"))?;
-        let is_purged = |shard: u32| now[&shard].1.purged_index > at_cut[&shard].1.last_index + 16;
-        if (0..3).all(is_purged) { Ok(stored) } else { Err(format!("{now:?}")) }
-    })
-    .await?;
-    world.heal();
-    ensure!(exports_agree(&world).await? == stored);
-    world.finish()
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn a_standby_that_lags_beyond_grace_drops_its_copy_and_gets_a_new_one() -> Result<()> {
+        let world = start(3).await?;
+        let eu = world.client(EU, WITHIN)?;
+        world.add(RouteSettings { grace_ms: 5_000, max_stale_ms: 5_000, ..short() }).await?;
+        keep_many(&eu, "before", 10).await?;
+        ensure!(exports_agree(&world).await? == 10);
+        world.cut(EU, US);
+        let reset =
+            ["forget", "payments.charge", "before-0", "--tenant", "acme", "--reset", "--reason", "a test"];
+        world.cluster(EU).command().succeeds(&[&reset[..], &["--timeout", "60s"]].concat()).await?;
+        keep_many(&eu, "meanwhile", 10).await?;
+        world.sees(US, "that its copy is too old", |route| route.lag_ms.is_none()).await?;
+        world.heal();
+        world.steady().await?;
+        ensure!(world.cluster(US).log(0).contains("emptying"), "it has kept its copy");
+        ensure!(exports_agree(&world).await? == 19);
+        world.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn three_shards_feed_two_through_kills_of_leaders_and_a_purged_log() -> Result<()> {
+        let region = |shards| Spec::nodes(3).shards(shards).extra("[limits]\nlog_entries_per_shard = 16");
+        let world =
+            World::start(program!(), vec![region(3), region(2), Spec::nodes(1).shards(1)], ROUND_TRIP)
+                .await?;
+        let (eu, mut stored) = (world.client(EU, WITHIN)?, 0);
+        world.add(manual()).await?;
+        let mut store = async || {
+            let names: Vec<String> = (0..4).map(|caller| format!("{stored}-{caller}")).collect();
+            try_join_all(names.iter().map(|name| keep_many(&eu, name, 10))).await?;
+            stored += 40;
+            anyhow::Ok(stored)
+        };
+        for (region, shards, shard) in [(EU, 3, 0), (US, 2, META_SHARD), (EU, 3, META_SHARD), (US, 2, 1)] {
+            let (cluster, client) = (world.cluster(region), world.client(region, WITHIN)?);
+            let (node, _) = *leaders(&client, shards).await?.get(&shard).context("no such shard")?;
+            store().await?;
+            cluster.kill(node)?;
+            store().await?;
+            world.launch_all().await?;
+        }
+        ensure!(exports_agree(&world).await? == store().await? - 40);
+
+        world.cut(EU, US);
+        let at_cut = leaders(&eu, 3).await?;
+        let stored = until("the home to purge what the feeds need", WITHIN * 3, async || {
+            let stored = store().await.map_err(|error| format!("{error:#}"))?;
+            let now = leaders(&eu, 3).await.map_err(|error| format!("{error:#}"))?;
+            let is_purged = |shard: u32| now[&shard].1.purged_index > at_cut[&shard].1.last_index + 16;
+            if (0..3).all(is_purged) { Ok(stored) } else { Err(format!("{now:?}")) }
+        })
+        .await?;
+        world.heal();
+        ensure!(exports_agree(&world).await? == stored);
+        world.finish()
+    }
 }

@@ -95,8 +95,12 @@ async fn the_home_takes_the_route_back_from_a_candidate_that_cannot_drain_it() -
     Box::pin(is_taken_back(false)).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn the_home_takes_the_route_back_from_a_candidate_that_dies() -> Result<()> {
-    Box::pin(is_taken_back(true)).await
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn the_home_takes_the_route_back_from_a_candidate_that_dies() -> Result<()> {
+        Box::pin(is_taken_back(true)).await
+    }
 }

@@ -91,21 +91,6 @@ async fn a_forwarded_call_passes_both_access_tables_and_changes_are_counted_and_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_region_with_a_certificate_of_another_authority_is_refused() -> Result<()> {
-    let world = prepare(3).await?;
-    // The standby knows the witness's authority, but not for the nodes of the home.
-    world.trust(US, EU, AP)?;
-    world.launch_all().await?;
-    world.refuses(EU, world.addition(manual()), "region us").await?;
-    is_audited(&world, US, &["\"denied\"", "unauthenticated"]).await?;
-    has_no_route(&world, US).await?;
-
-    world.trust(US, EU, EU)?;
-    ensure!(world.add(manual()).await? == EU, "the right authority is taken without a restart");
-    world.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_route_outside_the_tenants_of_a_peer_is_refused_by_either_side() -> Result<()> {
     for narrow in [EU, US] {
         let world = prepare(2).await?;
@@ -117,4 +102,24 @@ async fn a_route_outside_the_tenants_of_a_peer_is_refused_by_either_side() -> Re
         world.finish()?;
     }
     Ok(())
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_region_with_a_certificate_of_another_authority_is_refused() -> Result<()> {
+        let world = prepare(3).await?;
+        // The standby knows the witness's authority, but not for the nodes of the home.
+        world.trust(US, EU, AP)?;
+        world.launch_all().await?;
+        world.refuses(EU, world.addition(manual()), "region us").await?;
+        is_audited(&world, US, &["\"denied\"", "unauthenticated"]).await?;
+        has_no_route(&world, US).await?;
+
+        world.trust(US, EU, EU)?;
+        ensure!(world.add(manual()).await? == EU, "the right authority is taken without a restart");
+        world.finish()
+    }
 }

@@ -151,48 +151,55 @@ async fn worker() -> Result<()> {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn no_entity_goes_back_while_workers_and_nodes_are_killed() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
-    let application = Arc::new(Mutex::new(Application::new()));
-    let workers: JoinSet<_> =
-        (0..WORKERS).map(|_| supervise(Arc::clone(&application), cluster.seeds())).collect();
-    let reach = async |wanted: u64| {
-        let done = async || {
-            Some(application.lock().done)
-                .filter(|done| *done < wanted)
-                .map_or(Ok(()), |done| Err(format!("{done} are done")))
-        };
-        until(&format!("{wanted} deliveries"), PROGRESS_TIMEOUT, done).await
-    };
-    for (kill, node) in (1..=NODE_KILLS).zip((0..cluster.len()).cycle()) {
-        reach(DELIVERIES * kill / (NODE_KILLS + 1)).await?;
-        cluster.kill(node)?;
-        cluster.launch(node)?;
-        cluster.ready(node).await?;
-    }
-    reach(DELIVERIES).await?;
-    workers.join_all().await.into_iter().collect::<Result<()>>()?;
+mod long {
+    use super::*;
 
-    let doubts = ListRequest::new(Tenant::new("acme")?).state(StateKind::InDoubt);
-    let (rows, failed) = cluster.client().await?.list(doubts).rows(usize::MAX).await;
-    ensure!(failed.is_empty(), "{failed:?}");
-    let in_doubt: BTreeSet<&[u8]> = rows.iter().map(|row| row.address.key()).collect();
-    let Application { table, kills, .. } = &*application.lock();
-    for (entity, written) in table.iter().enumerate() {
-        ensure!(written.is_sorted_by(|a, b| a < b), "entity {entity} went back or repeated: {written:?}");
-        let is_listed = in_doubt.contains(entity.to_string().as_bytes());
-        ensure!(written.last() == Some(&REVISIONS) || is_listed, "entity {entity} stopped at {written:?}");
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn no_entity_goes_back_while_workers_and_nodes_are_killed() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
+        let application = Arc::new(Mutex::new(Application::new()));
+        let workers: JoinSet<_> =
+            (0..WORKERS).map(|_| supervise(Arc::clone(&application), cluster.seeds())).collect();
+        let reach = async |wanted: u64| {
+            let done = async || {
+                Some(application.lock().done)
+                    .filter(|done| *done < wanted)
+                    .map_or(Ok(()), |done| Err(format!("{done} are done")))
+            };
+            until(&format!("{wanted} deliveries"), PROGRESS_TIMEOUT, done).await
+        };
+        for (kill, node) in (1..=NODE_KILLS).zip((0..cluster.len()).cycle()) {
+            reach(DELIVERIES * kill / (NODE_KILLS + 1)).await?;
+            cluster.kill(node)?;
+            cluster.launch(node)?;
+            cluster.ready(node).await?;
+        }
+        reach(DELIVERIES).await?;
+        workers.join_all().await.into_iter().collect::<Result<()>>()?;
+
+        let doubts = ListRequest::new(Tenant::new("acme")?).state(StateKind::InDoubt);
+        let (rows, failed) = cluster.client().await?.list(doubts).rows(usize::MAX).await;
+        ensure!(failed.is_empty(), "{failed:?}");
+        let in_doubt: BTreeSet<&[u8]> = rows.iter().map(|row| row.address.key()).collect();
+        let Application { table, kills, .. } = &*application.lock();
+        for (entity, written) in table.iter().enumerate() {
+            ensure!(written.is_sorted_by(|a, b| a < b), "entity {entity} went back or repeated: {written:?}");
+            let is_listed = in_doubt.contains(entity.to_string().as_bytes());
+            ensure!(
+                written.last() == Some(&REVISIONS) || is_listed,
+                "entity {entity} stopped at {written:?}"
+            );
+        }
+        let killed_at = |line: &str| kills.iter().filter(|at| *at == line).count();
+        let (writes, before, after) =
+            (table.iter().map(Vec::len).sum::<usize>(), killed_at("begin"), killed_at("write"));
+        note!(
+            "{writes} writes; {} workers killed, {before} before a mark, {after} after; {} in doubt",
+            kills.len(),
+            rows.len()
+        );
+        ensure!(before > 0 && after > 0 && rows.len() < table.len() / 2, "nothing was shown");
+        cluster.finish()
     }
-    let killed_at = |line: &str| kills.iter().filter(|at| *at == line).count();
-    let (writes, before, after) =
-        (table.iter().map(Vec::len).sum::<usize>(), killed_at("begin"), killed_at("write"));
-    note!(
-        "{writes} writes; {} workers killed, {before} before a mark, {after} after; {} in doubt",
-        kills.len(),
-        rows.len()
-    );
-    ensure!(before > 0 && after > 0 && rows.len() < table.len() / 2, "nothing was shown");
-    cluster.finish()
 }

@@ -26,72 +26,6 @@ async fn state(
     .await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_state_covers_all_nodes_names_a_silent_one_and_outlives_a_restart() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3))?;
-    cluster.launch(0)?;
-    until("a starting node to say what it waits for", WITHIN, async || {
-        match http::get(&cluster.http_addr(0), "/state.json").await {
-            Ok((503, why)) if why.contains("waiting for") => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
-    })
-    .await?;
-    cluster.launch(1)?;
-    cluster.launch(2)?;
-    cluster.all_ready().await?;
-    let client = cluster.client().await?;
-    for key in (0..12).map(|n| format!("order-{n}")) {
-        keep(&client, &key).await?;
-        kept(&client, &key).await?;
-    }
-    let is_whole = |it: &ClusterState| it.missing.is_empty() && it.day.duplicates_stopped >= 12;
-    let healthy =
-        state(&cluster, 2, "health", |it| is_whole(it) && it.condition == Condition::Healthy).await?;
-    ensure!(
-        healthy.nodes.iter().all(|it| it.state == NodeState::Up && it.free_bytes.is_some()),
-        "{healthy:?}"
-    );
-    ensure!(healthy.nodes.iter().filter_map(|it| it.leads).sum::<u64>() == 3, "{healthy:?}");
-    ensure!(healthy.shards.iter().filter_map(|it| it.records).sum::<u64>() == 12, "{healthy:?}");
-
-    for i in 0..3 {
-        ensure!(cluster.stop(i).await?.success());
-    }
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    let again = state(&cluster, 0, "the day's figures", is_whole).await?;
-    ensure!(again.day.claims == healthy.day.claims, "{:?}, not {:?}", again.day, healthy.day);
-
-    for key in ["lost-1", "lost-2"] {
-        let address = charge(key)?;
-        let token = granted(&client, &address).await?;
-        let ask = Ask::ReleaseUnknown(ReleaseAsk { address, token, reason: None });
-        client.call(Request { not_after: None, ask }).await?;
-    }
-    cluster.kill(2)?;
-    let degraded = state(&cluster, 0, "a silent node and two doubts", |it| {
-        let says = |reason: &str| it.reasons.iter().any(|it| it.starts_with(reason));
-        it.condition == Condition::Degraded
-            && says("node-3 is silent")
-            && says("2 claims in doubt, the oldest")
-    })
-    .await?;
-    ensure!(degraded.nodes[2].state == NodeState::Silent && degraded.nodes[2].records.is_none());
-    ensure!(degraded.doubts[0].pair.tenant == "acme", "{degraded:?}");
-
-    cluster.kill(1)?;
-    state(&cluster, 0, "no quorum", |it| it.condition == Condition::Down && it.missing.len() == 2).await?;
-
-    // A damaged file costs figures, not the start.
-    cluster.kill(0)?;
-    std::fs::write(cluster.data_dir(0).join("telemetry"), b"HPXTELEM\x01 and the rest is lost")?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    ensure!(std::fs::read_to_string(cluster.log_file(0))?.contains("the saved figures cannot be read"));
-    cluster.finish()
-}
-
 const GRANTS: &str = "[clients.watcher]\nmonitor = true\n[clients.anna]\noperator = [\"acme\"]\nmonitor = true\n\
 [clients.shop]\ncaller = [\"*\"]\n";
 
@@ -194,4 +128,76 @@ async fn roles_decide_who_may_ask_and_who_sees_keys() -> Result<()> {
     let denied = audited(&cluster, "denied", None)?;
     ensure!(denied.iter().filter(|line| line["reply"] == "forbidden").count() == 5, "{denied:?}");
     cluster.finish()
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn the_state_covers_all_nodes_names_a_silent_one_and_outlives_a_restart() -> Result<()> {
+        let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3))?;
+        cluster.launch(0)?;
+        until("a starting node to say what it waits for", WITHIN, async || {
+            match http::get(&cluster.http_addr(0), "/state.json").await {
+                Ok((503, why)) if why.contains("waiting for") => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await?;
+        cluster.launch(1)?;
+        cluster.launch(2)?;
+        cluster.all_ready().await?;
+        let client = cluster.client().await?;
+        for key in (0..12).map(|n| format!("order-{n}")) {
+            keep(&client, &key).await?;
+            kept(&client, &key).await?;
+        }
+        let is_whole = |it: &ClusterState| it.missing.is_empty() && it.day.duplicates_stopped >= 12;
+        let healthy =
+            state(&cluster, 2, "health", |it| is_whole(it) && it.condition == Condition::Healthy).await?;
+        ensure!(
+            healthy.nodes.iter().all(|it| it.state == NodeState::Up && it.free_bytes.is_some()),
+            "{healthy:?}"
+        );
+        ensure!(healthy.nodes.iter().filter_map(|it| it.leads).sum::<u64>() == 3, "{healthy:?}");
+        ensure!(healthy.shards.iter().filter_map(|it| it.records).sum::<u64>() == 12, "{healthy:?}");
+
+        for i in 0..3 {
+            ensure!(cluster.stop(i).await?.success());
+        }
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        let again = state(&cluster, 0, "the day's figures", is_whole).await?;
+        ensure!(again.day.claims == healthy.day.claims, "{:?}, not {:?}", again.day, healthy.day);
+
+        for key in ["lost-1", "lost-2"] {
+            let address = charge(key)?;
+            let token = granted(&client, &address).await?;
+            let ask = Ask::ReleaseUnknown(ReleaseAsk { address, token, reason: None });
+            client.call(Request { not_after: None, ask }).await?;
+        }
+        cluster.kill(2)?;
+        let degraded = state(&cluster, 0, "a silent node and two doubts", |it| {
+            let says = |reason: &str| it.reasons.iter().any(|it| it.starts_with(reason));
+            it.condition == Condition::Degraded
+                && says("node-3 is silent")
+                && says("2 claims in doubt, the oldest")
+        })
+        .await?;
+        ensure!(degraded.nodes[2].state == NodeState::Silent && degraded.nodes[2].records.is_none());
+        ensure!(degraded.doubts[0].pair.tenant == "acme", "{degraded:?}");
+
+        cluster.kill(1)?;
+        state(&cluster, 0, "no quorum", |it| it.condition == Condition::Down && it.missing.len() == 2)
+            .await?;
+
+        // A damaged file costs figures, not the start.
+        cluster.kill(0)?;
+        std::fs::write(cluster.data_dir(0).join("telemetry"), b"HPXTELEM\x01 and the rest is lost")?;
+        cluster.launch_all()?;
+        cluster.all_ready().await?;
+        ensure!(std::fs::read_to_string(cluster.log_file(0))?.contains("the saved figures cannot be read"));
+        cluster.finish()
+    }
 }

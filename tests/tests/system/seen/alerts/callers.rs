@@ -6,83 +6,88 @@ use anyhow::Result;
 use hapax_tests::{Spec, TestCluster, program};
 use serde_json::json;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn claims_are_left_in_doubt_and_a_holder_contradicts_the_verdict() -> Result<()> {
-    // The named pair takes the only label.
-    let cluster =
-        TestCluster::start(program!(), Spec::nodes(1).shards(3).extra(NAMED).extra("pairs = 1")).await?;
-    let mut prometheus = Prometheus::start(&cluster, None).await?;
-    let doubt = [
-        r#"HapaxClaimsInDoubt{tenant="acme", operation="payments.charge"}"#,
-        r#"HapaxClaimsInDoubt{tenant="OTHER"}"#,
-        "HapaxClaimInDoubtForLong",
-    ];
-    let conflict = [r#"HapaxConflictWithResolve{event="conflict_with_resolve"}"#];
-    prometheus.silent(&doubt).await?;
-    let mut held = Vec::new();
-    for tenant in ["acme", "small"] {
-        let charge = Charge::new(&cluster, tenant, "order-991");
-        held.push((charge.leave_in_doubt().await?, charge));
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn claims_are_left_in_doubt_and_a_holder_contradicts_the_verdict() -> Result<()> {
+        // The named pair takes the only label.
+        let cluster =
+            TestCluster::start(program!(), Spec::nodes(1).shards(3).extra(NAMED).extra("pairs = 1")).await?;
+        let mut prometheus = Prometheus::start(&cluster, None).await?;
+        let doubt = [
+            r#"HapaxClaimsInDoubt{tenant="acme", operation="payments.charge"}"#,
+            r#"HapaxClaimsInDoubt{tenant="OTHER"}"#,
+            "HapaxClaimInDoubtForLong",
+        ];
+        let conflict = [r#"HapaxConflictWithResolve{event="conflict_with_resolve"}"#];
+        prometheus.silent(&doubt).await?;
+        let mut held = Vec::new();
+        for tenant in ["acme", "small"] {
+            let charge = Charge::new(&cluster, tenant, "order-991");
+            held.push((charge.leave_in_doubt().await?, charge));
+        }
+        prometheus.firing(&doubt).await?;
+        for (token, charge) in &held {
+            let verdict =
+                json!({"token": token, "verdict": "complete", "outcome": "rejected", "reason": "declined"});
+            charge.call("resolve", verdict, "resolved").await?;
+        }
+        prometheus.silent(&doubt).await?;
+
+        prometheus.silent(&conflict).await?;
+        let (token, charge) = &held[0];
+        charge.call("complete", json!({"token": token, "result": "paid"}), "conflict").await?;
+        prometheus.firing(&conflict).await?;
+        // The runbook finds the tenant by this counter.
+        prometheus.holds(r#"hapax_claim_ends_total{tenant="acme", how="conflict"} == 1"#).await?;
+        prometheus.silent(&conflict).await?;
+        prometheus.finish("doubt").await?;
+        cluster.finish()
     }
-    prometheus.firing(&doubt).await?;
-    for (token, charge) in &held {
-        let verdict =
-            json!({"token": token, "verdict": "complete", "outcome": "rejected", "reason": "declined"});
-        charge.call("resolve", verdict, "resolved").await?;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn a_client_sends_all_its_requests_with_one_key() -> Result<()> {
+        let spec =
+            Spec::nodes(1).shards(3).extra(NAMED).extra("[anomaly]\nminute_ms = 1000\nbucket_ms = 1000");
+        let cluster = TestCluster::start(program!(), spec).await?;
+        let _usual = Load::charges(&cluster);
+        let mut prometheus = Prometheus::start(&cluster, None).await?;
+        let alerts = [
+            r#"HapaxAnomaly{kind="hot_key", tenant="acme", operation="payments.charge"}"#,
+            r#"HapaxUnlikeItsHistory{signal="mismatch"}"#,
+        ];
+        // A node compares with its history only after ten buckets with traffic.
+        prometheus.holds(r#"changes(hapax_operations_total{reply="granted"}[5m]) > 15"#).await?;
+        prometheus.silent(&alerts).await?;
+        let faulty = Load::constant_key(&cluster);
+        prometheus.firing(&alerts).await?;
+        drop(faulty);
+        prometheus.silent(&alerts).await?;
+        prometheus.finish("constant key").await?;
+        cluster.finish()
     }
-    prometheus.silent(&doubt).await?;
 
-    prometheus.silent(&conflict).await?;
-    let (token, charge) = &held[0];
-    charge.call("complete", json!({"token": token, "result": "paid"}), "conflict").await?;
-    prometheus.firing(&conflict).await?;
-    // The runbook finds the tenant by this counter.
-    prometheus.holds(r#"hapax_claim_ends_total{tenant="acme", how="conflict"} == 1"#).await?;
-    prometheus.silent(&conflict).await?;
-    prometheus.finish("doubt").await?;
-    cluster.finish()
-}
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn a_gateway_lacks_a_route_and_then_stops() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+        let mut shop = Shop::start(&cluster).await?;
+        let mut prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
+        let (unprotected, down) = ([r#"HapaxGatewayUnprotected{outcome="unmatched"}"#], ["HapaxGatewayDown"]);
+        prometheus.silent(&[unprotected, down].concat()).await?;
+        let unmatched = Load::requests(&shop.gateway, "/refunds");
+        prometheus.firing(&unprotected).await?;
+        drop(unmatched);
+        prometheus.silent(&unprotected).await?;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn a_client_sends_all_its_requests_with_one_key() -> Result<()> {
-    let spec = Spec::nodes(1).shards(3).extra(NAMED).extra("[anomaly]\nminute_ms = 1000\nbucket_ms = 1000");
-    let cluster = TestCluster::start(program!(), spec).await?;
-    let _usual = Load::charges(&cluster);
-    let mut prometheus = Prometheus::start(&cluster, None).await?;
-    let alerts = [
-        r#"HapaxAnomaly{kind="hot_key", tenant="acme", operation="payments.charge"}"#,
-        r#"HapaxUnlikeItsHistory{signal="mismatch"}"#,
-    ];
-    // A node compares with its history only after ten buckets with traffic.
-    prometheus.holds(r#"changes(hapax_operations_total{reply="granted"}[5m]) > 15"#).await?;
-    prometheus.silent(&alerts).await?;
-    let faulty = Load::constant_key(&cluster);
-    prometheus.firing(&alerts).await?;
-    drop(faulty);
-    prometheus.silent(&alerts).await?;
-    prometheus.finish("constant key").await?;
-    cluster.finish()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn a_gateway_lacks_a_route_and_then_stops() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
-    let mut shop = Shop::start(&cluster).await?;
-    let mut prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
-    let (unprotected, down) = ([r#"HapaxGatewayUnprotected{outcome="unmatched"}"#], ["HapaxGatewayDown"]);
-    prometheus.silent(&[unprotected, down].concat()).await?;
-    let unmatched = Load::requests(&shop.gateway, "/refunds");
-    prometheus.firing(&unprotected).await?;
-    drop(unmatched);
-    prometheus.silent(&unprotected).await?;
-
-    shop.gateway.stop().await?;
-    prometheus.firing(&down).await?;
-    shop.gateway.restart().await?;
-    prometheus.silent(&down).await?;
-    prometheus.finish("gateway").await?;
-    cluster.finish()
+        shop.gateway.stop().await?;
+        prometheus.firing(&down).await?;
+        shop.gateway.restart().await?;
+        prometheus.silent(&down).await?;
+        prometheus.finish("gateway").await?;
+        cluster.finish()
+    }
 }

@@ -86,39 +86,44 @@ pub(super) fn lint(scrape: &str, file: &Path) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn every_rule_is_healthy_and_every_query_returns_data() -> Result<()> {
-    let spec = Spec::nodes(3).shards(3).extra(PAIRS).extra("[anomaly]\nminute_ms = 1000");
-    let cluster = TestCluster::start(program!(), spec).await?;
-    let shop = Shop::start(&cluster).await?;
-    Charge::new(&cluster, "acme", "lost").leave_in_doubt().await?;
-    let _loads = [
-        Load::charges(&cluster),
-        Load::constant_key(&cluster),
-        Load::adoption(&cluster),
-        Load::requests(&shop.gateway, "/charges"),
-    ];
-    let prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
-    let import = ["import", "-", "--tenant", "acme", "--operation", "payments.charge", "--key", "id"];
-    let imported = cluster.command().run_with(b"id\nold-1\nold-2\n", &import).await?;
-    ensure!(imported.status == 0, "{}", imported.stderr);
+mod long {
+    use super::*;
 
-    let rules = prometheus.healthy_rules().await?;
-    let files = read("prometheus/rules.yml")? + &read("prometheus/alerts.yml")?;
-    ensure!(rules.len() == files.matches("expr: ").count(), "{} rules are loaded", rules.len());
-    let recording = rules.iter().filter(|rule| rule["type"] == "recording");
-    let recorded: BTreeSet<String> =
-        recording.filter_map(|it| it["name"].as_str().map(str::to_owned)).collect();
-    let queries = of_dashboards(|name| name != OF_REGIONS)?;
-    note!("{} rules, {} recorded names, {} queries", rules.len(), recorded.len(), queries.len());
-    let named: BTreeSet<String> = queries.iter().flat_map(|query| metrics(query)).chain(recorded).collect();
-    prometheus.all_hold(named.into_iter().chain(queries).collect()).await?;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn every_rule_is_healthy_and_every_query_returns_data() -> Result<()> {
+        let spec = Spec::nodes(3).shards(3).extra(PAIRS).extra("[anomaly]\nminute_ms = 1000");
+        let cluster = TestCluster::start(program!(), spec).await?;
+        let shop = Shop::start(&cluster).await?;
+        Charge::new(&cluster, "acme", "lost").leave_in_doubt().await?;
+        let _loads = [
+            Load::charges(&cluster),
+            Load::constant_key(&cluster),
+            Load::adoption(&cluster),
+            Load::requests(&shop.gateway, "/charges"),
+        ];
+        let prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
+        let import = ["import", "-", "--tenant", "acme", "--operation", "payments.charge", "--key", "id"];
+        let imported = cluster.command().run_with(b"id\nold-1\nold-2\n", &import).await?;
+        ensure!(imported.status == 0, "{}", imported.stderr);
 
-    for i in 0..cluster.len() {
-        lint(&cluster.metrics(i).await?, &cluster.node_dir(i).join("scrape"))?;
+        let rules = prometheus.healthy_rules().await?;
+        let files = read("prometheus/rules.yml")? + &read("prometheus/alerts.yml")?;
+        ensure!(rules.len() == files.matches("expr: ").count(), "{} rules are loaded", rules.len());
+        let recording = rules.iter().filter(|rule| rule["type"] == "recording");
+        let recorded: BTreeSet<String> =
+            recording.filter_map(|it| it["name"].as_str().map(str::to_owned)).collect();
+        let queries = of_dashboards(|name| name != OF_REGIONS)?;
+        note!("{} rules, {} recorded names, {} queries", rules.len(), recorded.len(), queries.len());
+        let named: BTreeSet<String> =
+            queries.iter().flat_map(|query| metrics(query)).chain(recorded).collect();
+        prometheus.all_hold(named.into_iter().chain(queries).collect()).await?;
+
+        for i in 0..cluster.len() {
+            lint(&cluster.metrics(i).await?, &cluster.node_dir(i).join("scrape"))?;
+        }
+        lint(&shop.gateway.metrics().await?, &cluster.path("gateway-scrape"))?;
+        prometheus.healthy_rules().await?;
+        cluster.finish()
     }
-    lint(&shop.gateway.metrics().await?, &cluster.path("gateway-scrape"))?;
-    prometheus.healthy_rules().await?;
-    cluster.finish()
 }

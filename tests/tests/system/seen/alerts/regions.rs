@@ -83,45 +83,50 @@ async fn granted(cluster: &TestCluster, key: &str) -> Result<Token> {
     until("a grant", WAIT_TIMEOUT, ask).await.context(key.to_owned())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn a_clock_is_wrong_all_links_are_cut_and_both_regions_are_forced() -> Result<()> {
-    let regions = Regions::start().await?;
-    let [eu, us] = [0, 1].map(|i| &regions.clusters[i]);
-    order(eu, "route add acme --standby us").await?;
-    granted(us, "forwarded").await?;
-    let mut prometheus = Prometheus::start_for(&[("eu", eu), ("us", us)], None).await?;
-    prometheus.all_hold(of_dashboards(|name| name == OF_REGIONS)?.into_iter().collect()).await?;
-    lint(&us.metrics(0).await?, &us.path("scrape"))?;
-    prometheus.silent(&ALERTS).await?;
+mod long {
+    use super::*;
 
-    us.order_now(0, |orders| orders.clock.offset_ms = 1900).await?;
-    prometheus.firing(&ALERTS[..1]).await?;
-    us.order_now(0, |orders| orders.clock.offset_ms = 0).await?;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn a_clock_is_wrong_all_links_are_cut_and_both_regions_are_forced() -> Result<()> {
+        let regions = Regions::start().await?;
+        let [eu, us] = [0, 1].map(|i| &regions.clusters[i]);
+        order(eu, "route add acme --standby us").await?;
+        granted(us, "forwarded").await?;
+        let mut prometheus = Prometheus::start_for(&[("eu", eu), ("us", us)], None).await?;
+        prometheus.all_hold(of_dashboards(|name| name == OF_REGIONS)?.into_iter().collect()).await?;
+        lint(&us.metrics(0).await?, &us.path("scrape"))?;
+        prometheus.silent(&ALERTS).await?;
 
-    regions.restart(false).await?;
-    prometheus.firing(&ALERTS[1..4]).await?;
-    order(us, "failover acme --force").await?;
-    order(eu, "failover acme --force").await?;
-    prometheus.firing(&ALERTS[4..7]).await?;
+        us.order_now(0, |orders| orders.clock.offset_ms = 1900).await?;
+        prometheus.firing(&ALERTS[..1]).await?;
+        us.order_now(0, |orders| orders.clock.offset_ms = 0).await?;
 
-    let tokens = [granted(eu, "order-991").await?, granted(us, "order-991").await?];
-    regions.restart(true).await?;
-    prometheus.firing(&ALERTS[7..]).await?;
-    // Only the home takes it, and only for the run that was not kept.
-    let acknowledge = async || {
-        let mut said = String::new();
-        for (cluster, token) in [(eu, tokens[1]), (us, tokens[0])] {
-            let words = format!("region ack acme payments.charge order-991 --token {token} --reason drill");
-            match cluster.command().succeeds(&words.split(' ').collect::<Vec<_>>()).await {
-                Ok(_) => return Ok(()),
-                Err(error) => said += &format!("{error:#}\n"),
+        regions.restart(false).await?;
+        prometheus.firing(&ALERTS[1..4]).await?;
+        order(us, "failover acme --force").await?;
+        order(eu, "failover acme --force").await?;
+        prometheus.firing(&ALERTS[4..7]).await?;
+
+        let tokens = [granted(eu, "order-991").await?, granted(us, "order-991").await?];
+        regions.restart(true).await?;
+        prometheus.firing(&ALERTS[7..]).await?;
+        // Only the home takes it, and only for the run that was not kept.
+        let acknowledge = async || {
+            let mut said = String::new();
+            for (cluster, token) in [(eu, tokens[1]), (us, tokens[0])] {
+                let words =
+                    format!("region ack acme payments.charge order-991 --token {token} --reason drill");
+                match cluster.command().succeeds(&words.split(' ').collect::<Vec<_>>()).await {
+                    Ok(_) => return Ok(()),
+                    Err(error) => said += &format!("{error:#}\n"),
+                }
             }
-        }
-        Err(said)
-    };
-    until("the conflict to be acknowledged", WAIT_TIMEOUT, acknowledge).await?;
-    prometheus.silent(&ALERTS).await?;
-    prometheus.finish("regions").await?;
-    regions.clusters.into_iter().try_for_each(TestCluster::finish)
+            Err(said)
+        };
+        until("the conflict to be acknowledged", WAIT_TIMEOUT, acknowledge).await?;
+        prometheus.silent(&ALERTS).await?;
+        prometheus.finish("regions").await?;
+        regions.clusters.into_iter().try_for_each(TestCluster::finish)
+    }
 }

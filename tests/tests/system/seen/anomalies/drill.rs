@@ -260,19 +260,24 @@ async fn drill(cluster: &TestCluster, clients: &Clients) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/run full"]
-async fn each_of_ten_troubles_is_named_with_its_tenant_or_node_and_the_next_step() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(3).faulty().extra(&config())).await?;
-    let clients = Clients {
-        client: cluster.client().await?,
-        serial: AtomicU64::new(0),
-        has_begun: AtomicBool::new(false),
-        charged: Default::default(),
-    };
-    tokio::select! {
-        () = load(&clients) => bail!("the load has ended"),
-        drilled = drill(&cluster, &clients) => drilled?,
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn each_of_ten_troubles_is_named_with_its_tenant_or_node_and_the_next_step() -> Result<()> {
+        let cluster =
+            TestCluster::start(program!(), Spec::nodes(3).shards(3).faulty().extra(&config())).await?;
+        let clients = Clients {
+            client: cluster.client().await?,
+            serial: AtomicU64::new(0),
+            has_begun: AtomicBool::new(false),
+            charged: Default::default(),
+        };
+        tokio::select! {
+            () = load(&clients) => bail!("the load has ended"),
+            drilled = drill(&cluster, &clients) => drilled?,
+        }
+        cluster.finish()
     }
-    cluster.finish()
 }

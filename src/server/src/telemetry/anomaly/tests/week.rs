@@ -227,9 +227,13 @@ fn a_week_of_300_pairs_has_few_false_alarms_and_troubles_are_found() {
     finds_troubles(15);
 }
 
-#[test]
-#[ignore = "run by .ci/run full"]
-fn a_week_of_1800_pairs_has_few_false_alarms_and_troubles_are_found() {
-    finds_troubles(101);
-    has_at_most_1_false_alarm_per_100(1800);
+mod long {
+    use super::*;
+
+    #[test]
+    #[ignore = "run by .ci/run full"]
+    fn a_week_of_1800_pairs_has_few_false_alarms_and_troubles_are_found() {
+        finds_troubles(101);
+        has_at_most_1_false_alarm_per_100(1800);
+    }
 }
