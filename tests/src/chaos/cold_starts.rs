@@ -13,7 +13,7 @@ use crate::spec::name;
 use anyhow::{Context as _, Result};
 use hapax_checker::history::{Basis, Operation, Window};
 use std::collections::BTreeSet;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 /// What a node logs of a jump.
 const JUMPED: &str = "log time continues after a cold start";
@@ -193,6 +193,7 @@ fn moment(text: &str) -> Option<SystemTime> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     const SECOND: i64 = 1_000_000;
     const JUMP: Jump = Jump { at_us: 100 * SECOND, shard: 3, by_ms: 4507, index: 50 };
