@@ -7,6 +7,6 @@ mod expired_disk;
 mod full_disk;
 mod ports;
 mod sizes;
-mod slow;
+mod stalled;
 
 use crate::charges::{charge, claim, complete, granted, keep, kept};
