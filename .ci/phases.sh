@@ -1,5 +1,5 @@
-# shellcheck shell=bash
-# What each phase does. It runs under `set -e` with a private $TMPDIR, and first gets its tools and programs.
+# shellcheck shell=bash disable=SC2034
+# Loads the phases, and has what they share. A phase runs under `set -e` with a private $TMPDIR, and first gets its tools and programs.
 #
 # A line of output that begins with `not checked: ` makes the phase `skipped`, and one with `shortened: ` makes it `shortened`.
 
@@ -51,7 +51,7 @@ stop_dev() {
     wait "$dev"
 }
 
-source .ci/phases/rust.sh
-source .ci/phases/faults.sh
-source .ci/phases/clients.sh
-source .ci/phases/releases.sh
+for file in .ci/phases/*.sh; do
+    # shellcheck source=/dev/null
+    source "$file"
+done

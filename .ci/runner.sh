@@ -12,14 +12,18 @@ export CI_LENGTHS='FIXED_SIM_SECONDS=90 SIM_SECONDS=900 SECURE_SIM_SECONDS=180 R
     SECURE_CHAOS_MINUTES=3 UPGRADE_KILLS=60 FUZZ_SECONDS=60 POWER_CUTS=15 FLIPPED_BITS=2000 FAILOVERS=30 GATEWAY_ORDERS=2500'
 PHASE_TIMEOUT=${PHASE_TIMEOUT:-45m}
 
-usage() {
+print_help() {
     local line
-    {
-        echo "${1:+error: $1$'\n'}usage: .ci/run [full [GROUP|PHASE]... | table]"
-        for line in "${plan[@]}"; do
-            xargs <<<"${line/ /: }" | tr -d '&'
-        done
-    } >&2
+    sed -n '2,/^set /s/^# \?//p' .ci/run
+    printf '\nThe groups, and their phases:\n'
+    for line in "${plan[@]}"; do
+        xargs <<<"${line/ /: }" | tr -d '&'
+    done
+}
+
+usage() {
+    print_help >&2
+    printf '\nerror: %s\n' "$1" >&2
     exit 2
 }
 
@@ -121,6 +125,7 @@ finish() {
 
     print_table <<<"$chosen"
     printf '\ntotal: %d s\n' "$SECONDS"
+    [ "$status" = 0 ] || echo 'the run FAILED'
     print_count "${logs[@]}"
     rm -rf --one-file-system "$CI_WORK"
     exit "$status"
@@ -128,6 +133,11 @@ finish() {
 
 main() {
     local name again=${AGAIN:-0} given_seed=${SEED:-}
+    if [[ " $* " =~ \ (-h|--help)\  ]]; then
+        print_help
+        return
+    fi
+
     case $#:${1:-} in
     0:)
         chosen=$(choose change) again=1
@@ -140,7 +150,7 @@ main() {
         chosen=$(choose "${@:2}")
         export SEED=${SEED:-$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}
         ;;
-    *) usage ;;
+    *) usage "names of groups and phases go after 'full'" ;;
     esac
     [[ $SEED =~ ^(0|[1-9][0-9]{0,17})$ ]] || usage 'SEED is not a whole number'
     for name in $CI_LENGTHS; do
