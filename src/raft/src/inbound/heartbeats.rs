@@ -52,6 +52,10 @@ async fn answer_one(replica: &Replica, beat: &Beat) -> Option<AppendOutcome> {
     if !matches!(outcome, AppendOutcome::HigherBallot(_)) {
         replica.state().note_leader_contact();
     }
+
+    // A leader takes an answer to mean that the replica can write: it hands over to it, and counts it as a sound voter.
+    // openraft does not wait for entries after `prev`.
+    replica.state().appends.wait_for_queued().await;
     Some(outcome)
 }
 

@@ -4,7 +4,7 @@ use crate::asks::{claim, complete, is_definite, key_in, token_of};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
-use crate::planning::set;
+use crate::planning::{missing, set};
 use hapax_core::{ErrorCode, Reply};
 use hapax_raft::cluster::join;
 use hapax_raft::node::Readiness;
@@ -74,6 +74,29 @@ async fn a_disk_that_stands_still_is_noticed_although_nobody_calls() {
     assert!(reasons(&cluster, leader).contains("does not finish"), "{}", reasons(&cluster, leader));
     gate.set(false);
     cluster.wait_ready().await;
+}
+
+/// It lacks only one entry, so only its silence shows that it could neither lead nor make up a quorum.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_whose_disk_stands_still_counts_as_missing() {
+    let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    cluster.wait("no replica is missing", |it| missing(it) == Some(0)).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let Storage::Simulated(disk, _) = &cluster.homes[(leader + 1) % 3].storage else {
+        panic!("a simulated disk")
+    };
+    let gate = Arc::new(Gate::default());
+    let held = Arc::clone(&gate);
+    disk.stall_with(move |_| held.pass());
+
+    gate.set(true);
+    cluster.insist(leader, claim("k", 1, 0)).await;
+    let is_missed = cluster.wait("a replica is missing", |it| missing(it) == Some(1));
+    let is_missed = tokio::time::timeout(Duration::from_secs(15), is_missed).await.is_ok();
+    // A node cannot end while its writer waits at the gate.
+    gate.set(false);
+    assert!(is_missed);
+    cluster.wait("it is back", |it| missing(it) == Some(0)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

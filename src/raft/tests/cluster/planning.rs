@@ -15,7 +15,7 @@ pub(crate) async fn set(cluster: &Cluster, i: usize, update: SettingsUpdate) {
 }
 
 /// The replicas that the leader of shard 0 misses.
-fn missing(cluster: &Cluster) -> Option<usize> {
+pub(crate) fn missing(cluster: &Cluster) -> Option<usize> {
     let node = &cluster.node(cluster.leader_of(0)?).node;
     missing_replicas(&node.map(), &*node.replicas().of(0)?)
 }
