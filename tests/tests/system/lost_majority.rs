@@ -2,11 +2,12 @@
 
 use crate::charges::{charge, granted};
 use anyhow::{Context as _, Result, ensure};
+use hapax_core::META_SHARD;
 use hapax_raft::shard::consensus::halts::{Halted, Halts};
 use hapax_store::disk::RealDisk;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::load::{Caller, Load};
-use hapax_tests::{Spec, TestCluster, program};
+use hapax_tests::{Spec, TestCluster, program, until};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +15,27 @@ use std::time::Duration;
 const LOAD: Load = Load { keys: 300, copies: 2, workers: 8, within: Duration::from_secs(60) };
 const RECOVER: [&str; 5] = ["shard", "recover", "all", "--lost", "node-2,node-3"];
 
+/// A new node is ready once it has heard its leader, which can be before it has any entry to be recovered from.
+async fn start_with_entries_on_every_node() -> Result<TestCluster> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    let client = cluster.client().await?;
+    until("every replica to have synced an entry", Duration::from_secs(60), async || {
+        let statuses = client.status().await.into_iter().filter_map(|report| report.status.ok());
+        let shards: Vec<_> = statuses.flat_map(|status| status.shards).collect();
+        let has_all = |shard| {
+            let matches = shards.iter().filter(|it| it.shard == shard).flat_map(|it| &it.matches);
+            matches.filter(|it| it.index > 0).count() >= 3
+        };
+        if has_all(0) && has_all(META_SHARD) { Ok(()) } else { Err(format!("{shards:?}")) }
+    })
+    .await?;
+    Ok(cluster)
+}
+
 /// Its records would become those of every new replica, whose digests would then agree.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    let cluster = start_with_entries_on_every_node().await?;
     let hapax = cluster.command();
     (0..3).try_for_each(|i| cluster.kill(i).map(drop))?;
     let halts = Halts::open(Arc::new(RealDisk), &cluster.data_dir(0))?;
@@ -37,7 +55,7 @@ async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Resu
 /// They know that its directory is not the newest, and must not stop it for that.
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_nodes_that_return_do_not_stop_a_survivor_that_was_set_back() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+    let cluster = start_with_entries_on_every_node().await?;
     let (data, snapshot) = (cluster.data_dir(0), cluster.path("snapshot"));
     cluster.stop(0).await?;
     ensure!(Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
