@@ -3,13 +3,11 @@
 A process ends with its `with` block, and with this program however that ends. Ports come from the blocks that the tests in Rust
 use, under the same locks."""
 
-import fcntl
 import http.client
 import os
 import socket
 import ssl
 import subprocess
-import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -78,13 +76,11 @@ def get(port: int, path: str, certificate: Path | None = None) -> tuple[int, str
 @contextmanager
 def ports() -> Iterator[int]:
     """The first port of a free block."""
-    locks = Path(tempfile.gettempdir(), "hapax-test-ports")
-    locks.mkdir(exist_ok=True)
     for step in range(PORT_BLOCKS):
         base = PORTS_FIRST + (os.getpid() + step) % PORT_BLOCKS * PORTS_IN_BLOCK
-        with (locks / str(base)).open("a") as lock:
+        with socket.socket(type=socket.SOCK_DGRAM) as lock:
             try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock.bind(("127.0.0.1", base))
                 with ExitStack() as probes:
                     for port in range(base, base + PORTS_IN_BLOCK):
                         probes.enter_context(socket.create_server(("127.0.0.1", port)))
