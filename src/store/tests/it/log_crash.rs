@@ -141,6 +141,20 @@ fn run_until_crash() -> impl Strategy<Value = (Vec<Vec<Raw>>, u64, u64)> {
     (prop::collection::vec(prop::collection::vec(raw(), 1..6), 1..40), 0..160_u64, any::<u64>())
 }
 
+/// Only the last call of a part can wait for room. A later one would overtake it, and the model's order would be wrong.
+fn split_where_the_queue_fills(batch: &[Raw]) -> Vec<&[Raw]> {
+    let mut bytes = 0;
+    let is_last = |raw: &Raw| {
+        bytes += (1 + usize::try_from(raw.amount % 3).unwrap()) * (raw.len + 512);
+        let may_wait = bytes > small().queue_bytes_max;
+        if may_wait {
+            bytes = 0;
+        }
+        may_wait
+    };
+    batch.split_inclusive(is_last).collect()
+}
+
 /// Runs one after another on one disk, each ended by a loss of power and checked against the model.
 fn check_runs(runs: Vec<(Vec<Vec<Raw>>, u64, u64)>, idle: IdleWrite) {
     let disk = SimDisk::new();
@@ -148,10 +162,9 @@ fn check_runs(runs: Vec<(Vec<Vec<Raw>>, u64, u64)>, idle: IdleWrite) {
     for (batches, power_off_after, seed) in runs {
         let mut history = History::starting_with(world);
         disk.power_off_at(disk.ops() + power_off_after);
-        // A whole batch must fit the queue. Otherwise a call overtakes one that waits for room, and the model's order is wrong.
-        let config = hapax_store::log::LogConfig { queue_bytes_max: 256 << 10, ..small() };
-        if let Ok(node) = Node::open(&disk, config, idle) {
-            let _through = batches.iter().all(|batch| history.run_batch(&node, batch));
+        if let Ok(node) = Node::open(&disk, small(), idle) {
+            let mut parts = batches.iter().flat_map(|batch| split_where_the_queue_fills(batch));
+            let _through = parts.all(|part| history.run_batch(&node, part));
         }
         disk.crash(seed);
         world = history.check(&disk, &small(), "a run");
