@@ -35,7 +35,7 @@ phase_tools() {
     # the test programs of these targets run.
     local manifest executable status=0
     cargo test --no-run --locked "${all_targets[@]}" --message-format json-render-diagnostics \
-        --lib --bin deliberate-bugs --bin instruction-counts --test tools --test drivers |
+        --lib --bin deliberate-bugs --bin hapax-bench --bin instruction-counts --test tools --test drivers |
         jq -r 'select(.profile.test and (.target.kind != ["lib"] or (.target.name | IN("hapax_bench", "hapax_tests"))))
             | [.manifest_path, .executable] | @tsv' >"$TMPDIR/programs"
     [ -s "$TMPDIR/programs" ]

@@ -4,6 +4,7 @@ use crate::source::{Source, files, rust};
 use crate::{all_keep, root};
 use std::collections::BTreeSet;
 use std::fs;
+use toml::{Table, Value};
 
 /// The modules of ignored tests, each with the reason that its tests give. `.ci/run` has a phase of the same name.
 const TIERS: [(&str, &str); 2] = [("slow", "run by .ci/run"), ("long", "run by .ci/run full")];
@@ -72,6 +73,26 @@ fn a_test_outside_the_tiers_is_found() {
     assert_eq!(count("src/a.rs", &slow.replace("slow", "tests")), 1);
     assert_eq!(count("src/a.rs", &format!("{slow}#[ignore = \"run by .ci/run\"]\nfn b() {{}}")), 1);
     assert_eq!(count("src/a.rs", &format!("#[ignore = \"{CHILD}\"]\nfn orphan() {{}}")), 1);
+}
+
+/// Cargo passes over the tests of a program with `test = false` without a word, also over those of its modules.
+#[test]
+fn a_program_whose_tests_are_not_built_has_none() {
+    let mut breaches = Vec::new();
+    for manifest in files(&["src", "tests", "benches"], "Cargo.toml") {
+        let table: Table = manifest.text.parse().unwrap();
+        let programs = table.get("bin").and_then(Value::as_array).into_iter().flatten();
+        for program in programs.filter(|it| it.get("test") == Some(&Value::Boolean(false))) {
+            let usual = format!("src/bin/{}.rs", program["name"].as_str().unwrap());
+            let path = program.get("path").and_then(Value::as_str).unwrap_or(&usual);
+            let path = manifest.path.replace("Cargo.toml", path);
+            let may_have_tests = |line: &str| line.contains("test]") || line.starts_with("mod ");
+            if read(&path).lines().any(may_have_tests) {
+                breaches.push(path);
+            }
+        }
+    }
+    all_keep("a program with `test = false` has neither tests nor modules", &breaches);
 }
 
 #[test]
