@@ -37,6 +37,12 @@ is_green() {
     [ "$verdict" = ok ] && [ "$tree" = "$now" ] && [ "$seed" = "${2:-$seed}" ]
 }
 
+# failed_seed PHASE: the seed of its last failure, unless it has been `ok` since. Another seed would only hide it.
+failed_seed() {
+    awk -F '\t' -v phase="$1" '$1 == phase && NF == 7 { if ($2 == "FAILED") seed = $5; else if ($2 == "ok") seed = "" }
+        END { print seed }' "$results"
+}
+
 # Prints a row for each `GROUP PHASE` of its input.
 print_table() {
     local now group phase verdict tree commit seed seconds remark

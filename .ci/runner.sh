@@ -91,6 +91,7 @@ run_phase() {
     elif [ "$tree" != "$(tree_hash)" ]; then
         verdict=stale remark='files changed while it ran'
     fi
+    [ "$verdict" != FAILED ] || cp "$log" "${log%.log}.failed.log"
     note_result "$phase" "$verdict" "$tree" "$commit" "$SEED" "$((SECONDS - begun))" "$remark"
     printf '== %s: %s, %d s\n' "$phase" "$verdict" "$((SECONDS - begun))"
 }
@@ -116,8 +117,10 @@ finish() {
             tail -n 100 "${logs[-1]}"
             print_reasons "${logs[-1]}"
             status=1
-        elif [[ $verdict = skipped && (${NO_SKIPS:-0} != 0 || $rest = *'apt cannot'* ||
-            " ${optional[*]} " != *" $phase "*) ]]; then
+        elif [[ $verdict != ok && ${NO_SKIPS:-0} != 0 ]]; then
+            printf '\n== %s must not be %s\n' "$phase" "$verdict"
+            status=1
+        elif [[ $verdict = skipped && ($rest = *'apt cannot'* || " ${optional[*]} " != *" $phase "*) ]]; then
             printf '\n== %s must not be skipped\n' "$phase"
             status=1
         fi
@@ -173,7 +176,7 @@ main() {
     trap 'exit 130' INT TERM HUP
     [ $# = 0 ] || printf 'seed %s: repeat this run with SEED=%s AGAIN=1 .ci/run %s\n' "$SEED" "$SEED" "$*"
 
-    local group phase beside last_group=
+    local group phase beside seed last_group=
     while read -r _ phase _; do
         if [ "$again" != 0 ] || ! is_green "$phase" "$given_seed"; then
             touch "$CI_WORK/$phase.due"
@@ -183,12 +186,16 @@ main() {
     while read -r group phase beside; do
         [ "$group" = "$last_group" ] || wait
         last_group=$group
+        seed=$given_seed
+        [[ -n $seed || $# = 0 ]] || seed=$(failed_seed "$phase")
+        [ "${seed:=$SEED}" = "$SEED" ] || printf '== %s: has failed with seed %s, and gets it again\n' "$phase" "$seed"
+
         if [ ! -e "$CI_WORK/$phase.due" ]; then
             printf '== %s: green for this tree\n' "$phase"
         elif [ -n "$beside" ]; then
-            run_phase "$phase" "$beside" &
+            SEED=$seed run_phase "$phase" "$beside" &
         else
-            run_phase "$phase"
+            SEED=$seed run_phase "$phase"
         fi
     done <<<"$chosen"
     wait

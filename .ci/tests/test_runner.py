@@ -72,6 +72,23 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.ran("full", "last"), {"last"})
         self.assertEqual(self.ran("full", "last", AGAIN="1"), {"last"})
 
+    def test_a_failed_phase_keeps_its_seed_and_its_log_until_it_passes(self):
+        fails = 'echo "seed $SEED"; [ "$SEED" != 42 ]'
+        self.ran("full", "night", SEED="42", beside=fails, last=fails, status=1)
+        (self.top / "new").touch()
+        self.ran("full", "night", beside=fails, last=fails, status=1)
+        self.assertRegex(self.output, r"beside +FAILED .* 42 .*\n.*last +FAILED .* 42 ")
+
+        self.ran("full", "last")
+        self.assertRegex(self.output, r"last +ok .* 42 ")
+        self.assertIn("seed 42\n", (self.top / "target/ci/logs/last.failed.log").read_text())
+        self.ran("full", "last", last=fails, AGAIN="1")
+
+    def test_no_skips_takes_nothing_but_ok(self):
+        self.ran("full", "last", last="length SIM_SECONDS", SIM_SECONDS="100", NO_SKIPS="1", status=1)
+        self.ran("full", "last", last="touch new", NO_SKIPS="1", status=1)
+        self.ran("full", "last", NO_SKIPS="1")
+
     def test_a_missing_tool_is_named_and_never_green(self):
         missing = "from_conda() { false; }; need_from_conda no-such-tool it; false"
         self.ran(second=missing)
