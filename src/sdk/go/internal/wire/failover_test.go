@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -37,5 +38,39 @@ func TestAResetDoesNotHideATLSAlert(t *testing.T) {
 	var failed *Error
 	if !errors.As(err, &failed) || failed.Outage || !strings.Contains(err.Error(), "use https in") {
 		t.Errorf("got %v, want the hint about https and no outage", err)
+	}
+}
+
+func TestAWrongAddressHasAHintAndIsNoOutage(t *testing.T) {
+	page := httptest.NewServer(http.NotFoundHandler())
+	defer page.Close()
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	defer secure.Close()
+	native := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			conn.Write([]byte("\x00\x01not a frame\n"))
+			conn.Close()
+		}
+	}))
+	defer native.Close()
+
+	for address, hint := range map[string]string{
+		page.URL:   "port of the HTTP API",
+		native.URL: "port of the HTTP API",
+		secure.URL: "ca.crt",
+		strings.Replace(page.URL, "http:", "https:", 1): "use http in",
+	} {
+		t.Run(hint, func(t *testing.T) {
+			client, err := New(Config{Nodes: []string{address}, Tenant: "t", Timeout: DefaultTimeout})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			_, failed, err := client.nodes[0].try(context.Background(), request{path: "/v1/get", body: []byte("{}")}, DefaultTimeout)
+			if failed != unusable || !strings.Contains(err.Error(), hint) {
+				t.Errorf("%s: got %v, %v", address, failed, err)
+			}
+		})
 	}
 }

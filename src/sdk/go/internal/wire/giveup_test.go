@@ -1,11 +1,14 @@
 package wire
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -44,5 +47,28 @@ func TestClaimsAskForNoMarkWhileTooManyAreGivenUp(t *testing.T) {
 	c.marks.unreleased.wait(ctx)
 	if got = append(got, asksForMark()); !slices.Equal(got, []bool{true, false, true}) {
 		t.Errorf("the claims asked for the mark like this: %v", got)
+	}
+}
+
+func TestTheKeyOfAnUnreleasedClaimIsLoggedBeforeTheClientHasClosed(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+		w.Write([]byte(`{"reply":"unauthenticated","definite":false}`))
+	}))
+	defer node.Close()
+	var logged bytes.Buffer
+	logger := slog.New(slog.NewTextHandler(&logged, nil))
+	c, err := New(Config{Nodes: []string{node.URL}, Tenant: "t", Timeout: DefaultTimeout, Logger: logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	claim := c.NewClaim(Address{"t", "op", "order-7"}, nil)
+	claim.Send(ctx, true, time.Time{})
+	claim.End(ctx)
+	cancel()
+	if c.Shutdown(ctx) == nil || !strings.Contains(logged.String(), "key=order-7") {
+		t.Errorf("the log has %q", logged.String())
 	}
 }

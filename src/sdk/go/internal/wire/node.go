@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -124,6 +125,8 @@ func (n *node) exchange(ctx context.Context, req request) (*http.Response, []byt
 	return response, data, err
 }
 
+const wrongPortHint = "is this the port of the HTTP API (7431 by default)?"
+
 func judgeError(err error) (failure, error) {
 	var netErr net.Error
 	switch {
@@ -131,8 +134,14 @@ func judgeError(err error) (failure, error) {
 		return silent, err
 	case strings.Contains(err.Error(), `"\x15\x03`): // net/http quotes the TLS alert that it got instead of a status line.
 		return unusable, errors.New("it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR")
-	case isSecurityError(err), strings.Contains(err.Error(), "malformed HTTP"):
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return unusable, fmt.Errorf("%w: HAPAX_SECURITY_DIR must have this cluster's ca.crt, and the node's certificate must name this host", err)
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return unusable, fmt.Errorf("%w: if the node has no TLS, use http in HAPAX_NODES", err)
+	case isSecurityError(err):
 		return unusable, err
+	case strings.Contains(err.Error(), "malformed HTTP"):
+		return unusable, errors.New("it does not speak HTTP: " + wrongPortHint)
 	}
 	return broken, err
 }
@@ -144,7 +153,7 @@ func judgeResponse(req request, status int, data []byte) (*Reply, failure, error
 		if status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout {
 			return nil, broken, err
 		}
-		return nil, unusable, err
+		return nil, unusable, fmt.Errorf("%w: %s", err, wrongPortHint)
 	}
 	refusal := &Error{Reply: reply}
 	switch {

@@ -97,7 +97,5 @@ func (d securityDir) authorize(header http.Header) error {
 // isSecurityError reports whether either side refused the other's credentials or protocol.
 func isSecurityError(err error) bool {
 	return errors.Is(err, errSecurityDir) ||
-		errors.As(err, new(*tls.CertificateVerificationError)) ||
-		errors.As(err, new(tls.RecordHeaderError)) ||
 		strings.Contains(err.Error(), "remote error: tls:") // The peer's alert has no exported type.
 }

@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 )
+
+// warningsTimeout bounds the wait for the warnings of stopped releases, which a log handler can block.
+const warningsTimeout = time.Second
 
 // pending counts what a client waits for before it closes. Unlike a sync.WaitGroup, it may grow during a wait.
 type pending struct {
@@ -75,6 +79,12 @@ func (c *Client) closeWithin(ctx context.Context) (unreleased int) {
 	defer cancel()
 	unreleased = c.marks.unreleased.wait(ctx)
 	c.stopReleases()
+
+	// Each stopped release logs its key, and the program may exit right after Close.
+	warned, cancelWarned := context.WithTimeout(context.Background(), warningsTimeout)
+	defer cancelWarned()
+	c.marks.unreleased.wait(warned)
+
 	for _, n := range c.nodes {
 		n.transport.CloseIdleConnections()
 	}

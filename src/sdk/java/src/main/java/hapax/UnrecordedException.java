@@ -9,7 +9,7 @@ public final class UnrecordedException extends HapaxException {
     private final transient Object value;
 
     public UnrecordedException(Reply reply, Object value, Throwable cause) {
-        super(reply, cause);
+        super("the work ran, but its outcome is not recorded: " + reply, reply, cause);
         this.value = value;
     }
 

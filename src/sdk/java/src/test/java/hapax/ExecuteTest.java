@@ -154,6 +154,7 @@ class ExecuteTest {
                 .nodes(Environment.faulty("complete:" + "503,".repeat(11) + "pass")).build();
         Once<String> once = flaky.once("op", "k", 1, String.class);
         var unrecorded = assertThrows(UnrecordedException.class, () -> once.execute(execution -> "first"));
+        assertTrue(unrecorded.getMessage().startsWith("the work ran"), unrecorded.getMessage());
         assertEquals(Optional.of("first"), unrecorded.value(String.class));
         assertTrue(flaky.close(Duration.ofSeconds(30)));
         assertEquals("first", once().waitUpTo(Duration.ZERO).execute(execution -> fail()).value());

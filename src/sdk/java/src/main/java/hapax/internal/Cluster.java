@@ -133,7 +133,7 @@ public final class Cluster {
                 sends.failed(e);
                 boolean isMistake = isTlsAlert(e) || isMistake(e) || isMistake(e.getCause());
                 if (isOutage || isMistake) {
-                    why = node.getAuthority() + ": " + (isTlsAlert(e) ? SPEAKS_TLS : e);
+                    why = node.getAuthority() + ": " + describe(e);
                 }
                 isOutage &= !isMistake;
                 rounds.failed(Rounds.Failure.BROKEN);
@@ -150,6 +150,21 @@ public final class Cluster {
     private static boolean isMistake(Throwable error) {
         return error != null && (error instanceof SSLException || error instanceof ProtocolException
                 || NOT_HTTP.matcher(String.valueOf(error.getMessage())).find());
+    }
+
+    /** The error, and what to check. */
+    private static String describe(IOException error) {
+        if (isTlsAlert(error)) {
+            return SPEAKS_TLS;
+        }
+        String text = error.toString();
+        if (NOT_HTTP.matcher(text).find() || text.contains("Invalid status line")) {
+            return "it does not speak HTTP: " + WRONG_PORT;
+        }
+        if (text.contains("PKIX path")) {
+            return text + ": HAPAX_SECURITY_DIR must have this cluster's ca.crt";
+        }
+        return text.contains("plaintext connection") ? text + ": if the node has no TLS, use http in HAPAX_NODES" : text;
     }
 
     /** The HTTP client quotes what it got in place of a status line. */

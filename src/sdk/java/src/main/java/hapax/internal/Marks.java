@@ -10,7 +10,7 @@ public final class Marks {
     private static final long REFUSAL_BACKOFF_MS = 60_000;
     private static final int THREADS_MAX = 8;
 
-    private final Obligations unreleased = new Obligations();
+    private final Obligations unreleased = new Obligations("an unanswered claim, whose work did not run, may leave %s in doubt");
     private final ExitHook exitHook = new ExitHook();
     private final AtomicInteger givingUp = new AtomicInteger();
     private final ScheduledExecutorService threads = Background.pool(THREADS_MAX);

@@ -6,7 +6,18 @@ import java.util.Map;
 /** The claims that a client holds and the outcomes that it has not yet recorded: what closing it waits for. */
 public final class Obligations {
     private final Map<Object, Address> open = new IdentityHashMap<>();
+    private final String loss;
     private volatile boolean isClosed;
+
+    /** For claims that are held, and their outcomes. */
+    public Obligations() {
+        this("the outcome of %s is not recorded");
+    }
+
+    /** {@code loss} says what an open one means at the close; {@code %s} is its address. */
+    Obligations(String loss) {
+        this.loss = loss;
+    }
 
     public void requireOpen() {
         if (isClosed) {
@@ -40,7 +51,7 @@ public final class Obligations {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        open.values().forEach(address -> Log.error("the client is closing, and the outcome of " + address + " is not recorded"));
+        open.values().forEach(address -> Log.error("the client is closing, and " + loss.formatted(address)));
         return open.isEmpty();
     }
 }

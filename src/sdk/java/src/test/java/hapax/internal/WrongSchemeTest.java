@@ -14,6 +14,7 @@ import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.URI;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -24,22 +25,33 @@ class WrongSchemeTest {
 
     @Test
     void aNodeWithTlsHasAHintAndIsNoOutage() {
-        assertHint(Environment.variable("HAPAX_SECURE_NODE").replace("https:", "http:"));
+        assertHint(Environment.variable("HAPAX_SECURE_NODE").replace("https:", "http:"), "use https in");
+    }
+
+    @Test
+    void anUnknownAuthorityHasAHint() {
+        assertHint(Environment.variable("HAPAX_SECURE_NODE"), "ca.crt");
+    }
+
+    @Test
+    void theNativePortHasAHint() {
+        var node = URI.create(Environment.variable("HAPAX_NODES").split(",")[0]);
+        assertHint("http://127.0.0.1:" + (node.getPort() - 30), "port of the HTTP API");
     }
 
     @Test
     void aResetDoesNotHideAnAlert() throws IOException {
         try (var listener = new ServerSocket(0, 10, InetAddress.getByName("127.0.0.1"))) {
             Background.run(() -> alertOnceAndReset(listener));
-            assertHint("http://127.0.0.1:" + listener.getLocalPort());
+            assertHint("http://127.0.0.1:" + listener.getLocalPort(), "use https in");
         }
     }
 
-    private static void assertHint(String node) {
+    private static void assertHint(String node, String hint) {
         try (var client = HapaxClient.builder().nodes(node).timeout(Duration.ofSeconds(3)).build()) {
             var error = assertThrows(UnavailableException.class, () -> client.call(Verb.GET, "op", Key.of("k"), Map.of()));
             assertFalse(error.isOutage(), error.getMessage());
-            assertTrue(error.getMessage().contains("use https in"), error.getMessage());
+            assertTrue(error.getMessage().contains(hint), error.getMessage());
         }
     }
 
