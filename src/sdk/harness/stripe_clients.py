@@ -20,8 +20,8 @@ from .processes import Result, Server
 PYTHON_CLIENT, NODE_CLIENT = "stripe==17.2.0", "stripe@23.4.0"
 CALLERS = Path(__file__).parent / "stripe_callers"
 CALLS, LOSS_RATE = 100, 0.3
-#: For each key; the clients retry more often.
-LOSSES_MAX = 2
+#: How many of a key's first responses may be lost. The clients try four times, also after a 409, and report the last try.
+LOSSY_TRIES = 2
 #: Each call that is refused: its order, amount and key, and the code of its error. The bank fails the order `lost`.
 REFUSED = [(["o-0", 1, "k"], None), (["o-0", 2, "k"], "mismatch"), (["lost", 1, "l"], "in_doubt"),
            (["long", 1, "k" * 256], "invalid")]
@@ -52,6 +52,7 @@ def _install(work: Path) -> dict[str, list[str]]:
 
 def _lossy(shop: Server, losses: Counter[str]) -> type[QuietHandler]:
     draw = random.Random(os.environ.get("SEED", "0"))
+    tries: Counter[str] = Counter()
 
     class Proxy(QuietHandler):
         def do_POST(self) -> None:
@@ -59,7 +60,8 @@ def _lossy(shop: Server, losses: Counter[str]) -> type[QuietHandler]:
                 connection.request("POST", self.path, self.read_body(), dict(self.headers))
                 response = connection.getresponse()
                 body, key = response.read(), self.headers["Idempotency-Key"]
-            if losses[key] < LOSSES_MAX and draw.random() < LOSS_RATE:
+            tries[key] += 1
+            if tries[key] <= LOSSY_TRIES and draw.random() < LOSS_RATE:
                 losses[key] += 1
                 return
             headers = {name.lower(): value for name, value in response.getheaders() if name.lower() != "transfer-encoding"}
