@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 /// One in so many bits is drawn from the whole length of a file, most of which may never have been written.
 const ANYWHERE: u64 = 8;
+/// How much of a file's end is compared with zeros at once.
+const BLOCK_BYTES: usize = 64 << 10;
 
 /// One file.
 #[derive(Debug)]
@@ -61,11 +63,9 @@ impl Image {
                 self.read(root, &path)?;
                 continue;
             }
-            let mut used = fs::read(entry.path())?;
-            let len = used.len() as u64;
-            used.truncate(used.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
-            used.shrink_to_fit();
-            self.files.push(Stored { path, used, len });
+            let file = File::open(entry.path())?;
+            let len = file.metadata()?.len();
+            self.files.push(Stored { path, used: without_last_zeros(&file, len)?, len });
         }
         Ok(())
     }
@@ -95,6 +95,26 @@ impl Image {
         let bit = u8::try_from(rng.below(8))?;
         Ok(Bit { path: stored.path.clone(), byte: rng.below(bytes), bit })
     }
+}
+
+/// The bytes of a file up to the last that is not zero. A segment of the log ends in 64 MiB of zeros, and is read after each
+/// refusal, so they are compared by blocks.
+fn without_last_zeros(file: &File, len: u64) -> Result<Vec<u8>> {
+    let zeros = vec![0; BLOCK_BYTES];
+    let mut block = zeros.clone();
+    let mut end = usize::try_from(len)?;
+    while end >= BLOCK_BYTES {
+        file.read_exact_at(&mut block, (end - BLOCK_BYTES) as u64)?;
+        if block != zeros {
+            break;
+        }
+        end -= BLOCK_BYTES;
+    }
+
+    let mut used = vec![0; end];
+    file.read_exact_at(&mut used, 0)?;
+    used.truncate(used.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
+    Ok(used)
 }
 
 impl Bit {
