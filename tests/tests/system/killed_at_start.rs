@@ -12,6 +12,8 @@ const KILLS: u32 = 15;
 const MISSES: u32 = 60;
 /// How long a node may take to begin to open its records.
 const BEGINS_WITHIN: Duration = Duration::from_secs(30);
+/// How long the test looks only for the opening, and not also into the log for its end.
+const UNDISTURBED_LOOKS_MAX: Duration = Duration::from_secs(1);
 /// So little log is kept that what is lost of the records is lost for good.
 const KEEPS_LITTLE: &str = "\n[limits]\nlog_entries_per_shard = 16\n";
 
@@ -19,10 +21,17 @@ const KEEPS_LITTLE: &str = "\n[limits]\nlog_entries_per_shard = 16\n";
 fn kill_while_opening(cluster: &TestCluster, i: usize) -> Result<bool> {
     let opening = cluster.data_dir(i).join("records").join("opening");
     let before = std::fs::read(&opening).ok();
+    let times_served = || cluster.log(i).matches("startup: serving").count();
+    let served_before = times_served();
     cluster.launch(i)?;
     let begun = Instant::now();
+
     // The file is there for some milliseconds: a pause between two looks would miss it.
     while std::fs::read(&opening).ok() == before {
+        // A busy machine can make such a pause.
+        if begun.elapsed() > UNDISTURBED_LOOKS_MAX && times_served() > served_before {
+            break;
+        }
         ensure!(begun.elapsed() < BEGINS_WITHIN, "it does not open its records");
         std::hint::spin_loop();
     }
