@@ -145,7 +145,7 @@ fn run_until_crash() -> impl Strategy<Value = (Vec<Vec<Raw>>, u64, u64)> {
 fn split_where_the_queue_fills(batch: &[Raw]) -> Vec<&[Raw]> {
     let mut bytes = 0;
     let is_last = |raw: &Raw| {
-        bytes += (1 + usize::try_from(raw.amount % 3).unwrap()) * (raw.len + 512);
+        bytes += (1 + usize::try_from(raw.amount % 3).expect("small")) * (raw.len + 512);
         let may_wait = bytes > small().queue_bytes_max;
         if may_wait {
             bytes = 0;
