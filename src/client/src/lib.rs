@@ -86,6 +86,9 @@ mod execute;
 pub mod fingerprint;
 pub mod first_sent;
 mod fork;
+#[cfg(feature = "tower")]
+#[doc(hidden)]
+pub mod http_rules;
 mod inspect;
 pub mod keys;
 #[cfg(feature = "tower")]

@@ -1,13 +1,12 @@
 //! Splits the inner service's response: what the client gets, and how the claim ends.
 
+use super::Settings;
 use super::body::{AnswerBody, Body, read_answer};
 use super::memory::Share;
-use super::outcome::{self, Outcome};
-use super::problem::Problem;
-use super::route::{Answered, Judged, Route};
-use super::{Settings, is_event_stream};
 use crate::env::Instant;
 use crate::execute::{Ending, Stored};
+use crate::http_rules::route::{Answered, Judged};
+use crate::http_rules::{Outcome, Problem, Route, is_event_stream, outcome};
 use bytes::Bytes;
 use hapax_core::Metadata;
 use http::{Response, StatusCode};

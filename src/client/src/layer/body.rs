@@ -1,12 +1,12 @@
 //! Bodies: buffered if they are compared or stored, streamed otherwise.
 
 use super::memory::Memory;
-use super::problem::Problem;
 use crate::env::{self, Instant};
+use crate::http_rules::Problem;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{StreamExt as _, iter};
 use hapax_core::limits::RESULT_BYTES;
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, Response, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
@@ -57,6 +57,14 @@ impl Body {
         }
         let read = iter([Ok(Frame::data(read))]);
         Self::new(StreamBody::new(read.chain(BodyStream::new(rest))))
+    }
+}
+
+impl Problem {
+    /// The response: `application/problem+json` (RFC 9457).
+    #[must_use]
+    pub fn into_response(self) -> Response<Body> {
+        self.into_bytes().map(Body::from)
     }
 }
 

@@ -2,16 +2,16 @@
 
 use super::Settings;
 use super::body::BoxError;
-use super::decide::{Claimant, Deciding, Decision};
-use super::redirect::Redirect;
 use crate::client::Client;
 use crate::error::Error;
 use crate::execute::{Acquired, Doubt, Ending, Execute, Finding, OwnClaim, resolve, stored};
 use crate::fingerprint::Print;
+use crate::http_rules::decide::{Claimant, Deciding, Decision};
+use crate::http_rules::redirect::Redirect;
 use crate::reply::ClaimReply;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use hapax_core::{Address, LogTime, Trace, TraceParent};
+use hapax_core::{Address, LogTime, Reply, Trace, TraceParent};
 use http::{Request, Response};
 use std::convert::Infallible;
 use std::future::ready;
@@ -69,8 +69,8 @@ impl Claim {
         let deciding = Deciding { calls: client, claimant: &execute, address, redirect };
         let first = deciding.decide().await?;
         let Some(Recovery { after, lookup }) = &settings.recovery else { return Ok(first) };
-        let Decision::Answer(ClaimReply::InDoubt(reply), witness) = &first else { return Ok(first) };
-        let doubt = Doubt::of_reply(address, reply);
+        let Decision::Answer(Reply::InDoubt(reply), witness) = &first else { return Ok(first) };
+        let doubt = Doubt::of_reply(address, &reply.clone().into());
         if !doubt.is_due(*after, *witness) {
             return Ok(first);
         }
@@ -104,7 +104,9 @@ impl Claimant for Execute {
         };
         Ok(match acquired {
             Acquired::Ours(claim) => Decision::Run(claim),
-            Acquired::Not(replied) => Decision::Answer(replied.reply, replied.witness),
+            Acquired::Not(replied) => {
+                Decision::Answer(crate::Reply::from(replied.reply).into(), replied.witness)
+            }
         })
     }
 

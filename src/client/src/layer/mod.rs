@@ -57,56 +57,41 @@ mod body;
 pub mod caller;
 mod calls;
 mod claim;
-mod decide;
-mod explain;
-mod fingerprint;
-mod first_sent_from;
-mod grpc;
-mod headers;
-mod key;
-mod key_from;
 mod memory;
-mod method;
-mod options;
 mod origins;
-mod outcome;
-mod parameters;
-mod past;
-mod problem;
-mod redirect;
-#[doc(hidden)]
-pub mod remote;
-mod replay;
 mod report;
-mod route;
 mod run;
 mod service;
-mod webhook;
 
+pub use crate::http_rules::explain::{PROBLEMS_PATH, explain};
+pub use crate::http_rules::first_sent_from::FirstSentFrom;
+pub use crate::http_rules::headers::{can_be_dropped, can_be_kept};
+pub use crate::http_rules::key_from::KeyFrom;
+pub use crate::http_rules::method::overrides as method_overrides;
+pub use crate::http_rules::webhook::{OnFailure, Webhook};
+pub use crate::http_rules::{KeyPresence, Outcome, Problem};
 pub use body::{Body, BoxError};
-pub use explain::{PROBLEMS_PATH, explain};
-pub use first_sent_from::FirstSentFrom;
-pub use headers::{can_be_dropped, can_be_kept};
-pub use key_from::KeyFrom;
-pub use method::overrides as method_overrides;
 pub use origins::Origins;
-pub use outcome::Outcome;
-pub use problem::Problem;
-pub use report::{Handled, KeyPresence, Report};
+pub use report::{Handled, Report};
 pub use service::Idempotency;
-pub use webhook::{OnFailure, Webhook};
+
+/// The steps for a handler in another process, under the names that 0.2.0 gave them.
+#[doc(hidden)]
+pub mod remote {
+    pub use crate::http_rules::remote::{Context, Handled, Keyed, Step};
+    pub use crate::http_rules::{Calls, DEFAULT_OPERATION, Faults, Options, Route};
+}
 
 use crate::client::Client;
 use crate::execute::{Doubt, Finding};
+use crate::http_rules::fingerprint::Members;
+use crate::http_rules::{REQUEST_BYTES, Route};
 use bytes::Bytes;
 use claim::Recovery;
-use fingerprint::Members;
 use hapax_core::{Invalid, Operation, Tenant};
-use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
+use http::{HeaderName, Method, Request, Response, StatusCode};
 use memory::Memory;
-use route::Route;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -118,9 +103,6 @@ type Watch = Arc<dyn Fn(&Report) + Send + Sync>;
 
 /// The default memory limit for the bodies of all running requests.
 const BODY_MEMORY_BYTES: usize = 1 << 30;
-
-/// The default size limit for the body of one request.
-const REQUEST_BYTES: usize = 1 << 20;
 
 const COMPARES_FIRST_SENT: &str = "the header of first_sent_from must not be a fingerprint_header";
 
@@ -372,16 +354,6 @@ impl<C> IdempotencyLayer<C> {
         self.settings.watch = Some(Arc::new(watch));
         self
     }
-}
-
-/// The media type of a message in lower case, without its parameters.
-fn media_type(headers: &HeaderMap) -> Vec<u8> {
-    let content_type = headers.get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
-    content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii().to_ascii_lowercase()
-}
-
-fn is_event_stream(headers: &HeaderMap) -> bool {
-    media_type(headers) == b"text/event-stream"
 }
 
 fn checked(operation: &str) -> Operation {

@@ -3,18 +3,12 @@
 //! Responses of the service are never changed, and neither is anything while no origin is configured.
 
 use super::body::Body;
+use crate::http_rules::problem::Own;
 use hapax_core::Invalid;
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, VARY,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Response, Uri};
-
-/// The extension that identifies a response that the service did not make.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Own {
-    Refusal,
-    Replay,
-}
 
 /// The web origins whose pages may read refusals and replays.
 #[derive(Clone, Debug, Default)]

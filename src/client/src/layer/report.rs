@@ -1,11 +1,10 @@
 //! Per-request reports of a layer, for metrics.
 
-use super::problem::Problem;
 use super::service::Shared;
 use crate::env::Instant;
 use crate::execute::{Ending, Stored};
-use crate::reply::ClaimReply;
-use hapax_core::Payload;
+use crate::http_rules::{KeyPresence, Problem};
+use hapax_core::{Payload, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,14 +86,14 @@ impl Handled {
     }
 
     /// The variant for a request that is not run.
-    pub(super) fn by_reply(reply: &ClaimReply) -> Self {
+    pub(super) fn by_reply(reply: &Reply) -> Self {
         match reply {
-            ClaimReply::Replayed(replayed) if matches!(replayed.result, Payload::Kept(_)) => Self::Replayed,
-            ClaimReply::Replayed(_) | ClaimReply::Spent(_) | ClaimReply::TooOld => Self::Gone,
-            ClaimReply::InFlight(_) => Self::InFlight,
-            ClaimReply::InDoubt(_) => Self::InDoubt,
-            ClaimReply::Mismatch(_) => Self::Mismatch,
-            ClaimReply::Granted(_) | ClaimReply::Ended(_) => Self::Unavailable,
+            Reply::Replayed(replayed) if matches!(replayed.result, Payload::Kept(_)) => Self::Replayed,
+            Reply::Replayed(_) | Reply::Spent(_) | Reply::TooOld => Self::Gone,
+            Reply::InFlight(_) => Self::InFlight,
+            Reply::InDoubt(_) => Self::InDoubt,
+            Reply::Mismatch(_) => Self::Mismatch,
+            _ => Self::Unavailable,
         }
     }
 
@@ -105,33 +104,6 @@ impl Handled {
             Ending::Error(_) => Self::Error,
             Ending::TryAgain(_) => Self::Released,
             Ending::Unknown(_) => Self::Unknown,
-        }
-    }
-}
-
-/// Whether a request came with a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum KeyPresence {
-    /// It had a key.
-    Present,
-    /// It had none. It ran unprotected if the key is optional, and was refused otherwise.
-    Missing,
-    /// It was refused because its key could not be read, or is no valid key.
-    Invalid,
-}
-
-impl KeyPresence {
-    /// All variants, in the order of their discriminants.
-    pub const ALL: &[Self] = &[Self::Present, Self::Missing, Self::Invalid];
-
-    /// The stable name in snake_case.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Present => "present",
-            Self::Missing => "missing",
-            Self::Invalid => "invalid",
         }
     }
 }

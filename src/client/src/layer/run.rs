@@ -1,15 +1,15 @@
 //! One run of the inner service under its claim. It runs to completion even if the client disconnects.
 
+use super::Settings;
 use super::answer::{self, Call, Read};
 use super::body::Body;
 use super::memory::Share;
-use super::problem::Problem;
-use super::redirect::Redirect;
 use super::report::{Handled, Reporter};
-use super::{Settings, grpc};
 use crate::client::Client;
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
+use crate::http_rules::redirect::Redirect;
+use crate::http_rules::{Problem, grpc};
 use http::{HeaderValue, Request, Response, StatusCode};
 use std::future::Future;
 use std::time::Duration;

@@ -1,19 +1,21 @@
 //! The layer's service: handles a request from its arrival to the first byte of its response.
 
 use super::body::{Body, BoxError, discard, read_request};
-use super::calls::look_up;
 use super::claim::{CALL_TIMEOUT, Claim};
-use super::decide::Decision;
 use super::memory::Share;
-use super::problem::{Problem, is_away};
-use super::redirect::Redirect;
 use super::report::{Handled, Reporter};
 use super::run::{Pending, Ran, run};
-use super::{CallerOf, Settings, Watch, first_sent_from, grpc, method, outcome, replay};
+use super::{CallerOf, Settings, Watch};
 use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
 use crate::execute::{Executed, OwnClaim, stored};
+use crate::http_rules::calls::look_up;
+use crate::http_rules::decide::Decision;
+use crate::http_rules::fingerprint::Target;
+use crate::http_rules::problem::{Problem, is_away};
+use crate::http_rules::redirect::Redirect;
+use crate::http_rules::{first_sent_from, grpc, method, outcome, replay};
 use bytes::Bytes;
 use hapax_core::limits::RESULT_BYTES;
 use hapax_core::{Address, Key, StateKind, Tenant, TraceParent};
@@ -222,7 +224,7 @@ impl Shared {
             tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
         }
         parts.headers.remove(ACCEPT_ENCODING);
-        let redirect = Redirect::new(&address, &identity.exact, super::fingerprint::Target::of(parts));
+        let redirect = Redirect::new(&address, &identity.exact, Target::of(parts));
         let claim = Claim { address, print: identity.print, trace: trace_of(&parts.headers), redirect };
         Ok(Some(Keyed { claim, body, share }))
     }

@@ -5,7 +5,7 @@ use crate::model::Model;
 use crate::world::{Act, Seen, World};
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
-use hapax_client::layer::remote::{Calls, Route};
+use hapax_client::http_rules::{Calls, Route};
 use hapax_client::layer::{FirstSentFrom, IdempotencyLayer};
 use hapax_client::{ClaimRequest, Ending, Invalid, LogTime, Revision, address, fingerprint};
 use hapax_core::request::ClaimAsk;

@@ -13,8 +13,8 @@ use anyhow::anyhow;
 use axum::body::Bytes;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri};
-use hapax_client::layer::remote::{DEFAULT_OPERATION, Route};
-use hapax_client::layer::{Outcome, Problem};
+use hapax_client::http_rules::{DEFAULT_OPERATION, Route};
+use hapax_client::http_rules::{Outcome, Problem};
 use hapax_core::{Address, Forms, Operation};
 
 /// The routes of a gateway, for requests of the past.

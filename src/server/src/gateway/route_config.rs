@@ -5,7 +5,7 @@ use super::config::{GatewayConfig, SHED_WITHIN_MAX_MS};
 use super::route_match::Target;
 use crate::config::Errors;
 use hapax_client::Operation;
-use hapax_client::layer::remote::{DEFAULT_OPERATION, Faults, Options, Route};
+use hapax_client::http_rules::{DEFAULT_OPERATION, Faults, Options, Route};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

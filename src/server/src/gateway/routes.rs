@@ -16,7 +16,7 @@ use anyhow::anyhow;
 use axum::http::Method;
 use axum::http::request::Parts;
 use hapax_client::Client;
-use hapax_client::layer::remote::DEFAULT_OPERATION;
+use hapax_client::http_rules::DEFAULT_OPERATION;
 use hapax_client::layer::{Idempotency, IdempotencyLayer, NoCaller, Problem, method_overrides};
 use std::sync::Arc;
 use std::time::Duration;

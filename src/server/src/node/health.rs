@@ -10,7 +10,7 @@ use crate::telemetry::inspect::Inspection;
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::Question;
 use futures_util::future::BoxFuture;
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::{Blob, Operation, Tenant};
 use hapax_raft::cluster::founding::advice::advice;
 use hapax_raft::cluster::peer_state::PeerState;

@@ -5,7 +5,7 @@ use super::template::{Headers, Template};
 use super::{Fate, Meaning};
 use crate::import::fault::{Fault, ambiguous, bad};
 use anyhow::Context as _;
-use hapax_client::layer;
+use hapax_client::http_rules;
 use hapax_core::{Address, Forms, Metadata, OutcomeClass, Payload};
 use hapax_server::gateway::GatewayConfig;
 use hapax_server::gateway::past::{PastRequest, PastRoute, PastRoutes};
@@ -87,12 +87,12 @@ pub(super) fn fate(
     let Some(status) = status else { return Ok(Some(stated.map_or(Fate::InDoubt, Fate::Spent))) };
     headers.extend(content_type.map(|it| ("content-type".to_owned(), it)));
     let body = result.or_else(|| [204, 205, 304].contains(&status).then(Vec::new));
-    let outcome = stated.and_then(|class| layer::Outcome::by_name(class.name()));
+    let outcome = stated.and_then(|class| http_rules::Outcome::by_name(class.name()));
     let stored = route.stored_form(status, &headers, body.map(Into::into), outcome);
     Ok(match stored.map_err(|why| bad(format!("the answer cannot be stored: {why}")))? {
         Ok(outcome) if matches!(outcome.result, Payload::Omitted(_)) => Some(Fate::Spent(outcome.class)),
         Ok(outcome) => Some(Fate::Completed(outcome)),
-        Err(layer::Outcome::Release) => None,
+        Err(http_rules::Outcome::Release) => None,
         Err(_) => Some(Fate::InDoubt),
     })
 }

@@ -44,7 +44,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
 use connection_slots::Connection;
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::{ErrorCode, Operation, Refusal, Tenant, TraceParent};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;

@@ -32,7 +32,7 @@ use crate::telemetry::spans::Spans;
 use crate::telemetry::traffic::Traffic;
 use crate::telemetry::watch::Watchers;
 use futures_util::future::BoxFuture;
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::{Address, Blob, ErrorCode, Event, Money, Operation, Refusal, Tenant};
 use hapax_host::env::{self, Env};
 use hapax_raft::base::observe::{Anomaly, Observer};

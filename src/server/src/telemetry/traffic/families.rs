@@ -6,7 +6,7 @@ use super::rows::{Counts, OperationCounts, PairCounts, Row, others_of};
 use crate::telemetry::meaning::Import;
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::{Doubts, OTHER, Pair};
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::facts::How;
 use hapax_raft::base::served::Stage;
 use std::collections::{BTreeMap, BTreeSet};

@@ -30,7 +30,7 @@ use crate::telemetry::report::Doubts;
 use call::Call;
 use currency::Currencies;
 use day::LastDay;
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::{Address, Money};
 use hapax_raft::base::served::Served;
 use parking_lot::{Mutex, MutexGuard};

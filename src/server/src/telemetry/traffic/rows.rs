@@ -13,7 +13,7 @@ use super::labels::{LabelList, pair_bytes};
 use crate::telemetry::meaning::Import;
 use crate::telemetry::report::{OTHER, Pair};
 use foldhash::HashMap;
-use hapax_client::layer::KeyPresence;
+use hapax_client::http_rules::KeyPresence;
 use hapax_core::facts::How;
 use hapax_raft::base::served::Stage;
 use std::collections::{BTreeMap, BTreeSet};

@@ -8,7 +8,7 @@ use crate::ingress::http::encoding::Encoding;
 use crate::ingress::http::shared_fields::ClaimTerms;
 use crate::ingress::http::strict_json::{Given, Member, Members, invalid};
 use crate::text::values;
-use hapax_client::layer::remote::{Options, Route};
+use hapax_client::http_rules::{Options, Route};
 use hapax_core::Refusal;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;

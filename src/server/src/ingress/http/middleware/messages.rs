@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use hapax_client::layer::Problem;
+use hapax_client::http_rules::Problem;
 use hapax_core::Refusal;
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -2,16 +2,21 @@
 //!
 //! Each also has a member `error`: some clients, such as Stripe's, take any body without one for a success.
 
-use super::body::Body;
 use super::explain::PROBLEMS_PATH;
-use super::origins::Own;
-use super::report::KeyPresence;
+use super::key::KeyPresence;
 use crate::error::Error;
 use bytes::Bytes;
 use hapax_core::ErrorCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use serde_json::{Map, Value, json};
+
+/// The extension that identifies a response that the service did not make.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Own {
+    Refusal,
+    Replay,
+}
 
 /// The reason why a request was not run or has no response, as the JSON document sent to its client. Public for
 /// services around the layer that refuse in the same format.
@@ -38,7 +43,7 @@ impl Problem {
     }
 
     /// A claim that failed. Nothing ran, even if the claim was granted.
-    pub(super) fn not_claimed(error: &Error) -> Self {
+    pub(crate) fn not_claimed(error: &Error) -> Self {
         let status = match error.code() {
             ErrorCode::Quota => StatusCode::TOO_MANY_REQUESTS,
             _ => StatusCode::SERVICE_UNAVAILABLE,
@@ -51,13 +56,13 @@ impl Problem {
     }
 
     /// A limit of this process was reached.
-    pub(super) fn overloaded() -> Self {
+    pub(crate) fn overloaded() -> Self {
         let title = "too many requests are running";
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", title).retry_after_ms(1000)
     }
 
     /// A body over `limit` bytes.
-    pub(super) fn too_large(limit: usize) -> Self {
+    pub(crate) fn too_large(limit: usize) -> Self {
         let size = match limit.is_multiple_of(1 << 20) {
             true => format!("{} MiB", limit >> 20),
             false => format!("{limit} bytes"),
@@ -67,7 +72,7 @@ impl Problem {
     }
 
     /// An operator has decided the response to retries while the request ran.
-    pub(super) fn overtaken() -> Self {
+    pub(crate) fn overtaken() -> Self {
         let title = "the request was run, but another outcome was recorded meanwhile";
         Self::new(StatusCode::CONFLICT, "conflict", title).indefinite().retry_after_ms(0)
     }
@@ -84,7 +89,7 @@ impl Problem {
     }
 
     /// Notes that the request is refused for its key.
-    pub(super) fn for_key(self, fault: KeyPresence) -> Self {
+    pub(crate) fn for_key(self, fault: KeyPresence) -> Self {
         Self { key_fault: Some(fault), ..self }
     }
 
@@ -95,7 +100,7 @@ impl Problem {
     }
 
     /// Adds a member.
-    pub(super) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.members.insert(name.to_owned(), value.into());
         self
     }
@@ -107,15 +112,9 @@ impl Problem {
     }
 
     /// Adds headers of a response that is no longer stored.
-    pub(super) fn with_headers(mut self, headers: HeaderMap) -> Self {
+    pub(crate) fn with_headers(mut self, headers: HeaderMap) -> Self {
         self.headers.extend(headers);
         self
-    }
-
-    /// The response: `application/problem+json` (RFC 9457).
-    #[must_use]
-    pub fn into_response(self) -> Response<Body> {
-        self.into_bytes().map(Body::from)
     }
 
     /// The response, with its body as bytes.
@@ -147,6 +146,6 @@ impl Problem {
 }
 
 /// Whether the cluster did not answer.
-pub(super) fn is_away(error: &Error) -> bool {
+pub(crate) fn is_away(error: &Error) -> bool {
     matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Deadline)
 }

@@ -154,7 +154,7 @@ impl Options<'_> {
     }
 }
 
-pub(super) fn can_be_compared(name: &HeaderName) -> bool {
+pub(crate) fn can_be_compared(name: &HeaderName) -> bool {
     !["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]
         .contains(&name.as_str())
 }

@@ -22,15 +22,15 @@ const TRAILERS_BYTES: u64 = 64 * 1024;
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Status {
+pub(crate) struct Status {
     /// The status code; `None` if the response has none, or several different ones.
-    pub(super) code: Option<u8>,
+    pub(crate) code: Option<u8>,
     /// Whether the service sent a message, and so had started.
-    pub(super) has_message: bool,
+    pub(crate) has_message: bool,
 }
 
 /// Whether a request is gRPC itself, which passes unprotected.
-pub(super) fn is_exempt(request: &Parts) -> bool {
+pub(crate) fn is_exempt(request: &Parts) -> bool {
     let essence = media_type(&request.headers);
     let is_grpc = essence == b"application/grpc" || essence.starts_with(b"application/grpc+");
     is_grpc && request.version == Version::HTTP_2
@@ -38,13 +38,13 @@ pub(super) fn is_exempt(request: &Parts) -> bool {
 
 /// Whether the answer to a request with these headers must have a status. Not so for a type that ends in `+json`, which
 /// a service may read and answer as plain JSON.
-pub(super) fn expects_status(request: &HeaderMap) -> bool {
+pub(crate) fn expects_status(request: &HeaderMap) -> bool {
     let essence = media_type(request);
     essence.starts_with(b"application/grpc") && !essence.ends_with(b"+json")
 }
 
 /// The status of a response, as far as `whole` body and trailers are known; `None` if it is not gRPC.
-pub(super) fn status_of(
+pub(crate) fn status_of(
     headers: &HeaderMap,
     whole: Option<(&[u8], Option<&HeaderMap>)>,
     is_expected: bool,

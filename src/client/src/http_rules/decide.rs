@@ -5,8 +5,7 @@ use super::fingerprint::may_differ_in_target;
 use super::redirect::Redirect;
 use crate::env;
 use crate::error::Error;
-use crate::reply::ClaimReply;
-use hapax_core::{Address, StateKind, Witness};
+use hapax_core::{Address, Reply, StateKind, Witness};
 use std::future::Future;
 use std::time::Duration;
 
@@ -16,17 +15,17 @@ const LOOKUP_BACKOFF: Duration = Duration::from_millis(10);
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of a claim.
-pub(super) enum Decision<G> {
+pub(crate) enum Decision<G> {
     /// The request runs under this grant.
     Run(G),
     /// It gets this instead.
-    Answer(ClaimReply, Option<Witness>),
+    Answer(Reply, Option<Witness>),
     /// It must not run, even unprotected, but the cluster did not say what it gets instead.
     Undecided(Error),
 }
 
 /// Claims the key of one request.
-pub(super) trait Claimant: Sync {
+pub(crate) trait Claimant: Sync {
     /// A claim that was granted.
     type Grant: Send;
 
@@ -43,11 +42,11 @@ pub(super) trait Claimant: Sync {
 }
 
 /// What is needed to decide about one request.
-pub(super) struct Deciding<'a, C, K> {
-    pub(super) calls: &'a C,
-    pub(super) claimant: &'a K,
-    pub(super) address: &'a Address,
-    pub(super) redirect: &'a Redirect,
+pub(crate) struct Deciding<'a, C, K> {
+    pub(crate) calls: &'a C,
+    pub(crate) claimant: &'a K,
+    pub(crate) address: &'a Address,
+    pub(crate) redirect: &'a Redirect,
 }
 
 impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
@@ -55,7 +54,7 @@ impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
     ///
     /// # Errors
     /// Only while nothing is known about the key.
-    pub(super) async fn decide(&self) -> Result<Decision<K::Grant>, Error> {
+    pub(crate) async fn decide(&self) -> Result<Decision<K::Grant>, Error> {
         let decision = self.claim().await?;
         Ok(self.unless_redirected(decision).await.unwrap_or_else(Decision::Undecided))
     }
@@ -67,7 +66,7 @@ impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
             decision => return Ok(decision),
         };
         match self.redirect.find(self.calls).await {
-            Ok(Some(redirect @ ClaimReply::Replayed(_))) => {
+            Ok(Some(redirect @ Reply::Replayed(_))) => {
                 self.claimant.release(grant, "redirected again").await;
                 Ok(Decision::Answer(redirect, None))
             }
@@ -82,7 +81,7 @@ impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
         let until = env::after(self.calls.now(), LOOKUP_TIMEOUT);
         let (mut seen, mut is_looked_up) = (None, false);
         loop {
-            let Decision::Answer(ClaimReply::Mismatch(mismatch), _) = &decision else { return Ok(decision) };
+            let Decision::Answer(Reply::Mismatch(mismatch), _) = &decision else { return Ok(decision) };
             // Read first: the sooner, the more surely it is the state that caused the mismatch.
             let view = match may_differ_in_target(&mismatch.fields) {
                 true => Some(look_up(self.calls, self.address).await?),

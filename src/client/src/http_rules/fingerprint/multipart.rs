@@ -4,7 +4,7 @@
 //! like its parameters.
 
 use super::digest_of;
-use crate::layer::parameters;
+use crate::http_rules::parameters;
 
 /// The digest of a multipart body.
 pub(super) fn digest(body: &[u8], boundary: &str, is_form: bool) -> [u8; 32] {

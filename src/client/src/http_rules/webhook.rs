@@ -30,7 +30,7 @@ pub enum OnFailure {
 }
 
 impl Webhook {
-    pub(super) fn by_name(name: &str) -> Option<Self> {
+    pub(crate) fn by_name(name: &str) -> Option<Self> {
         Some(match name {
             "stripe" => Self::Stripe,
             "github" => Self::GitHub,
@@ -40,7 +40,7 @@ impl Webhook {
         })
     }
 
-    pub(super) fn key_from(self) -> KeyFrom {
+    pub(crate) fn key_from(self) -> KeyFrom {
         let header = |name| KeyFrom::header(HeaderName::from_static(name));
         match self {
             Self::Stripe => KeyFrom::json("/id"),
@@ -52,7 +52,7 @@ impl Webhook {
 }
 
 impl OnFailure {
-    pub(super) fn by_name(name: &str) -> Option<Self> {
+    pub(crate) fn by_name(name: &str) -> Option<Self> {
         match name {
             "retry" => Some(Self::Retry),
             "in_doubt" => Some(Self::InDoubt),
@@ -62,7 +62,7 @@ impl OnFailure {
 }
 
 /// The outcome of a delivery. Refusals are not remembered, or a forged delivery could use up an id.
-pub(super) fn outcome_of(status: StatusCode) -> Outcome {
+pub(crate) fn outcome_of(status: StatusCode) -> Outcome {
     match status.as_u16() {
         200..=299 => Outcome::Success,
         300..=407 | 409..=499 => Outcome::Release,
@@ -71,6 +71,6 @@ pub(super) fn outcome_of(status: StatusCode) -> Outcome {
 }
 
 /// Whether a delivery with this status may be given this outcome: only a 2xx is remembered.
-pub(super) fn may_have(status: StatusCode, outcome: Outcome) -> bool {
+pub(crate) fn may_have(status: StatusCode, outcome: Outcome) -> bool {
     status.is_success() || matches!(outcome, Outcome::Release | Outcome::InDoubt)
 }

@@ -1,6 +1,6 @@
 //! The rules of one route: which key a request has, which requests are the same, and what a response means.
 //!
-//! Contract: pure. Layer, gateway and the node that judges for a middleware all decide here, so their records are equal.
+//! Contract: pure.
 
 use super::fingerprint::{self, Identity, Members, Rules};
 use super::first_sent_from::{self, FirstSentFrom};
@@ -22,38 +22,38 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Route {
     /// `None` for the webhook's source, or else the default.
-    pub(super) key_from: Option<KeyFrom>,
-    pub(super) key_required: bool,
-    pub(super) first_sent_from: Option<FirstSentFrom>,
-    pub(super) webhook: Option<(Webhook, OnFailure)>,
-    pub(super) rules: Rules,
-    pub(super) outcomes: Outcomes,
-    pub(super) kept: Kept,
+    pub(crate) key_from: Option<KeyFrom>,
+    pub(crate) key_required: bool,
+    pub(crate) first_sent_from: Option<FirstSentFrom>,
+    pub(crate) webhook: Option<(Webhook, OnFailure)>,
+    pub(crate) rules: Rules,
+    pub(crate) outcomes: Outcomes,
+    pub(crate) kept: Kept,
 }
 
 /// A response, as far as it was read.
-pub(super) struct Answered<'a> {
-    pub(super) status: StatusCode,
-    pub(super) headers: &'a HeaderMap,
+pub(crate) struct Answered<'a> {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: &'a HeaderMap,
     /// The outcome that the service stated.
-    pub(super) stated: Option<Outcome>,
+    pub(crate) stated: Option<Outcome>,
     /// The body with its trailers, unless it is a stream or too large.
-    pub(super) whole: Option<(&'a Bytes, Option<&'a HeaderMap>)>,
+    pub(crate) whole: Option<(&'a Bytes, Option<&'a HeaderMap>)>,
     /// Whether the request was gRPC-Web.
-    pub(super) is_grpc: bool,
+    pub(crate) is_grpc: bool,
     /// The time from the call to the status.
-    pub(super) to_status: Duration,
+    pub(crate) to_status: Duration,
     /// The time from the call to the end of the body.
-    pub(super) to_end: Duration,
+    pub(crate) to_end: Duration,
 }
 
 /// What a response means for its claim.
-pub(super) struct Judged {
+pub(crate) struct Judged {
     /// The outcome, before a webhook's `on_failure` applies.
-    pub(super) outcome: Outcome,
-    pub(super) ending: Ending<Stored>,
+    pub(crate) outcome: Outcome,
+    pub(crate) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
-    pub(super) redirect: Option<Metadata>,
+    pub(crate) redirect: Option<Metadata>,
 }
 
 impl Default for Route {
@@ -71,7 +71,7 @@ impl Default for Route {
 }
 
 impl Route {
-    pub(super) fn key_from(&self) -> KeyFrom {
+    pub(crate) fn key_from(&self) -> KeyFrom {
         self.key_from.clone().or_else(|| Some(self.webhook?.0.key_from())).unwrap_or_default()
     }
 
@@ -82,7 +82,7 @@ impl Route {
     }
 
     /// The key of a request; `None` if it has none and needs none.
-    pub(super) fn key(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
+    pub(crate) fn key(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
         let source = self.key_from();
         match source.find(request, body, limit)? {
             None if self.key_required => {
@@ -111,19 +111,19 @@ impl Route {
     }
 
     /// Whether the header with that time would be part of the fingerprint.
-    pub(super) fn compares_first_sent(&self) -> bool {
+    pub(crate) fn compares_first_sent(&self) -> bool {
         self.first_sent_from.as_ref().is_some_and(|source| source.reads_any(&self.rules.headers))
     }
 
     /// The refusal of a request whose claim failed.
-    pub(super) fn not_claimed(&self, error: &Error) -> Problem {
+    pub(crate) fn not_claimed(&self, error: &Error) -> Problem {
         match first_sent_from::is_required_by(error) {
             true => first_sent_from::missing(self.first_sent_from.as_ref()),
             false => Problem::not_claimed(error),
         }
     }
 
-    pub(super) fn identify(&self, request: &Parts, body: &[u8], limit: usize) -> Identity {
+    pub(crate) fn identify(&self, request: &Parts, body: &[u8], limit: usize) -> Identity {
         match self.webhook {
             Some(_) => Identity::of_delivery(),
             None => fingerprint::identify(request, body, &self.rules, limit),
@@ -131,16 +131,16 @@ impl Route {
     }
 
     /// Whether a request that may have had its effect runs again. Its claim then gets no mark.
-    pub(super) fn retries_failures(&self) -> bool {
+    pub(crate) fn retries_failures(&self) -> bool {
         matches!(self.webhook, Some((_, OnFailure::Retry)))
     }
 
     /// The ending of a request that may have had its effect.
-    pub(super) fn failure(&self, why: impl Into<String>) -> Ending<Stored> {
+    pub(crate) fn failure(&self, why: impl Into<String>) -> Ending<Stored> {
         if self.retries_failures() { Ending::TryAgain(why.into()) } else { Ending::Unknown(why.into()) }
     }
 
-    pub(super) fn judge(&self, answered: &Answered<'_>) -> Judged {
+    pub(crate) fn judge(&self, answered: &Answered<'_>) -> Judged {
         let Answered { status, headers, whole, .. } = *answered;
         let stated = answered.stated.or_else(|| self.outcomes.of(status));
         let stated = stated.filter(|outcome| self.webhook.is_none() || webhook::may_have(status, *outcome));
@@ -188,7 +188,7 @@ impl Route {
 
     /// The outcome that resolves a key in doubt with this response. A status that would release a claim decides nothing
     /// here: it may be that of a lookup that failed.
-    pub(super) fn recovered(
+    pub(crate) fn recovered(
         &self,
         response: Response<Option<Bytes>>,
     ) -> Result<hapax_core::Outcome, &'static str> {

@@ -81,7 +81,7 @@ impl KeyFrom {
     }
 
     /// Parses the option `key_from` of a route with this path.
-    pub(super) fn parse(text: &str, pattern: &str) -> Result<Self, &'static str> {
+    pub(crate) fn parse(text: &str, pattern: &str) -> Result<Self, &'static str> {
         match text.split_once(':').filter(|(_, name)| !name.is_empty()) {
             Some(("header", name)) => {
                 let name: HeaderName = name.parse().map_err(|_| "has a malformed header name")?;
@@ -99,16 +99,16 @@ impl KeyFrom {
         }
     }
 
-    pub(super) fn header_name(&self) -> Option<&HeaderName> {
+    pub(crate) fn header_name(&self) -> Option<&HeaderName> {
         if let Source::Header(name) = &self.0 { Some(name) } else { None }
     }
 
-    pub(super) fn needs_body(&self) -> bool {
+    pub(crate) fn needs_body(&self) -> bool {
         !matches!(self.0, Source::Header(_) | Source::Path(_))
     }
 
     /// The key of a request. A compressed body is decoded up to `limit` bytes.
-    pub(super) fn find(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
+    pub(crate) fn find(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
         let plain = || decoded_body(request, body, limit).map_err(|_| "is in a body that cannot be decoded");
         let found = match &self.0 {
             Source::Header(name) => {
@@ -124,7 +124,7 @@ impl KeyFrom {
     }
 
     /// The refusal of a request for its key.
-    pub(super) fn refusal(&self, why: &str) -> Problem {
+    pub(crate) fn refusal(&self, why: &str) -> Problem {
         Problem::invalid(self.header_name().map_or("key", HeaderName::as_str), why)
             .for_key(super::KeyPresence::Invalid)
     }

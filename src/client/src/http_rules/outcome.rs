@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The header with which a service overrides the outcome derived from the status.
-pub(super) const HEADER: &str = "hapax-outcome";
+pub(crate) const HEADER: &str = "hapax-outcome";
 
 /// How the claim of a request ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,24 +45,24 @@ impl Outcome {
 
 /// How a layer judges responses.
 #[derive(Clone, Debug)]
-pub(super) struct Outcomes {
+pub(crate) struct Outcomes {
     /// A 503 or 408 that comes sooner is shed load, and not a timeout.
-    pub(super) shed_within: Duration,
+    pub(crate) shed_within: Duration,
     /// The configured outcomes.
-    pub(super) by_status: BTreeMap<StatusCode, Outcome>,
+    pub(crate) by_status: BTreeMap<StatusCode, Outcome>,
 }
 
 /// What a response shows of its request.
-pub(super) struct Seen<'a> {
-    pub(super) status: StatusCode,
-    pub(super) headers: &'a HeaderMap,
-    pub(super) grpc: Option<grpc::Status>,
+pub(crate) struct Seen<'a> {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: &'a HeaderMap,
+    pub(crate) grpc: Option<grpc::Status>,
     /// The time from the call to the status.
-    pub(super) took: Duration,
+    pub(crate) took: Duration,
 }
 
 /// The outcome in the header `Hapax-Outcome`, which is removed.
-pub(super) fn take_stated(headers: &mut HeaderMap) -> Option<Outcome> {
+pub(crate) fn take_stated(headers: &mut HeaderMap) -> Option<Outcome> {
     let name = headers.remove(HEADER)?;
     let outcome = name.to_str().ok().and_then(Outcome::by_name);
     if outcome.is_none() {
@@ -79,12 +79,12 @@ impl Default for Outcomes {
 
 impl Outcomes {
     /// The configured outcome of a status.
-    pub(super) fn of(&self, status: StatusCode) -> Option<Outcome> {
+    pub(crate) fn of(&self, status: StatusCode) -> Option<Outcome> {
         self.by_status.get(&status).copied()
     }
 
     /// The outcome of a response for which none is stated or configured.
-    pub(super) fn infer(&self, seen: &Seen<'_>) -> Outcome {
+    pub(crate) fn infer(&self, seen: &Seen<'_>) -> Outcome {
         let is_shed = seen.took < self.shed_within && !is_of_envoy(seen.headers);
         let unless_shed = if is_shed { Outcome::Release } else { Outcome::InDoubt };
         match (by_status(seen.status, unless_shed), seen.grpc) {

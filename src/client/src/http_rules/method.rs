@@ -27,7 +27,7 @@ pub fn overrides(request: &Parts) -> Vec<Method> {
 }
 
 /// The method of a parameter that is an override.
-pub(super) fn named_by(parameter: &Parameter) -> Option<Method> {
+pub(crate) fn named_by(parameter: &Parameter) -> Option<Method> {
     parse(parameter.value.as_ref().filter(|_| parameter.name.eq_ignore_ascii_case(b"_method"))?)
 }
 

@@ -13,7 +13,7 @@ mod multipart;
 #[cfg(test)]
 mod tests;
 
-pub(super) use body::decoded as decoded_body;
+pub(crate) use body::decoded as decoded_body;
 
 use super::{method, parameters};
 use crate::digest::sha256;
@@ -32,7 +32,7 @@ const CHOSEN_FIELDS: usize = FIELDS - 7;
 /// The members of a JSON body that are compared, as JSON pointers (RFC 6901). A body that is not JSON is compared as a
 /// whole.
 #[derive(Clone, Debug)]
-pub(super) enum Members {
+pub(crate) enum Members {
     All,
     Only(Vec<String>),
     Ignore(Vec<String>),
@@ -40,25 +40,25 @@ pub(super) enum Members {
 
 /// What counts in the requests of one layer.
 #[derive(Clone, Debug)]
-pub(super) struct Rules {
-    pub(super) members: Members,
-    pub(super) headers: Vec<HeaderName>,
+pub(crate) struct Rules {
+    pub(crate) members: Members,
+    pub(crate) headers: Vec<HeaderName>,
 }
 
 /// What identifies a request.
 #[derive(Clone, Debug)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     /// Both forms and the digests of the parts, as they are claimed.
-    pub(super) print: Print,
+    pub(crate) print: Print,
     /// The exact form.
-    pub(super) exact: [u8; 32],
+    pub(crate) exact: [u8; 32],
     /// Why the whole body counts, although members are chosen or ignored.
-    pub(super) fallback: Option<&'static str>,
+    pub(crate) fallback: Option<&'static str>,
 }
 
 impl Identity {
     /// That of every delivery of a webhook: senders change timestamps and counters between two deliveries.
-    pub(super) fn of_delivery() -> Self {
+    pub(crate) fn of_delivery() -> Self {
         let fingerprint = crate::fingerprint::bytes(b"webhook");
         Self { print: fingerprint.into(), exact: fingerprint.digest, fallback: None }
     }
@@ -68,7 +68,7 @@ impl Identity {
 type Chosen = BTreeMap<String, Option<[u8; 32]>>;
 
 /// Identifies a request. A compressed body is decoded up to `limit` bytes.
-pub(super) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize) -> Identity {
+pub(crate) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize) -> Identity {
     let overrides = method::overrides(request);
     let methods = std::iter::once(&request.method).chain(&overrides);
     let mut query = parameters::decode(request.uri.query().unwrap_or_default().as_bytes());
@@ -99,34 +99,34 @@ pub(super) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize
 }
 
 /// Whether the fields of a mismatch leave it possible that the request follows a redirect. A policy may hide them all.
-pub(super) fn may_differ_in_target(fields: &[String]) -> bool {
+pub(crate) fn may_differ_in_target(fields: &[String]) -> bool {
     fields.is_empty() || fields.iter().any(|name| ["host", "path", "query"].contains(&name.as_str()))
 }
 
 /// The target of a request in its exact form: without scheme and port.
 #[derive(Clone, Debug)]
-pub(super) struct Target {
+pub(crate) struct Target {
     host: Vec<u8>,
     uri: Uri,
 }
 
 impl Target {
-    pub(super) fn of(request: &Parts) -> Self {
+    pub(crate) fn of(request: &Parts) -> Self {
         Self { host: host_of(request), uri: request.uri.clone() }
     }
 
     /// Neither part has a line break.
-    pub(super) fn to_bytes(&self) -> Vec<u8> {
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
         [&self.host[..], b"\n", self.uri.to_string().as_bytes()].concat()
     }
 
-    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
         Some(Self { host: parts.next()?.to_vec(), uri: parts.next()?.try_into().ok()? })
     }
 
     /// Whether a `Location`, absolute or relative, names this target.
-    pub(super) fn is_named_by(&self, location: &str) -> bool {
+    pub(crate) fn is_named_by(&self, location: &str) -> bool {
         let location = location.split('#').next().unwrap_or_default();
         let path = self.uri.path();
         let absolute = match location.as_bytes() {
@@ -170,7 +170,7 @@ fn name_each(mut chosen: Chosen, prefix: &str, room: &mut usize, fields: &mut Ve
 }
 
 /// The digest of a list. Each item is preceded by its length, so that no two lists have the same bytes.
-pub(super) fn digest_of<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> [u8; 32] {
+pub(crate) fn digest_of<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> [u8; 32] {
     let mut hash = Sha256::new();
     for item in items {
         hash.update((item.as_ref().len() as u64).to_be_bytes());

@@ -6,13 +6,40 @@ use hapax_core::Key;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 /// The header's default name.
-pub(super) const HEADER: &str = "idempotency-key";
+pub(crate) const HEADER: &str = "idempotency-key";
+
+/// Whether a request came with a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KeyPresence {
+    /// It had a key.
+    Present,
+    /// It had none. It ran unprotected if the key is optional, and was refused otherwise.
+    Missing,
+    /// It was refused because its key could not be read, or is no valid key.
+    Invalid,
+}
+
+impl KeyPresence {
+    /// All variants, in the order of their discriminants.
+    pub const ALL: &[Self] = &[Self::Present, Self::Missing, Self::Invalid];
+
+    /// The stable name in snake_case.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Present => "present",
+            Self::Missing => "missing",
+            Self::Invalid => "invalid",
+        }
+    }
+}
 
 /// The key of a request, or `None` without the header.
 ///
 /// # Errors
 /// A phrase that follows the header's name, if it is repeated or its value is no key.
-pub(super) fn key_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Key>, &'static str> {
+pub(crate) fn key_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Key>, &'static str> {
     let mut lines = headers.get_all(name).iter();
     let Some(line) = lines.next() else { return Ok(None) };
     if lines.next().is_some() {
@@ -22,7 +49,7 @@ pub(super) fn key_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Ke
 }
 
 /// The key with these bytes. Those that begin with a zero byte belong to [redirects](super::redirect).
-pub(super) fn checked(bytes: Vec<u8>) -> Result<Key, &'static str> {
+pub(crate) fn checked(bytes: Vec<u8>) -> Result<Key, &'static str> {
     if bytes.first() == Some(&0) {
         return Err("begins with a zero byte");
     }

@@ -6,14 +6,14 @@ use percent_encoding::{percent_decode, percent_encode_byte};
 
 /// A decoded parameter.
 #[derive(Debug)]
-pub(super) struct Parameter {
-    pub(super) name: Vec<u8>,
+pub(crate) struct Parameter {
+    pub(crate) name: Vec<u8>,
     /// `None` without `=`, which some frameworks distinguish from an empty value.
-    pub(super) value: Option<Vec<u8>>,
+    pub(crate) value: Option<Vec<u8>>,
 }
 
 /// The parameters in the order in which they were sent.
-pub(super) fn decode(text: &[u8]) -> Vec<Parameter> {
+pub(crate) fn decode(text: &[u8]) -> Vec<Parameter> {
     let plain = |encoded: &[u8]| {
         let spaced: Vec<u8> = encoded.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
         percent_decode(&spaced).collect::<Vec<u8>>()
@@ -26,7 +26,7 @@ pub(super) fn decode(text: &[u8]) -> Vec<Parameter> {
 }
 
 /// The parameters in one spelling, sorted by name. The values of one name keep their order.
-pub(super) fn canonical(mut parameters: Vec<Parameter>) -> Vec<u8> {
+pub(crate) fn canonical(mut parameters: Vec<Parameter>) -> Vec<u8> {
     parameters.sort_by_cached_key(|parameter| group_of(&parameter.name));
     let mut text = Vec::new();
     for Parameter { name, value } in parameters {
@@ -45,12 +45,12 @@ pub(super) fn canonical(mut parameters: Vec<Parameter>) -> Vec<u8> {
 /// The part of a name by which it is sorted: all before `[]`. In Rails and PHP, the order of `items[][id]` and
 /// `items[][count]` decides which count belongs to which item. In lower case, since some frameworks take `a` and `A` for one
 /// name.
-pub(super) fn group_of(name: &[u8]) -> Vec<u8> {
+pub(crate) fn group_of(name: &[u8]) -> Vec<u8> {
     name[..name.windows(2).position(|pair| pair == b"[]").unwrap_or(name.len())].to_ascii_lowercase()
 }
 
 /// Appends `bytes`, with an escape for each that could be read as a delimiter or another escape.
-pub(super) fn escape(bytes: impl IntoIterator<Item = u8>, out: &mut Vec<u8>) {
+pub(crate) fn escape(bytes: impl IntoIterator<Item = u8>, out: &mut Vec<u8>) {
     for byte in bytes {
         match byte {
             b'%' | b'&' | b'=' | b'+' | b'/' | b';' => out.extend(percent_encode_byte(byte).bytes()),

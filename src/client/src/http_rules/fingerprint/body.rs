@@ -7,7 +7,7 @@
 use super::{Chosen, Members, digest_of, first, multipart};
 use crate::digest::sha256;
 use crate::fingerprint::exact::Json;
-use crate::layer::{media_type, parameters};
+use crate::http_rules::{media_type, parameters};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
@@ -78,7 +78,7 @@ fn other(request: &Parts, body: &[u8]) -> [u8; 32] {
 }
 
 /// Undoes `Content-Encoding`, or says why that is impossible.
-pub(in crate::layer) fn decoded<'a>(
+pub(crate) fn decoded<'a>(
     request: &Parts,
     body: &'a [u8],
     limit: usize,

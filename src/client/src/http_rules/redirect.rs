@@ -13,14 +13,15 @@ use super::first_sent_from::is_required_by;
 use crate::claim::ClaimRequest;
 use crate::digest::base32;
 use crate::error::Error;
-use crate::reply::ClaimReply;
-use crate::verbs::{check_outcome, typed};
+use crate::verbs::check_outcome;
 use hapax_core::request::{CompleteAsk, ReleaseAsk};
-use hapax_core::{Address, Ask, Fingerprint, LogTime, Metadata, Outcome, OutcomeClass, StateKind, Token};
+use hapax_core::{
+    Address, Ask, Fingerprint, LogTime, Metadata, Outcome, OutcomeClass, Reply, StateKind, Token,
+};
 
 /// The record that stores the redirect of one request with one key, if it got one.
 #[derive(Clone, Debug)]
-pub(super) struct Redirect {
+pub(crate) struct Redirect {
     address: Address,
     fingerprint: Fingerprint,
     target: Target,
@@ -28,7 +29,7 @@ pub(super) struct Redirect {
 
 impl Redirect {
     /// The record for the request at `address` with the exact fingerprint `exact`.
-    pub(super) fn new(address: &Address, exact: &[u8; 32], target: Target) -> Self {
+    pub(crate) fn new(address: &Address, exact: &[u8; 32], target: Target) -> Self {
         let key = format!("\0redirect:{}", base32(&digest_of([address.key(), exact])));
         let address = crate::address(address.tenant(), address.operation(), key);
         Self {
@@ -39,7 +40,7 @@ impl Redirect {
     }
 
     /// Stores the status and headers of the redirect, unless one is stored. Clients do not read its body.
-    pub(super) async fn store(&self, calls: &impl Calls, metadata: Metadata) {
+    pub(crate) async fn store(&self, calls: &impl Calls, metadata: Metadata) {
         if let Err(error) = self.try_store(calls, metadata).await {
             tracing::warn!(%error, "a redirect was not stored: a retry of its request may be a mismatch");
         }
@@ -52,7 +53,7 @@ impl Redirect {
         }
         let outcome = Outcome { class: OutcomeClass::Success, result: Vec::new().into(), metadata };
         check_outcome(&outcome)?;
-        let ClaimReply::Granted(granted) = self.claim(calls).await? else { return Ok(()) };
+        let Reply::Granted(granted) = self.claim(calls).await? else { return Ok(()) };
         let (address, token) = (self.address.clone(), granted.token);
         let completed =
             calls.ask(Ask::Complete(CompleteAsk { address, token, outcome, retention_ms: None })).await;
@@ -63,20 +64,20 @@ impl Redirect {
     }
 
     /// The stored redirect as `Replayed`, or `Spent` once it has expired; `None` if the request got none.
-    pub(super) async fn find(&self, calls: &impl Calls) -> Result<Option<ClaimReply>, Error> {
+    pub(crate) async fn find(&self, calls: &impl Calls) -> Result<Option<Reply>, Error> {
         if !matches!(look_up(calls, &self.address).await?.state, StateKind::Completed | StateKind::Spent) {
             return Ok(None);
         }
         // Only a claim obeys the policy's mode: under `observe` nothing is replayed.
         match self.claim(calls).await? {
-            found @ (ClaimReply::Replayed(_) | ClaimReply::Spent(_)) => return Ok(Some(found)),
-            ClaimReply::Granted(granted) => self.release(calls, granted.token).await,
+            found @ (Reply::Replayed(_) | Reply::Spent(_)) => return Ok(Some(found)),
+            Reply::Granted(granted) => self.release(calls, granted.token).await,
             _ => {}
         }
         Ok(None)
     }
 
-    async fn claim(&self, calls: &impl Calls) -> Result<ClaimReply, Error> {
+    async fn claim(&self, calls: &impl Calls) -> Result<Reply, Error> {
         let claim = ClaimRequest::new(self.address.clone()).fingerprint(self.fingerprint);
         let mut answer = calls.ask(Ask::Claim(claim.ask(calls.nonce()?))).await;
         if answer.as_ref().is_err_and(is_required_by) {
@@ -84,7 +85,7 @@ impl Redirect {
             let dated = claim.first_sent(LogTime(calls.wall_ms()));
             answer = calls.ask(Ask::Claim(dated.ask(calls.nonce()?))).await;
         }
-        typed(answer?.reply)
+        Ok(answer?.reply)
     }
 
     async fn release(&self, calls: &impl Calls, token: Token) {

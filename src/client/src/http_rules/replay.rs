@@ -1,40 +1,38 @@
 //! The response to a request that is not run: that of an earlier run, or the reason.
 
 use super::headers;
-use super::origins::Own;
-use super::problem::Problem;
+use super::problem::{Own, Problem};
 use super::route::Route;
-use crate::replies::{InDoubtReply, InFlight, Replayed, SpentReply};
-use crate::reply::ClaimReply;
 use bytes::Bytes;
-use hapax_core::{Fields, OutcomeClass, Payload};
+use hapax_core::reply::{InDoubtReply, InFlight, Replayed, SpentReply};
+use hapax_core::{Fields, OutcomeClass, Payload, Reply};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 
 /// The header that identifies a replay.
 const REPLAYED: &str = "idempotent-replayed";
 
 /// The response to a request whose claim was not granted.
-pub(super) fn answer(reply: ClaimReply, route: &Route) -> Response<Bytes> {
+pub(crate) fn answer(reply: Reply, route: &Route) -> Response<Bytes> {
     let bare = |status| replay_of(status, HeaderMap::new(), Bytes::new());
     match reply {
         // No signature has been checked, so the delivery learns nothing but the status.
-        ClaimReply::Replayed(replayed) if route.webhook.is_some() => return bare(status_of(&replayed)),
+        Reply::Replayed(replayed) if route.webhook.is_some() => return bare(status_of(&replayed)),
         // Senders disable endpoints that keep failing.
-        ClaimReply::Spent(_) if route.webhook.is_some() => return bare(StatusCode::OK),
-        ClaimReply::Replayed(replayed) => return replay(replayed),
-        ClaimReply::InFlight(running) => in_flight(&running),
-        ClaimReply::InDoubt(doubt) => in_doubt(&doubt),
-        ClaimReply::Spent(spent) => gone(&spent),
-        ClaimReply::Mismatch(mut mismatch) => {
+        Reply::Spent(_) if route.webhook.is_some() => return bare(StatusCode::OK),
+        Reply::Replayed(replayed) => return replay(replayed),
+        Reply::InFlight(running) => in_flight(&running),
+        Reply::InDoubt(doubt) => in_doubt(&doubt),
+        Reply::Spent(spent) => gone(&spent),
+        Reply::Mismatch(mut mismatch) => {
             // To a node of version 0.1 it is a field like any other.
             mismatch.fields.retain(|name| name != Fields::EXACT);
             let title = "this key was used with another request";
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "mismatch", title).with("fields", mismatch.fields)
         }
-        ClaimReply::TooOld => {
+        Reply::TooOld => {
             Problem::new(StatusCode::GONE, "too_old", "the request was first sent too long ago to be checked")
         }
-        ClaimReply::Granted(_) | ClaimReply::Ended(_) => Problem::new(
+        _ => Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
             "ended",
             "the claim ended before the request was run",
@@ -108,18 +106,18 @@ fn gone(spent: &SpentReply) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replies::Mismatch;
+    use hapax_core::reply::Mismatch;
     use hapax_core::{Blob, LogTime, Metadata, Token};
 
-    fn parts(reply: ClaimReply) -> (u16, HeaderMap, Vec<u8>) {
+    fn parts(reply: Reply) -> (u16, HeaderMap, Vec<u8>) {
         let (parts, body) = answer(reply, &Route::default()).into_parts();
         (parts.status.as_u16(), parts.headers, body.to_vec())
     }
 
-    fn replayed(result: Payload) -> ClaimReply {
+    fn replayed(result: Payload) -> Reply {
         let headers = vec![("location".to_owned(), "/charges/7".to_owned())];
         let metadata = Metadata { content_type: Some("text/plain".to_owned()), status: Some(201), headers };
-        ClaimReply::Replayed(Replayed {
+        Reply::Replayed(Replayed {
             class: OutcomeClass::Success,
             result,
             metadata,
@@ -152,16 +150,16 @@ mod tests {
     #[test]
     fn each_refusal_has_its_status_and_says_when_to_ask_again() {
         let (token, checkpoint) = (Token::from(7), Blob::from("private"));
-        let doubt = InDoubtReply { token, attempt: 2, since: LogTime(9), checkpoint };
-        let running = InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 1001 };
+        let doubt = InDoubtReply { token, attempt: 2, since: LogTime(9), checkpoint, revision: None };
+        let running = InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 1001, revision: None };
         let spent = SpentReply { class: Some(OutcomeClass::Error), completed_at: LogTime(3) };
-        let mismatch = Mismatch { algorithm: false, fields: vec![] };
+        let mismatch = Mismatch { algorithm: false, fields: vec![], revision: false };
         for (reply, name, status, again) in [
-            (ClaimReply::InFlight(running), "in_flight", 409, Some("2")),
-            (ClaimReply::InDoubt(doubt), "in_doubt", 409, None),
-            (ClaimReply::Spent(spent), "spent", 410, None),
-            (ClaimReply::TooOld, "too_old", 410, None),
-            (ClaimReply::Mismatch(mismatch), "mismatch", 422, None),
+            (Reply::InFlight(running), "in_flight", 409, Some("2")),
+            (Reply::InDoubt(doubt), "in_doubt", 409, None),
+            (Reply::Spent(spent), "spent", 410, None),
+            (Reply::TooOld, "too_old", 410, None),
+            (Reply::Mismatch(mismatch), "mismatch", 422, None),
         ] {
             let (found, headers, body) = parts(reply);
             assert_eq!(found, status, "{name}");
@@ -170,7 +168,7 @@ mod tests {
             let body: serde_json::Value = serde_json::from_slice(&body).expect("json");
             assert_eq!((&body["reply"], &body["status"]), (&name.into(), &status.into()));
             assert_eq!(body["type"], format!("/hapax/problems/{name}"));
-            assert!(super::super::explain(name).is_some(), "{name}");
+            assert!(super::super::explain::explain(name).is_some(), "{name}");
             let error =
                 serde_json::json!({"type": "idempotency_error", "code": name, "message": body["title"]});
             assert_eq!(body["error"], error);

@@ -44,18 +44,18 @@ const NEVER: [&str; 15] = [
 const LATIN_1: &str = ":latin-1";
 
 /// The headers that describe the body, and so are left out where it is.
-pub(super) const OF_THE_BODY: [HeaderName; 4] =
+pub(crate) const OF_THE_BODY: [HeaderName; 4] =
     [header::CONTENT_TYPE, header::CONTENT_ENCODING, header::CONTENT_LANGUAGE, header::CONTENT_DISPOSITION];
 
 /// How the stored headers of a layer differ from the default.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Kept {
-    pub(super) more: Vec<HeaderName>,
-    pub(super) dropped: Vec<HeaderName>,
+pub(crate) struct Kept {
+    pub(crate) more: Vec<HeaderName>,
+    pub(crate) dropped: Vec<HeaderName>,
 }
 
 /// The metadata stored with a response body. A replay has no trailers, so those given are stored as headers.
-pub(super) fn metadata(
+pub(crate) fn metadata(
     status: StatusCode,
     headers: &HeaderMap,
     trailers: Option<&HeaderMap>,
@@ -75,7 +75,7 @@ pub(super) fn metadata(
 }
 
 /// The metadata of a redirect, which is stored without its body and always with its `Location`.
-pub(super) fn of_redirect(status: StatusCode, headers: &HeaderMap, kept: &Kept) -> Metadata {
+pub(crate) fn of_redirect(status: StatusCode, headers: &HeaderMap, kept: &Kept) -> Metadata {
     let (mut headers, mut kept) = (headers.clone(), kept.clone());
     for name in OF_THE_BODY {
         headers.remove(name);
@@ -106,7 +106,7 @@ impl Kept {
 }
 
 /// The headers that were stored.
-pub(super) fn restored(metadata: &Metadata) -> HeaderMap {
+pub(crate) fn restored(metadata: &Metadata) -> HeaderMap {
     let content_type = metadata.content_type.iter().map(|value| (header::CONTENT_TYPE.as_str(), value));
     let others = metadata.headers.iter().map(|(name, value)| (name.as_str(), value));
     content_type.chain(others).filter_map(|(name, value)| header_of(name, value)).collect()

@@ -54,7 +54,7 @@ impl FirstSentFrom {
     }
 
     /// Parses the option `first_sent_from`.
-    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         let name: HeaderName = match (text, text.strip_prefix("header:")) {
             ("key", _) => return Ok(Self::key()),
             ("header", _) => return Ok(Self::default()),
@@ -70,12 +70,12 @@ impl FirstSentFrom {
     }
 
     /// Whether it reads one of these headers.
-    pub(super) fn reads_any(&self, names: &[HeaderName]) -> bool {
+    pub(crate) fn reads_any(&self, names: &[HeaderName]) -> bool {
         matches!(&self.0, Source::Header(name) if names.contains(name))
     }
 
     /// The time of a request. The error is the part at fault, `None` for the key, and a phrase that follows its name.
-    pub(super) fn find(
+    pub(crate) fn find(
         &self,
         (request, body): (&Parts, &[u8]),
         key: &[u8],
@@ -101,12 +101,12 @@ fn in_header(request: &Parts, name: &HeaderName, now_ms: u64) -> Option<Result<L
 }
 
 /// Whether a claim failed because its policy requires the time.
-pub(super) fn is_required_by(error: &Error) -> bool {
+pub(crate) fn is_required_by(error: &Error) -> bool {
     error.code() == ErrorCode::Invalid && error.field() == Some(FIELD)
 }
 
 /// The refusal of a request without a time, under a policy that requires one.
-pub(super) fn missing(source: Option<&FirstSentFrom>) -> Problem {
+pub(crate) fn missing(source: Option<&FirstSentFrom>) -> Problem {
     match source {
         Some(FirstSentFrom(Source::Header(name))) => Problem::invalid(
             name.as_str(),

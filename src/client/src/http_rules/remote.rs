@@ -1,28 +1,23 @@
-//! The layer's steps for a handler in another process: a node takes them for a middleware. Not a stable interface.
+//! The steps for a handler in another process: a node takes them for a middleware.
 //!
 //! Contract: nothing is kept between two steps, so any node can take the next one, and each may be repeated. What the end
 //! needs of the request travels with the middleware, as a [`Context`].
 
-pub use super::calls::Calls;
-pub use super::options::{DEFAULT_OPERATION, Faults, Options};
-pub use super::route::Route;
-
+use super::calls::Calls;
 use super::decide::{Claimant, Deciding, Decision};
 use super::fingerprint::Target;
 use super::outcome::{self, Outcome};
 use super::problem::Problem;
 use super::redirect::Redirect;
-use super::route::Answered;
+use super::route::{Answered, Route};
 use super::{KeyPresence, REQUEST_BYTES, first_sent_from, grpc, key, replay};
 use crate::error::Error;
 use crate::execute::{Ending, omit_result, stored};
 use crate::fingerprint::Print;
-use crate::replies::Granted;
-use crate::reply::ClaimReply;
-use crate::verbs::typed;
+use crate::verbs::unexpected_reply;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
-use hapax_core::reply::Mismatch;
+use hapax_core::reply::{Granted, Mismatch};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk, ResolveAsk};
 use hapax_core::{
     Address, Answer, Ask, ErrorCode, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
@@ -131,9 +126,9 @@ impl Route {
         let decided = decided
             .or_else(|error| if error.is_held_back() { Ok(Decision::Undecided(error)) } else { Err(error) });
         let (reply, witness, response) = match decided {
-            Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted.into()), witness, None),
+            Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted), witness, None),
             Ok(Decision::Answer(reply, witness)) => {
-                (crate::Reply::from(reply.clone()).into(), witness, Some(replay::answer(reply, self)))
+                (reply.clone(), witness, Some(replay::answer(reply, self)))
             }
             // Not the error, which would let a middleware pass the request.
             Ok(Decision::Undecided(error)) => (
@@ -239,10 +234,13 @@ impl<C: Calls> Claimant for Remote<'_, C> {
 
     async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
         let Answer { reply, witness } = self.calls.ask(Ask::Claim(self.ask.clone())).await?;
-        Ok(match typed(reply)? {
-            ClaimReply::Granted(granted) => Decision::Run((granted, witness)),
-            reply => Decision::Answer(reply, witness),
-        })
+        match reply {
+            Reply::Granted(granted) => Ok(Decision::Run((granted, witness))),
+            reply if Reply::names_for("claim").any(|name| name == reply.name()) => {
+                Ok(Decision::Answer(reply, witness))
+            }
+            reply => Err(unexpected_reply(reply)),
+        }
     }
 
     fn is_takeover((granted, _): &Self::Grant) -> bool {
