@@ -36,6 +36,7 @@ mod marking;
 mod payload;
 mod reconcile;
 mod recover;
+mod result_shape;
 mod revised;
 mod slots;
 

@@ -1,5 +1,6 @@
 //! Conversion between values and stored results.
 
+use super::result_shape::{has_renamed_member, read_back};
 use crate::error::Error;
 use hapax_core::limits::{METADATA_BYTES, RESULT_BYTES};
 use hapax_core::{Blob, Invalid, Metadata, Outcome, OutcomeClass};
@@ -63,13 +64,24 @@ pub(super) fn json<T: Serialize + DeserializeOwned>() -> Payload<T> {
             // NaN would be replayed as `null`.
             let bytes = serde_json::to_vec(value).ok().filter(|_| crate::fingerprint::is_finite(value));
             let bytes = bytes.ok_or(Invalid::new("result", "has no JSON form"))?;
+            read_back::<T>(&bytes);
             let content_type = Some("application/json".to_owned());
             Ok((bytes.into(), Metadata { content_type, ..Metadata::default() }))
         },
         decode: |result, _| {
-            let unlike = |_| Invalid::new("result", "is not the JSON of the requested type").into();
-            serde_json::from_slice(result.as_slice()).map_err(unlike)
+            let value =
+                serde_json::from_slice(result.as_slice()).ok().filter(|it| fits(result.as_slice(), it));
+            value.ok_or_else(|| Invalid::new("result", "is not the JSON of the requested type").into())
         },
+    }
+}
+
+/// Whether `value` still has what was `stored`. Optional members would hide a rename as `None`.
+fn fits<T: Serialize>(stored: &[u8], value: &T) -> bool {
+    let Some(read) = serde_json::to_vec(value).ok().filter(|read| read != stored) else { return true };
+    match (serde_json::from_slice(stored), serde_json::from_slice(&read)) {
+        (Ok(stored), Ok(read)) => !has_renamed_member(&stored, &read),
+        _ => true,
     }
 }
 
