@@ -108,8 +108,8 @@ upgrade:
 gateway:
   enabled: false
   replicas: 2
-  # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`. The chart sets listen, metrics,
-  # cluster, security and leave_ms.
+  # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`; set `strict = true` too. The chart
+  # sets listen, metrics, cluster, security and leave_ms.
   config: ""
   # What the gateway may claim.
   scopes: ["*"]

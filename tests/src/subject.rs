@@ -32,6 +32,8 @@ struct Instruction {
     headers: Vec<(String, String)>,
     body: String,
     more: bool,
+    mark: bool,
+    checkpoint: bool,
 }
 
 /// Serves the routes of the table in the second argument until it is killed.
@@ -65,7 +67,18 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
         let headers = list.clone().filter_map(|name| name.parse::<HeaderName>().ok());
         let span = Duration::from_millis(value.as_u64().unwrap_or_default());
         layer = match name.as_str() {
-            "caller" | "on_failure" => layer,
+            "caller" | "on_failure" | "keep_body" => layer,
+            "strict" => layer.strict(*value == true),
+            "any_path" => layer.any_path(),
+            "wait_ms" => layer.wait(span),
+            "request_bytes" => layer.request_bytes(serde_json::from_value(value.clone())?),
+            "verify" => {
+                layer.verify(|request, _| request.headers.get("x-signature").is_some_and(|it| it == "good"))
+            }
+            "refusal" => layer.refusal(|problem| {
+                let body = Bytes::from(json!({"code": problem["reply"]}).to_string());
+                Response::builder().header("content-type", "application/json").body(body).expect("a response")
+            }),
             "operation" => layer.operation(text),
             "methods" => layer.methods(list.filter_map(|name| name.parse().ok())),
             "required" => layer.optional_key(),
@@ -84,12 +97,10 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
                     anyhow::Ok(layer.outcome(status.parse()?, outcome))
                 })?
             }
-            "key_from" => layer.key_from(match text.split_once(':').context("no source")? {
-                ("header", name) => KeyFrom::header(name.parse()?),
-                ("json", pointer) => KeyFrom::json(pointer),
-                ("form", name) => KeyFrom::form(name),
-                (_, name) => KeyFrom::path(path, name),
-            }),
+            "key_from" => {
+                let parts = list.chain(value.as_str()).map(|place| key_from(path, place));
+                layer.key_from(KeyFrom::all(parts.collect::<Result<Vec<_>>>()?))
+            }
             "first_sent_from" => layer.first_sent_from(match (text, text.strip_prefix("header:")) {
                 ("key", _) => FirstSentFrom::key(),
                 (_, Some(name)) => FirstSentFrom::header(name.parse()?),
@@ -100,6 +111,9 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
                     "stripe" => Webhook::Stripe,
                     "github" => Webhook::GitHub,
                     "shopify" => Webhook::Shopify,
+                    "adyen" => Webhook::Adyen,
+                    "twilio" => Webhook::Twilio,
+                    "svix" => Webhook::Svix,
                     _ => Webhook::Standard,
                 };
                 let retries = options["on_failure"] == "retry";
@@ -108,10 +122,22 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
             _ => bail!("{name} is no option"),
         };
     }
+    if options["keep_body"] == true {
+        layer = layer.keep_body();
+    }
     let (tenant, is_one) = (var("HAPAX_TENANT")?, options["caller"] == "one");
     Ok(layer.caller(
         move |it| if is_one { caller::one(&tenant) } else { caller::header(it, &tenant, "x-caller") },
     ))
+}
+
+fn key_from(path: &str, place: &str) -> Result<KeyFrom> {
+    Ok(match place.split_once(':').context("no source")? {
+        ("header", name) => KeyFrom::header(name.parse()?),
+        ("json", pointer) => KeyFrom::json(pointer),
+        ("form", name) => KeyFrom::form(name),
+        (_, name) => KeyFrom::path(path, name),
+    })
 }
 
 async fn handle(request: Request) -> Response<Body> {
@@ -125,6 +151,11 @@ async fn obey(request: Request) -> Result<Response<Body>> {
         seen["token"] = run.token().to_string().into();
     }
     let first = ask("handle", seen.clone()).await?;
+    match parts.extensions.get::<Execution>() {
+        Some(run) if first.mark => run.mark().await?,
+        Some(run) if first.checkpoint => run.checkpoint("charged").await?,
+        _ => {}
+    }
     if first.raise.is_some() {
         return Ok(Response::builder().status(500).header("hapax-outcome", "release").body(Body::empty())?);
     }

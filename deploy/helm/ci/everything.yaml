@@ -30,6 +30,7 @@ gateway:
   config: |
     backend = "http://shop:3000"
     caller = "one"
+    strict = true
 
     [[route]]
     match = "POST /charges"

@@ -17,6 +17,7 @@ use std::time::Duration;
 /// The service. Its first statement and `route_layer` are all it needs for idempotency.
 pub(crate) fn service(client: Client, bank: Arc<Bank>) -> Router {
     let once = IdempotencyLayer::new(client, "payments.charge")
+        .strict(true)
         .caller(|request| caller::header(request, "demo", "x-merchant"));
     Router::new().route("/charges", post(charge)).route_layer(once).with_state(bank)
 }

@@ -12,8 +12,10 @@ from .json_http import RESPONSE_TIMEOUT_S, json_handler
 Json = dict[str, Any]
 
 
-def bytes_of(body: str | Json) -> bytes:
+def bytes_of(body: str | Json | list[str | Json]) -> bytes:
     """A body as the table writes it."""
+    if isinstance(body, list):
+        return b"".join(map(bytes_of, body))
     if isinstance(body, str):
         return body.encode()
     if "gzip" in body:

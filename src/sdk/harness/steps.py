@@ -17,6 +17,7 @@ from .script import Json, Scene, Script, bytes_of, lines_of
 
 TABLE = json.loads((SDK / "http-cases.json").read_text())
 TENANT = "cases"
+DAY_MS = 86_400_000
 REQUEST_HEADERS = {"host": "shop.example", "x-caller": "m-1", "content-type": "application/json"}
 
 
@@ -42,7 +43,8 @@ def variants(case: Json) -> list[Json]:
 
 
 def route_of(case: Json) -> Json:
-    route: Json = TABLE["routes"].get(case.get("path", "/charges"), {})
+    path = case.get("path", "/charges")
+    route: Json = TABLE["routes"].get(path) or TABLE["routes"].get(path.rpartition("/")[0] + "/{id}", {})
     return route
 
 
@@ -134,20 +136,27 @@ class Run:
             scene.go_on.set()
             response = Response(head.status, head.headers, head.read())
         except BROKEN as error:
-            if gets != "failure" or isinstance(error, TimeoutError):
+            if gets not in ("failure", "anything") or isinstance(error, TimeoutError):
                 raise
             return
         self._check_response(gets, scene, response)
         for name, value in {"hapax-outcome": None, **step.get("gets_headers", {})}.items():
             assert response.header(name) == value, f"{name} is not {value} in {response}"
         assert record.items() >= step.get("record", {}).items(), f"at the first byte the record was {record}"
+        if "kept_days" in step:
+            assert record["until_ms"] - record["since_ms"] == step["kept_days"] * DAY_MS, record
         if record.get("state") == "completed" and "handle" in step:
             [seen] = scene.seen["handle"]
             assert (seen["token"], seen["accept_encoding"]) == (record["token"], None), f"the handler saw {seen}"
 
     def _check_response(self, gets: str | Json, scene: Scene, response: Response) -> None:
         problem = f"expected {gets}, got {response}"
-        if isinstance(gets, dict):
+        if gets == "anything":
+            return
+        if isinstance(gets, dict) and "formatted" in gets:
+            assert (response.status, _media_type(response)) == (gets["status"], "application/json"), problem
+            assert json.loads(response.body) == {"code": gets["formatted"]}, problem
+        elif isinstance(gets, dict):
             assert (response.status, _media_type(response)) == (gets["status"], "application/problem+json"), problem
             document = json.loads(response.body)
             assert document.items() >= gets.items() and document["error"]["code"] == gets["reply"], problem

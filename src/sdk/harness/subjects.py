@@ -15,6 +15,7 @@ from .steps import TABLE, TENANT, Run, route_of, variants
 
 #: Few, so that a loaded machine still answers within a middleware's 2 s.
 CASES_AT_ONCE = 4
+NOT_OF_A_GATEWAY_ROUTE = ("methods", "required", "warn", "recover_after_ms", "verify", "refusal")
 POLICIES = f"""policies.rules = [
     {{ tenant = "{TENANT}", operation = "observed", mode = "observe" }},
     {{ tenant = "{TENANT}", operation = "small", max_result_bytes = 100 }},
@@ -31,10 +32,12 @@ def _toml(value: object) -> str:
 def _gateway_file(port: int, backend: int) -> str:
     routes: list[Json] = []
     for path, route in TABLE["routes"].items():
-        options = {name: it for name, it in route.items() if name not in ("methods", "required", "warn", "recover_after_ms")}
+        options = {name: it for name, it in route.items() if name not in NOT_OF_A_GATEWAY_ROUTE}
         options["key"] = "required" if route.get("required", True) else "optional"
         methods = route.get("methods", ["POST"] if "webhook" in route else ["POST", "PATCH"])
         routes += ({"match": f"{method} {path}", **options} for method in methods)
+        if route.get("strict") and not route.keys() & {"methods", "webhook"}:
+            routes += ({"match": f"{method} {path}", **options, "key": "optional"} for method in ("PUT", "DELETE"))
     config = {"listen": f"127.0.0.1:{port}", "metrics": f"127.0.0.1:{port + 1}", "backend": f"http://127.0.0.1:{backend}",
               "caller": "header:x-caller", "warn": True, "route": routes}
     return "".join(f"{name} = {_toml(value)}\n" for name, value in config.items())
@@ -54,6 +57,11 @@ def _subjects(program: str, commands: dict[str, list[str]], cluster: Cluster, sc
         for server in others:  # Some listen before they have loaded their application.
             fetch(server.port, "/")
         yield [gateway, *others]
+
+
+def _needs_application(case: Json) -> bool:
+    """A gateway has no application to ask."""
+    return "recover_after_ms" in route_of(case) or "in_process" in case
 
 
 def _result(run: Run, name: str, first: Server, retriers: Sequence[Server]) -> Result:
@@ -80,8 +88,7 @@ def check(program: str, languages: Languages, directory: Path) -> Iterator[Resul
                 running = [
                     pool.submit(_result, Run(case, cluster, script), case["name"], it, subjects if "shared" in case else [it])
                     for case in cases for it in subjects
-                    # A gateway has no application to ask.
-                    if case.get("phase") == phase and not (it.name == "gateway" and "recover_after_ms" in route_of(case))
+                    if case.get("phase") == phase and not (it.name == "gateway" and _needs_application(case))
                 ]
             return [it.result() for it in running]
 

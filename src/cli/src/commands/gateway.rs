@@ -20,6 +20,7 @@ Try it, with `hapax dev` running and your service on port 3000:
   $ cat gateway.toml
   backend = \"http://127.0.0.1:3000\"
   caller = \"one\"
+  strict = true
   $ hapax gateway --config gateway.toml
   $ curl -i localhost:8080/charges -H 'Idempotency-Key: 7f0c2a' -d 'order 991'
       send it twice: the second answer has `idempotent-replayed: true`

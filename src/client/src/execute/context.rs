@@ -7,6 +7,7 @@ use crate::{Address, Blob, Invalid, Reply, Token};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The work's hold on its claim; cheap to clone.
@@ -95,6 +96,7 @@ impl Execution {
     /// # Errors
     /// [`HoldError::Lost`], or the call's own error: the stored recovery point may then be the old or the new one.
     pub async fn checkpoint(&self, point: impl Into<Blob>) -> Result<(), HoldError> {
+        self.holding.has_begun.store(true, Ordering::Release);
         self.holding.renew_in_time(Some(point.into()), false).await
     }
 
@@ -114,7 +116,20 @@ impl Execution {
     /// # Errors
     /// [`HoldError::Lost`], or the call's own error: do not begin the effect then.
     pub async fn mark(&self) -> Result<(), HoldError> {
+        self.holding.has_begun.store(true, Ordering::Release);
         self.holding.set_mark().await
+    }
+
+    /// Sets the mark for work that has yet to be called.
+    #[cfg(feature = "tower")]
+    pub(crate) async fn mark_ahead(&self) -> Result<(), HoldError> {
+        self.holding.set_mark().await
+    }
+
+    /// Whether the work itself has asked for a mark or a checkpoint.
+    #[cfg(feature = "tower")]
+    pub(crate) fn has_begun(&self) -> bool {
+        self.holding.has_begun.load(Ordering::Acquire)
     }
 
     /// How long the work may still act without a renewal; zero once the lease is lost. A shadow has no lease: returns

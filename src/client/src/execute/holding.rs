@@ -16,6 +16,7 @@ use crate::{Address, Blob, OutcomeClass, Reply, Token, Witness};
 use hapax_core::request::RenewAsk;
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -33,6 +34,8 @@ pub(super) struct Holding {
     lease_ms: Option<u64>,
     witness: Option<Witness>,
     is_marked_by_claim: bool,
+    /// Whether the work has asked for a mark or a checkpoint.
+    pub(super) has_begun: AtomicBool,
     lease: Mutex<Lease>,
     /// The number of the last renewal; held while one is under way.
     renewing: tokio::sync::Mutex<u64>,
@@ -77,6 +80,7 @@ impl Holding {
             lease_ms: claim.lease.map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
             witness,
             is_marked_by_claim,
+            has_begun: AtomicBool::new(false),
             lease: Mutex::new(Lease { act_until, beat_at, mark }),
             renewing: tokio::sync::Mutex::new(0),
             lost: watch::Sender::new(false),

@@ -3,6 +3,7 @@
 use super::calls::{Calls, look_up};
 use super::fingerprint::may_differ_in_target;
 use super::redirect::Redirect;
+use super::route::Route;
 use crate::env;
 use crate::error::Error;
 use hapax_core::{Address, Reply, StateKind, Witness};
@@ -13,6 +14,19 @@ use std::time::Duration;
 const LOOKUP_BACKOFF: Duration = Duration::from_millis(10);
 /// How long a request waits for such lookups.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What the application must hear of a delivery whose id has a record of another path.
+pub(crate) const OTHER_PATH: &str = "an event arrived at another path than its first delivery, and is not handled there: give each \
+    endpoint an operation of its own, or set `any_path` for an endpoint that has moved";
+
+/// What a claim compares.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Compared {
+    /// The fingerprint and the fields.
+    All,
+    /// The fingerprint, which for a delivery leaves out its path.
+    Fingerprint,
+}
 
 /// The result of a claim.
 pub(crate) enum Decision<G> {
@@ -32,7 +46,7 @@ pub(crate) trait Claimant: Sync {
     /// Whether a takeover runs while it is unknown whether its request was redirected before.
     const RUNS_IF_LOOKUP_FAILS: bool;
 
-    fn claim(&self) -> impl Future<Output = Result<Decision<Self::Grant>, Error>> + Send;
+    fn claim(&self, compared: Compared) -> impl Future<Output = Result<Decision<Self::Grant>, Error>> + Send;
 
     /// Whether an earlier attempt started and did not complete.
     fn is_takeover(grant: &Self::Grant) -> bool;
@@ -45,23 +59,41 @@ pub(crate) trait Claimant: Sync {
 pub(crate) struct Deciding<'a, C, K> {
     pub(crate) calls: &'a C,
     pub(crate) claimant: &'a K,
+    pub(crate) route: &'a Route,
     pub(crate) address: &'a Address,
     pub(crate) redirect: &'a Redirect,
 }
 
 impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
-    /// Claims the key.
+    /// Claims the key. Adds what the application must hear to `warnings`.
     ///
     /// # Errors
     /// Only while nothing is known about the key.
-    pub(crate) async fn decide(&self) -> Result<Decision<K::Grant>, Error> {
+    pub(crate) async fn decide(&self, warnings: &mut Vec<&'static str>) -> Result<Decision<K::Grant>, Error> {
+        if self.route.webhook.is_some() {
+            return self.decide_delivery(warnings).await;
+        }
         let decision = self.claim().await?;
         Ok(self.unless_redirected(decision).await.unwrap_or_else(Decision::Undecided))
     }
 
+    /// Deliveries differ only in their path. Without `strict`, an id at another path counts as the same event.
+    async fn decide_delivery(&self, warnings: &mut Vec<&'static str>) -> Result<Decision<K::Grant>, Error> {
+        let decision = self.claimant.claim(Compared::All).await?;
+        if self.route.any_path || !matches!(decision, Decision::Answer(Reply::Mismatch(_), _)) {
+            return Ok(decision);
+        }
+
+        warnings.push(OTHER_PATH);
+        if self.route.is_strict() {
+            return Ok(decision);
+        }
+        Ok(self.claimant.claim(Compared::Fingerprint).await.unwrap_or_else(Decision::Undecided))
+    }
+
     /// A takeover may be the retry of a request that was redirected. It gets the same redirect.
     async fn claim(&self) -> Result<Decision<K::Grant>, Error> {
-        let grant = match self.claimant.claim().await? {
+        let grant = match self.claimant.claim(Compared::All).await? {
             Decision::Run(grant) if K::is_takeover(&grant) => grant,
             decision => return Ok(decision),
         };

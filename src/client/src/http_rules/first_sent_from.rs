@@ -3,6 +3,7 @@
 //! Contract: a request has no time only if its source is absent. One that cannot be read is refused.
 
 use super::options::can_be_compared;
+use super::places::Place;
 use super::problem::Problem;
 use crate::error::Error;
 use crate::first_sent::{self, FIELD};
@@ -72,6 +73,16 @@ impl FirstSentFrom {
     /// Whether it reads one of these headers.
     pub(crate) fn reads_any(&self, names: &[HeaderName]) -> bool {
         matches!(&self.0, Source::Header(name) if names.contains(name))
+    }
+
+    /// The header that it names.
+    pub(crate) fn place(&self, request: &Parts) -> Option<Place> {
+        let Source::Header(name) = &self.0 else { return None };
+        Some(Place {
+            option: "first_sent_from",
+            name: name.to_string(),
+            is_present: request.headers.contains_key(name),
+        })
     }
 
     /// The time of a request. The error is the part at fault, `None` for the key, and a phrase that follows its name.

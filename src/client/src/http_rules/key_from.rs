@@ -11,7 +11,16 @@ use hapax_core::Key;
 use http::HeaderName;
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The members that tell Adyen's events apart.
+const ADYEN_PARTS: [&str; 3] = ["pspReference", "eventCode", "success"];
+const FORM: &[u8] = b"application/x-www-form-urlencoded";
+
+/// The decoded parameters of a path that a middleware's framework has matched, as an extension of the request.
+#[derive(Clone, Debug)]
+pub struct PathParameters(pub BTreeMap<String, String>);
 
 /// The source of a request's key; by default the header `Idempotency-Key`.
 #[derive(Clone)]
@@ -25,7 +34,18 @@ enum Source {
     Json(String),
     Form(String),
     Path(PathParameter),
+    /// One of the request's [`PathParameters`].
+    Parameter(String),
     Function(KeyOf),
+    All(Vec<KeyFrom>),
+    Adyen,
+}
+
+/// What a value is to its key. A whole key cannot be `true` or `false`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Whole,
+    Part,
 }
 
 /// A parameter that is one whole segment of a path.
@@ -80,8 +100,35 @@ impl KeyFrom {
         Self(Source::Function(Arc::new(key_of)))
     }
 
-    /// Parses the option `key_from` of a route with this path.
-    pub(crate) fn parse(text: &str, pattern: &str) -> Result<Self, &'static str> {
+    /// A key of several parts, which are joined with `:`. A request has all of them or none. A single part is the same key
+    /// as without `all`.
+    ///
+    /// # Panics
+    /// If there is no part.
+    #[must_use]
+    pub fn all(parts: impl IntoIterator<Item = Self>) -> Self {
+        let mut parts: Vec<Self> = parts.into_iter().collect();
+        assert!(!parts.is_empty(), "a key has at least one part");
+        if parts.len() == 1 { parts.remove(0) } else { Self(Source::All(parts)) }
+    }
+
+    pub(crate) fn adyen() -> Self {
+        Self(Source::Adyen)
+    }
+
+    /// Parses the option `key_from` of a route with this path, which is empty if a middleware has matched it.
+    pub(crate) fn parse_all(texts: &[String], pattern: &str) -> Result<Self, &'static str> {
+        let parse = |text: &String| match text.strip_prefix("path:") {
+            Some(name) if pattern.is_empty() && texts.len() > 1 => {
+                Ok(Self(Source::Parameter(name.to_owned())))
+            }
+            _ => Self::parse(text, pattern),
+        };
+        let parts: Vec<Self> = texts.iter().map(parse).collect::<Result<_, _>>()?;
+        if parts.is_empty() { Err("is an empty list") } else { Ok(Self::all(parts)) }
+    }
+
+    fn parse(text: &str, pattern: &str) -> Result<Self, &'static str> {
         match text.split_once(':').filter(|(_, name)| !name.is_empty()) {
             Some(("header", name)) => {
                 let name: HeaderName = name.parse().map_err(|_| "has a malformed header name")?;
@@ -103,22 +150,68 @@ impl KeyFrom {
         if let Source::Header(name) = &self.0 { Some(name) } else { None }
     }
 
+    /// All headers that it reads.
+    pub(crate) fn header_names(&self) -> Vec<HeaderName> {
+        match &self.0 {
+            Source::All(parts) => parts.iter().flat_map(Self::header_names).collect(),
+            _ => self.header_name().cloned().into_iter().collect(),
+        }
+    }
+
     pub(crate) fn needs_body(&self) -> bool {
-        !matches!(self.0, Source::Header(_) | Source::Path(_))
+        match &self.0 {
+            Source::All(parts) => parts.iter().any(Self::needs_body),
+            source => !matches!(source, Source::Header(_) | Source::Path(_) | Source::Parameter(_)),
+        }
+    }
+
+    /// The place as the option spells it, if it has a name that can be misspelt without another sign.
+    pub(crate) fn place(&self) -> Option<String> {
+        match &self.0 {
+            Source::Header(name) if name != key::HEADER => Some(format!("header:{name}")),
+            Source::Json(pointer) => Some(format!("json:{pointer}")),
+            Source::Form(name) => Some(format!("form:{name}")),
+            Source::All(parts) => parts.iter().find_map(Self::place),
+            _ => None,
+        }
     }
 
     /// The key of a request. A compressed body is decoded up to `limit` bytes.
     pub(crate) fn find(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
+        self.find_as(Role::Whole, request, body, limit)
+    }
+
+    fn find_as(
+        &self,
+        role: Role,
+        request: &Parts,
+        body: &[u8],
+        limit: usize,
+    ) -> Result<Option<Key>, Problem> {
         let plain = || decoded_body(request, body, limit).map_err(|_| "is in a body that cannot be decoded");
         let found = match &self.0 {
             Source::Header(name) => {
                 return key::key_of(&request.headers, name).map_err(|why| self.refusal(why));
             }
-            Source::Json(_) | Source::Form(_) if body.is_empty() => Ok(None),
-            Source::Json(pointer) => plain().and_then(|body| in_json(&body, pointer)),
+            Source::Json(_) | Source::Form(_) | Source::Adyen if body.is_empty() => Ok(None),
+            Source::Json(pointer) => plain().and_then(|body| in_json(&body, pointer, role)),
             Source::Form(name) => plain().and_then(|body| in_form(request, &body, name)),
             Source::Path(parameter) => parameter.find(request.uri.path()).map(Some),
+            Source::Parameter(name) => {
+                let found = request.extensions.get::<PathParameters>().and_then(|it| it.0.get(name));
+                found
+                    .map(|it| Some(it.clone().into_bytes()))
+                    .ok_or("is in a parameter that the path does not have")
+            }
             Source::Function(key_of) => Ok(key_of(request, body)),
+            Source::All(parts) => {
+                let found = parts.iter().map(|part| part.find_as(Role::Part, request, body, limit));
+                joined(found.collect::<Result<_, _>>()?)
+            }
+            Source::Adyen => {
+                let parts = plain().and_then(|body| adyen_parts(request, &body));
+                return parts.map_err(|why| self.refusal(why))?.find(request, body, limit);
+            }
         };
         found.and_then(|bytes| bytes.map(key::checked).transpose()).map_err(|why| self.refusal(why))
     }
@@ -130,18 +223,47 @@ impl KeyFrom {
     }
 }
 
-fn in_json(body: &[u8], pointer: &str) -> Result<Option<Vec<u8>>, &'static str> {
+/// Joins the parts of a key so that different parts never give the same key.
+fn joined(parts: Vec<Option<Key>>) -> Result<Option<Vec<u8>>, &'static str> {
+    if parts.iter().all(Option::is_none) {
+        return Ok(None);
+    }
+
+    let escape = |byte: &u8| match byte {
+        b':' => b"%3A".to_vec(),
+        b'%' => b"%25".to_vec(),
+        _ => vec![*byte],
+    };
+    let escaped = parts.into_iter().map(|part| Some(part?.as_bytes().iter().flat_map(escape).collect()));
+    let escaped: Vec<Vec<u8>> = escaped.collect::<Option<_>>().ok_or("lacks one of its parts")?;
+    Ok(Some(escaped.join(&b':')))
+}
+
+/// Adyen sends one event, as JSON or as a form. A second one would be dropped with a duplicate of the first.
+fn adyen_parts(request: &Parts, body: &[u8]) -> Result<KeyFrom, &'static str> {
+    if media_type(&request.headers) == FORM {
+        return Ok(KeyFrom::all(ADYEN_PARTS.map(KeyFrom::form)));
+    }
+    if Json::parse(body).is_ok_and(|document| document.pointer("/notificationItems/1").is_some()) {
+        return Err("is in a body with more than one event");
+    }
+    let member = |name| KeyFrom::json(&format!("/notificationItems/0/NotificationRequestItem/{name}"));
+    Ok(KeyFrom::all(ADYEN_PARTS.map(member)))
+}
+
+fn in_json(body: &[u8], pointer: &str, role: Role) -> Result<Option<Vec<u8>>, &'static str> {
     let document = Json::parse(body).map_err(|_| "is in a body that is not JSON, or repeats a name")?;
     match document.pointer(pointer) {
         None | Some(Json::Null) => Ok(None),
         Some(Json::String(text)) => Ok(Some(text.clone())),
         Some(Json::Number(number)) => Ok(Some(number.clone().into_bytes())),
+        Some(Json::Bool(it)) if role == Role::Part => Ok(Some(it.to_string().into_bytes())),
         Some(_) => Err("is neither a string nor a number"),
     }
 }
 
 fn in_form(request: &Parts, body: &[u8], name: &str) -> Result<Option<Vec<u8>>, &'static str> {
-    if media_type(&request.headers) != b"application/x-www-form-urlencoded" {
+    if media_type(&request.headers) != FORM {
         return Err("is in a body that is not application/x-www-form-urlencoded");
     }
     let mut named = parameters::decode(body).into_iter().filter(|it| it.name == name.as_bytes());
@@ -202,6 +324,43 @@ mod tests {
         }
         assert_eq!(key("/o/{id}/{*rest}", "/o/7/a/b").as_deref(), Some("7"));
         assert_eq!(key("/o/{id}/{*rest}", "/o%2F7/a/b"), None);
+    }
+
+    fn key_in(source: &KeyFrom, content_type: &str, body: &str) -> Result<Option<String>, ()> {
+        let request = http::Request::builder().header("content-type", content_type).body(());
+        let found = source.find(&request.expect("a request").into_parts().0, body.as_bytes(), 1000);
+        Ok(found.map_err(drop)?.map(|key| String::from_utf8_lossy(key.as_bytes()).into_owned()))
+    }
+
+    #[test]
+    fn different_parts_never_make_the_same_key() {
+        let source = KeyFrom::all([KeyFrom::json("/a"), KeyFrom::json("/b")]);
+        for (body, expected) in [
+            (r#"{"a":"x:y","b":"z"}"#, Ok(Some("x%3Ay:z"))),
+            (r#"{"a":"x","b":"y:z"}"#, Ok(Some("x:y%3Az"))),
+            (r#"{"a":"x%3Ay","b":"z"}"#, Ok(Some("x%253Ay:z"))),
+            (r#"{"a":7,"b":false}"#, Ok(Some("7:false"))),
+            (r#"{"a":"x"}"#, Err(())),
+            ("{}", Ok(None)),
+        ] {
+            assert_eq!(key_in(&source, "", body), expected.map(|it| it.map(str::to_owned)), "{body}");
+        }
+        let alone = KeyFrom::all([KeyFrom::json("/a")]);
+        assert_eq!(key_in(&alone, "", r#"{"a":"x:y"}"#), Ok(Some("x:y".to_owned())));
+    }
+
+    #[test]
+    fn an_event_of_adyen_has_one_key_in_both_forms_and_comes_alone() {
+        let item =
+            r#"{"NotificationRequestItem":{"pspReference":"88","eventCode":"CHARGEBACK","success":"true"}}"#;
+        let key = |content_type, body: &str| key_in(&KeyFrom::adyen(), content_type, body);
+        let expected = Ok(Some("88:CHARGEBACK:true".to_owned()));
+        assert_eq!(key("application/json", &format!(r#"{{"notificationItems":[{item}]}}"#)), expected);
+        assert_eq!(
+            key("application/x-www-form-urlencoded", "success=true&eventCode=CHARGEBACK&pspReference=88"),
+            expected
+        );
+        assert_eq!(key("application/json", &format!(r#"{{"notificationItems":[{item},{item}]}}"#)), Err(()));
     }
 
     #[test]

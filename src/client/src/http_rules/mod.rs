@@ -18,6 +18,7 @@ mod options;
 pub(crate) mod outcome;
 mod parameters;
 mod past;
+mod places;
 pub(crate) mod problem;
 pub(crate) mod redirect;
 pub mod remote;
@@ -26,9 +27,12 @@ pub(crate) mod route;
 pub(crate) mod webhook;
 
 pub use calls::Calls;
+pub use fingerprint::BodyDigest;
 pub use key::KeyPresence;
+pub use key_from::PathParameters;
 pub use options::{DEFAULT_OPERATION, Faults, Options};
 pub use outcome::Outcome;
+pub use places::{Place, SeenPlaces};
 pub use problem::Problem;
 pub use route::Route;
 

@@ -23,11 +23,13 @@ pub struct Options<'a> {
     pub operation: &'a str,
     /// The pattern of the path; empty if it is not known.
     pub path: &'a str,
-    pub key_from: Option<&'a str>,
+    pub key_from: Option<&'a [String]>,
     pub first_sent_from: Option<&'a str>,
     pub required: bool,
     pub webhook: Option<&'a str>,
     pub on_failure: Option<&'a str>,
+    pub any_path: bool,
+    pub keep_body: bool,
     pub only: &'a [String],
     pub ignore: &'a [String],
     pub fingerprint_headers: &'a [String],
@@ -35,6 +37,7 @@ pub struct Options<'a> {
     pub drop_headers: &'a [String],
     pub outcomes: &'a BTreeMap<String, String>,
     pub shed_within_ms: Option<u64>,
+    pub strict: Option<bool>,
 }
 
 /// Invalid options: the name of each, and a phrase that follows it.
@@ -48,11 +51,14 @@ impl Options<'_> {
     pub fn route(&self) -> Result<Route, Faults> {
         let (mut route, mut faults) = (Route::default(), Faults::new());
         route.key_required = self.required;
-        match self.key_from.map(|text| KeyFrom::parse(text, self.path)).transpose() {
+        match self.key_from.map(|texts| KeyFrom::parse_all(texts, self.path)).transpose() {
             Ok(source) => route.key_from = source,
             Err(why) => faults.push(("key_from", why.into())),
         }
         route.webhook = self.webhook(&mut faults);
+        route.any_path = self.any_path;
+        route.keep_body = self.keep_body;
+        route.outcomes.strict = self.strict;
         route.rules.members = self.members(&mut faults);
         self.headers(&mut route, &mut faults);
         match self.first_sent_from.map(FirstSentFrom::parse).transpose() {
@@ -77,10 +83,12 @@ impl Options<'_> {
         let mut check = |holds: bool, name, why: &str| faults.extend((!holds).then(|| (name, why.into())));
         let Some(sender) = self.webhook.map(Webhook::by_name) else {
             check(self.on_failure.is_none(), "on_failure", "applies only to a webhook");
+            check(!self.any_path, "any_path", "applies only to a webhook");
+            check(!self.keep_body, "keep_body", "applies only to a webhook");
             return None;
         };
         let on_failure = self.on_failure.and_then(OnFailure::by_name);
-        check(sender.is_some(), "webhook", "is not stripe, github, shopify or standard");
+        check(sender.is_some(), "webhook", "is not stripe, github, shopify, standard, adyen, twilio or svix");
         check(on_failure.is_some(), "on_failure", "must be retry or in_doubt for a webhook");
         check(self.operation != DEFAULT_OPERATION, "operation", "must be the webhook's own");
         for (name, list) in [

@@ -1,7 +1,8 @@
 //! The outcome of a request by its response: done, permanently refused, failed, not done, or unknown.
 //!
 //! The header `Hapax-Outcome` decides; else an outcome configured for the status; else `grpc-status`; else the status.
-//! A status that a timer may have produced proves nothing, since the handler may still be running.
+//! A status that a timer may have produced proves nothing, since the handler may still be running. With `strict`, only the
+//! statuses of checks that come before the work release a key.
 
 use super::grpc;
 use http::header::SERVER;
@@ -46,6 +47,8 @@ impl Outcome {
 /// How a layer judges responses.
 #[derive(Clone, Debug)]
 pub(crate) struct Outcomes {
+    /// `None` if the application has not chosen, which counts as false.
+    pub(crate) strict: Option<bool>,
     /// A 503 or 408 that comes sooner is shed load, and not a timeout.
     pub(crate) shed_within: Duration,
     /// The configured outcomes.
@@ -73,7 +76,7 @@ pub(crate) fn take_stated(headers: &mut HeaderMap) -> Option<Outcome> {
 
 impl Default for Outcomes {
     fn default() -> Self {
-        Self { shed_within: Duration::from_millis(500), by_status: BTreeMap::new() }
+        Self { strict: None, shed_within: Duration::from_millis(500), by_status: BTreeMap::new() }
     }
 }
 
@@ -87,11 +90,19 @@ impl Outcomes {
     pub(crate) fn infer(&self, seen: &Seen<'_>) -> Outcome {
         let is_shed = seen.took < self.shed_within && !is_of_envoy(seen.headers);
         let unless_shed = if is_shed { Outcome::Release } else { Outcome::InDoubt };
-        match (by_status(seen.status, unless_shed), seen.grpc) {
+        let is_strict = self.strict == Some(true);
+        let by_status =
+            if is_strict { strictly_by_status(seen.status) } else { by_status(seen.status, unless_shed) };
+
+        match (by_status, seen.grpc) {
             // A proxy that does not know what its upstream did cannot know it in `grpc-status` either.
             (Outcome::InDoubt, _) => Outcome::InDoubt,
             (_, Some(grpc)) if grpc.code.is_some() || seen.status == StatusCode::OK => {
-                by_grpc(grpc, unless_shed)
+                if is_strict {
+                    strictly_by_grpc(grpc)
+                } else {
+                    by_grpc(grpc, unless_shed)
+                }
             }
             (outcome, _) => outcome,
         }
@@ -120,6 +131,27 @@ fn by_status(status: StatusCode, unless_shed: Outcome) -> Outcome {
         // A proxy does not know what its upstream did. Informational responses are not final.
         502 | 504 | 100..=199 => Outcome::InDoubt,
         _ => Outcome::Error,
+    }
+}
+
+fn strictly_by_status(status: StatusCode) -> Outcome {
+    match status.as_u16() {
+        // Credentials and the form of a request are checked before the work. A redirect that repeats it has done nothing.
+        401 | 403 | 405 | 407 | 411 | 413..=415 | 421 | 425 | 426 | 428 | 431 | 307 | 308 => Outcome::Release,
+        // A handler sends these when its bank timed out or throttled it, perhaps at its second call.
+        408 | 429 => Outcome::InDoubt,
+        200..=399 => Outcome::Success,
+        400..=499 => Outcome::Rejected,
+        _ => Outcome::InDoubt,
+    }
+}
+
+fn strictly_by_grpc(status: grpc::Status) -> Outcome {
+    match (status.code, by_grpc(status, Outcome::InDoubt)) {
+        // ABORTED, as 409
+        (Some(10), Outcome::Release) => Outcome::Rejected,
+        (_, Outcome::Error) => Outcome::InDoubt,
+        (_, outcome) => outcome,
     }
 }
 
@@ -165,6 +197,30 @@ mod tests {
                 assert_eq!(inferred(status, &HeaderMap::new(), None, ms), expected, "{status}");
             }
         }
+    }
+
+    #[test]
+    fn with_strict_only_checks_before_the_work_release() {
+        let strict = Outcomes { strict: Some(true), ..Outcomes::default() };
+        let outcome = |status, code: Option<u8>| {
+            let grpc = code.map(|code| grpc::Status { code: Some(code), has_message: false });
+            let status = StatusCode::from_u16(status).expect("a status");
+            strict.infer(&Seen { status, headers: &HeaderMap::new(), grpc, took: Duration::ZERO })
+        };
+        let with = |expected| (100..1000).filter(|it| outcome(*it, None) == expected).collect::<Vec<u16>>();
+        assert_eq!(
+            with(Outcome::Release),
+            [307, 308, 401, 403, 405, 407, 411, 413, 414, 415, 421, 425, 426, 428, 431]
+        );
+        assert_eq!(with(Outcome::InDoubt), (100..200).chain([408, 429]).chain(500..1000).collect::<Vec<_>>());
+        assert!([400, 402, 404, 409, 422].iter().all(|it| with(Outcome::Rejected).contains(it)));
+        assert!(with(Outcome::Error).is_empty());
+
+        let with = |expected| (0..20).filter(|it| outcome(200, Some(*it)) == expected).collect::<Vec<u8>>();
+        assert_eq!(with(Outcome::Release), [7, 12, 16]);
+        assert_eq!(with(Outcome::Rejected), [3, 5, 6, 9, 10, 11]);
+        assert_eq!(with(Outcome::Success), [0]);
+        assert!(with(Outcome::Error).is_empty());
     }
 
     #[test]

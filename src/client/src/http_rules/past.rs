@@ -25,6 +25,7 @@ impl Route {
             headers: response.headers(),
             stated,
             whole: response.body().as_ref().map(|body| (body, None)),
+            has_begun: false,
             is_grpc: false,
             // How long it took is not known, so nothing counts as shed load.
             to_status: Duration::MAX,

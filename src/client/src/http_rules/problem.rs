@@ -18,6 +18,10 @@ pub(crate) enum Own {
     Replay,
 }
 
+/// The document of a refusal, as an extension of its response.
+#[derive(Clone, Debug)]
+pub(crate) struct Document(pub(crate) Value);
+
 /// The reason why a request was not run or has no response, as the JSON document sent to its client. Public for
 /// services around the layer that refuse in the same format.
 #[derive(Debug)]
@@ -71,6 +75,11 @@ impl Problem {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", &title)
     }
 
+    /// A request that the application's `verify` has refused.
+    pub(crate) fn unverified() -> Self {
+        Self::invalid("signature", "is not valid")
+    }
+
     /// An operator has decided the response to retries while the request ran.
     pub(crate) fn overtaken() -> Self {
         let title = "the request was run, but another outcome was recorded meanwhile";
@@ -121,12 +130,13 @@ impl Problem {
     #[must_use]
     pub fn into_bytes(mut self) -> Response<Bytes> {
         self.members.insert("error".to_owned(), self.error());
-        let document = Value::Object(self.members).to_string();
-        let mut response = Response::new(Bytes::from(document));
+        let document = Value::Object(self.members);
+        let mut response = Response::new(Bytes::from(document.to_string()));
         *response.status_mut() = self.status;
         *response.headers_mut() = *self.headers;
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
         response.extensions_mut().insert(Own::Refusal);
+        response.extensions_mut().insert(Document(document));
         response
     }
 

@@ -4,9 +4,10 @@
 //! needs of the request travels with the middleware, as a [`Context`].
 
 use super::calls::Calls;
-use super::decide::{Claimant, Deciding, Decision};
-use super::fingerprint::Target;
+use super::decide::{Claimant, Compared, Deciding, Decision};
+use super::fingerprint::{BodyDigest, Target};
 use super::outcome::{self, Outcome};
+use super::places::Place;
 use super::problem::Problem;
 use super::redirect::Redirect;
 use super::route::{Answered, Route};
@@ -20,10 +21,10 @@ use bytes::Bytes;
 use hapax_core::reply::{Granted, Mismatch};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk, ResolveAsk};
 use hapax_core::{
-    Address, Answer, Ask, ErrorCode, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
+    Address, Answer, Ask, ErrorCode, Fields, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
 };
-use http::Response;
 use http::request::Parts;
+use http::{Response, StatusCode};
 use std::time::Duration;
 
 /// A request that is protected.
@@ -37,6 +38,8 @@ pub struct Keyed {
     pub context: Context,
     /// Why its whole body counts, although members are chosen or ignored.
     pub fallback: Option<&'static str>,
+    /// The members and headers that the route's options name.
+    pub places: Vec<Place>,
 }
 
 /// What is needed of a request to judge its response.
@@ -54,6 +57,19 @@ pub struct Step {
     pub answer: Answer,
     /// What the end client gets, unless that is the handler's response.
     pub response: Option<Response<Bytes>>,
+    /// What the application must hear of.
+    pub warnings: Vec<&'static str>,
+}
+
+/// How a claim has ended.
+#[derive(Debug)]
+pub struct Ended {
+    /// The name of the outcome.
+    pub outcome: &'static str,
+    /// The status, if nothing else says that the key may be released.
+    pub released_by: Option<StatusCode>,
+    /// The call that recorded it.
+    pub step: Step,
 }
 
 /// How a handler ended.
@@ -65,6 +81,8 @@ pub struct Handled {
     pub took: Duration,
     /// Whether the framework made the response of an exception.
     pub raised: bool,
+    /// Whether the work is known to have begun.
+    pub has_begun: bool,
 }
 
 impl Context {
@@ -99,7 +117,8 @@ impl Route {
         body: &[u8],
         found: Option<Vec<u8>>,
     ) -> Result<Option<Keyed>, Problem> {
-        if body.len() > REQUEST_BYTES {
+        let lacks_body = request.extensions.get::<BodyDigest>().is_some();
+        if body.len() > REQUEST_BYTES || (lacks_body && found.is_none() && self.key_from().needs_body()) {
             return Err(Problem::too_large(REQUEST_BYTES));
         }
         let key = match found {
@@ -113,16 +132,23 @@ impl Route {
             let identity = self.identify(request, body, REQUEST_BYTES);
             let is_grpc = grpc::expects_status(&request.headers);
             let context = Context { exact: identity.exact, is_grpc, target: Target::of(request) };
-            Keyed { key, print: identity.print, context, fallback: identity.fallback }
+            Keyed {
+                key,
+                print: identity.print,
+                context,
+                fallback: identity.fallback,
+                places: identity.places,
+            }
         }))
     }
 
     /// Claims the key of a request.
     pub async fn claim(&self, calls: &impl Calls, ask: &ClaimAsk, context: &Context) -> Step {
         let (address, redirect) = (&ask.address, &context.redirect(&ask.address));
-        let deciding = Deciding { calls, claimant: &Remote { calls, ask }, address, redirect };
+        let deciding = Deciding { calls, claimant: &Remote { calls, ask }, route: self, address, redirect };
         let refusal = |error| Some(self.not_claimed(error).into_bytes());
-        let decided = deciding.decide().await;
+        let mut warnings = Vec::new();
+        let decided = deciding.decide(&mut warnings).await;
         let decided = decided
             .or_else(|error| if error.is_held_back() { Ok(Decision::Undecided(error)) } else { Err(error) });
         let (reply, witness, response) = match decided {
@@ -143,22 +169,23 @@ impl Route {
                 (Reply::Error(error.to_refusal()), None, response)
             }
         };
-        Step { answer: Answer { reply, witness }, response }
+        Step { answer: Answer { reply, witness }, response, warnings }
     }
 
-    /// Ends a claim as its response demands. Also returns the name of the outcome.
+    /// Ends a claim as its response demands.
     pub async fn end(
         &self,
         calls: &impl Calls,
         (address, token): (Address, Token),
         context: &Context,
-        Handled { response, took, raised }: Handled,
-    ) -> (&'static str, Step) {
+        Handled { response, took, raised, has_begun }: Handled,
+    ) -> Ended {
         let (mut parts, body) = response.into_parts();
         let crash = (raised && parts.status.as_u16() >= 500).then_some(Outcome::InDoubt);
         let judged = self.judge(&Answered {
             status: parts.status,
             stated: outcome::take_stated(&mut parts.headers).or(crash),
+            has_begun,
             headers: &parts.headers,
             whole: body.as_ref().map(|body| (body, None)),
             is_grpc: context.is_grpc,
@@ -171,10 +198,13 @@ impl Route {
         }
         let complete = |class: OutcomeClass, it| {
             let (address, outcome) = (address.clone(), stored().outcome(class, &it));
-            (class.name(), Ask::Complete(CompleteAsk { address, token, outcome, retention_ms: None }))
+            (
+                class.name(),
+                Ask::Complete(CompleteAsk { address, token, outcome, retention_ms: self.retention_ms() }),
+            )
         };
         let release = |why: String| {
-            let why = if raised { format!("{why} after an exception") } else { why };
+            let why = if raised { after_exception(&why) } else { why };
             ReleaseAsk { address: address.clone(), token, reason: Reason::new(why).ok() }
         };
         let (name, ask) = match judged.ending {
@@ -186,7 +216,16 @@ impl Route {
         };
         let answer = record(calls, ask).await;
         let response = (answer.reply == Reply::Conflict).then(|| Problem::overtaken().into_bytes());
-        (name, Step { answer, response })
+        let warning = match &answer.reply {
+            Reply::Completed(completed) => self.short_retention(completed.expires_at, answer.witness),
+            _ => None,
+        };
+        let step = Step { answer, response, warnings: warning.into_iter().collect() };
+        Ended { outcome: name, released_by: judged.released_by, step }
+    }
+
+    pub(crate) fn retention_ms(&self) -> Option<u64> {
+        self.retention().and_then(|span| span.as_millis().try_into().ok())
     }
 
     /// Resolves a key in doubt with the response that its retries get.
@@ -201,9 +240,18 @@ impl Route {
         response: Response<Option<Bytes>>,
     ) -> Result<Answer, Invalid> {
         let outcome = Some(self.recovered(response).map_err(|why| Invalid::new("http", why))?);
-        Ok(record(calls, Ask::Resolve(ResolveAsk { address, token, outcome, retention_ms: None, reason }))
-            .await)
+        Ok(record(
+            calls,
+            Ask::Resolve(ResolveAsk { address, token, outcome, retention_ms: self.retention_ms(), reason }),
+        )
+        .await)
     }
+}
+
+/// Adds to the first clause of a reason.
+fn after_exception(why: &str) -> String {
+    let (cause, remedy) = why.split_at(why.find(';').unwrap_or(why.len()));
+    format!("{cause} after an exception{remedy}")
 }
 
 /// Makes a call. If its result exceeds the policy's size limit, records the end without the result.
@@ -232,8 +280,12 @@ impl<C: Calls> Claimant for Remote<'_, C> {
     // under the handler that another has started.
     const RUNS_IF_LOOKUP_FAILS: bool = false;
 
-    async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
-        let Answer { reply, witness } = self.calls.ask(Ask::Claim(self.ask.clone())).await?;
+    async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
+        let mut ask = self.ask.clone();
+        if compared == Compared::Fingerprint {
+            ask.fields = Fields::default();
+        }
+        let Answer { reply, witness } = self.calls.ask(Ask::Claim(ask)).await?;
         match reply {
             Reply::Granted(granted) => Ok(Decision::Run((granted, witness))),
             reply if Reply::names_for("claim").any(|name| name == reply.name()) => {

@@ -13,16 +13,18 @@ const REPLAYED: &str = "idempotent-replayed";
 
 /// The response to a request whose claim was not granted.
 pub(crate) fn answer(reply: Reply, route: &Route) -> Response<Bytes> {
-    let bare = |status| replay_of(status, HeaderMap::new(), Bytes::new());
     match reply {
-        // No signature has been checked, so the delivery learns nothing but the status.
-        Reply::Replayed(replayed) if route.webhook.is_some() => return bare(status_of(&replayed)),
+        Reply::Replayed(replayed) if route.webhook.is_some() => return delivered(replayed, route.keep_body),
         // Senders disable endpoints that keep failing.
         Reply::Spent(_) if route.webhook.is_some() => return bare(StatusCode::OK),
         Reply::Replayed(replayed) => return replay(replayed),
         Reply::InFlight(running) => in_flight(&running),
         Reply::InDoubt(doubt) => in_doubt(&doubt),
         Reply::Spent(spent) => gone(&spent),
+        Reply::Mismatch(_) if route.webhook.is_some() => {
+            let title = "this event was delivered to another endpoint with the same operation";
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "mismatch", title).with("fields", vec!["path"])
+        }
         Reply::Mismatch(mut mismatch) => {
             // To a node of version 0.1 it is a field like any other.
             mismatch.fields.retain(|name| name != Fields::EXACT);
@@ -40,6 +42,20 @@ pub(crate) fn answer(reply: Reply, route: &Route) -> Response<Bytes> {
         .retry_after_ms(0),
     }
     .into_bytes()
+}
+
+/// The response to a delivery whose event was handled. It is a 2xx whatever an operator has stored, or the sender would go on.
+fn delivered(replayed: Replayed, keep_body: bool) -> Response<Bytes> {
+    match status_of(&replayed) {
+        status if !status.is_success() => bare(StatusCode::OK),
+        _ if keep_body && replayed.result.kept().is_some() => replay(replayed),
+        // No signature has been checked, so the delivery learns nothing but the status.
+        status => bare(status),
+    }
+}
+
+fn bare(status: StatusCode) -> Response<Bytes> {
+    replay_of(status, HeaderMap::new(), Bytes::new())
 }
 
 fn replay(replayed: Replayed) -> Response<Bytes> {

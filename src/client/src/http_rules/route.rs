@@ -7,16 +7,20 @@ use super::first_sent_from::{self, FirstSentFrom};
 use super::headers::{self, Kept};
 use super::key_from::KeyFrom;
 use super::outcome::{self, Outcome, Outcomes, Seen};
+use super::places::Place;
 use super::problem::Problem;
 use super::webhook::{self, OnFailure, Webhook};
 use super::{grpc, is_event_stream};
 use crate::error::Error;
 use crate::execute::{Ending, Stored, stored};
 use bytes::Bytes;
-use hapax_core::{Key, LogTime, Metadata, OutcomeClass, Payload};
+use hapax_core::{Key, LogTime, Metadata, OutcomeClass, Payload, Witness};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Response, StatusCode};
 use std::time::Duration;
+
+/// What a retention adds to the time in which a sender can resend an event.
+const RESEND_MARGIN: Duration = Duration::from_hours(24);
 
 /// The rules of a route.
 #[derive(Clone, Debug)]
@@ -26,6 +30,10 @@ pub struct Route {
     pub(crate) key_required: bool,
     pub(crate) first_sent_from: Option<FirstSentFrom>,
     pub(crate) webhook: Option<(Webhook, OnFailure)>,
+    /// Whether a webhook takes an id at another path for the same event.
+    pub(crate) any_path: bool,
+    /// Whether a webhook's replay has the body of the first response.
+    pub(crate) keep_body: bool,
     pub(crate) rules: Rules,
     pub(crate) outcomes: Outcomes,
     pub(crate) kept: Kept,
@@ -37,6 +45,8 @@ pub(crate) struct Answered<'a> {
     pub(crate) headers: &'a HeaderMap,
     /// The outcome that the service stated.
     pub(crate) stated: Option<Outcome>,
+    /// Whether the work is known to have begun, as by the handler's own mark or checkpoint.
+    pub(crate) has_begun: bool,
     /// The body with its trailers, unless it is a stream or too large.
     pub(crate) whole: Option<(&'a Bytes, Option<&'a HeaderMap>)>,
     /// Whether the request was gRPC-Web.
@@ -54,6 +64,8 @@ pub(crate) struct Judged {
     pub(crate) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
     pub(crate) redirect: Option<Metadata>,
+    /// The status, if nothing else says that the key may be released.
+    pub(crate) released_by: Option<StatusCode>,
 }
 
 impl Default for Route {
@@ -63,6 +75,8 @@ impl Default for Route {
             key_required: true,
             first_sent_from: None,
             webhook: None,
+            any_path: false,
+            keep_body: false,
             rules: Rules { members: Members::All, headers: Vec::new() },
             outcomes: Outcomes::default(),
             kept: Kept::default(),
@@ -81,15 +95,41 @@ impl Route {
         self.key_from().header_name().cloned()
     }
 
+    /// All headers that have a part of the key.
+    #[must_use]
+    pub fn key_headers(&self) -> Vec<HeaderName> {
+        self.key_from().header_names()
+    }
+
+    /// The default rules, with the option `strict`.
+    #[must_use]
+    pub fn with_strict(strict: Option<bool>) -> Self {
+        Self { outcomes: Outcomes { strict, ..Outcomes::default() }, ..Self::default() }
+    }
+
+    /// Whether `strict` is set to true.
+    #[must_use]
+    pub fn is_strict(&self) -> bool {
+        self.outcomes.strict == Some(true)
+    }
+
     /// The key of a request; `None` if it has none and needs none.
     pub(crate) fn key(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
-        let source = self.key_from();
-        match source.find(request, body, limit)? {
-            None if self.key_required => {
-                Err(source.refusal("is missing").for_key(super::KeyPresence::Missing))
-            }
+        match self.key_from().find(request, body, limit)? {
+            None if self.key_required => Err(self.key_is_missing()),
             key => Ok(key),
         }
+    }
+
+    pub(crate) fn key_is_missing(&self) -> Problem {
+        self.key_from().refusal("is missing").for_key(super::KeyPresence::Missing)
+    }
+
+    /// The place of an optional key. A required one that is misspelt shows in every refusal.
+    #[must_use]
+    pub fn key_place(&self, is_present: bool) -> Option<Place> {
+        let name = self.key_from.as_ref().filter(|_| !self.key_required)?.place()?;
+        Some(Place { option: "key_from", name, is_present })
     }
 
     /// When a request with this key was first sent, if the route has a source for that and the request a time.
@@ -123,11 +163,33 @@ impl Route {
         }
     }
 
+    /// Identifies a request that has a key.
     pub(crate) fn identify(&self, request: &Parts, body: &[u8], limit: usize) -> Identity {
-        match self.webhook {
-            Some(_) => Identity::of_delivery(),
+        let mut identity = match self.webhook {
+            Some(_) => Identity::of_delivery(Some(request.uri.path()).filter(|_| !self.any_path)),
             None => fingerprint::identify(request, body, &self.rules, limit),
-        }
+        };
+        identity.places.extend(self.key_place(true));
+        identity.places.extend(self.first_sent_from.as_ref().and_then(|source| source.place(request)));
+        identity
+    }
+
+    /// The retention to ask for, if the policy's may be too short for the sender.
+    pub(crate) fn retention(&self) -> Option<Duration> {
+        Some(self.webhook?.0.resend_span()? + RESEND_MARGIN)
+    }
+
+    /// The warning after a completion whose policy has cut that retention.
+    pub(crate) fn short_retention(
+        &self,
+        expires_at: LogTime,
+        witness: Option<Witness>,
+    ) -> Option<&'static str> {
+        let granted = Duration::from_millis(expires_at.left_at(witness?.time));
+        (granted < self.webhook?.0.resend_span()?).then_some(
+            "the sender can resend an event for 30 days, but the policy's retention_max_ms is shorter: raise it, or \
+             let memory_ms cover the rest",
+        )
     }
 
     /// Whether a request that may have had its effect runs again. Its claim then gets no mark.
@@ -146,20 +208,35 @@ impl Route {
         let stated = stated.filter(|outcome| self.webhook.is_none() || webhook::may_have(status, *outcome));
         let frames = whole.map(|(body, trailers)| (&body[..], trailers));
         let grpc = grpc::status_of(headers, frames, answered.is_grpc).filter(|_| self.webhook.is_none());
+
         // The status of gRPC may come long after the headers.
         let took = if grpc.is_some() { answered.to_end } else { answered.to_status };
-        let outcome = stated.unwrap_or_else(|| match self.webhook {
+        let inferred = match self.webhook {
             Some(_) => webhook::outcome_of(status),
             None => self.outcomes.infer(&Seen { status, headers, grpc, took }),
-        });
+        };
+
+        // A key is released only on proof that nothing happened. Once the work has begun, a status is none.
+        let is_too_late = answered.has_begun && inferred == Outcome::Release;
+        let outcome = stated.unwrap_or(if is_too_late { Outcome::InDoubt } else { inferred });
+        let released_by = (stated.is_none() && outcome == Outcome::Release).then_some(status);
+
         // A stated release asks for the service to be called again, for example after a redirect to a login page.
-        let is_redirect = matches!(status.as_u16(), 307 | 308) && stated.is_none() && self.webhook.is_none();
-        let redirect = (is_redirect && outcome == Outcome::Release)
-            .then(|| headers::of_redirect(status, headers, &self.kept));
+        let is_redirect =
+            self.webhook.is_none() && released_by.is_some_and(|it| matches!(it.as_u16(), 307 | 308));
+        let redirect = is_redirect.then(|| headers::of_redirect(status, headers, &self.kept));
+
         let why = || match grpc.filter(|_| status == StatusCode::OK).map(|status| status.code) {
             Some(Some(code)) => format!("answered with grpc-status {code}"),
             Some(None) => "answered without grpc-status".to_owned(),
             None => format!("answered with {}", status.as_u16()),
+        };
+        let remedy = match (stated, is_too_late) {
+            (None, true) => " after the work had begun",
+            (None, false) if self.is_strict() && self.webhook.is_none() => {
+                "; if that proves that nothing was done, send the header `Hapax-Outcome: release` or set `outcomes`"
+            }
+            _ => "",
         };
         let stored = || self.stored(answered, grpc.is_some());
         let ending = match outcome {
@@ -167,14 +244,14 @@ impl Route {
             Outcome::Rejected => Ending::Rejected(stored()),
             Outcome::Error => Ending::Error(stored()),
             Outcome::Release => Ending::TryAgain(why()),
-            Outcome::InDoubt => self.failure(why()),
+            Outcome::InDoubt => self.failure(why() + remedy),
         };
-        Judged { outcome, ending, redirect }
+        Judged { outcome, ending, redirect, released_by }
     }
 
     fn stored(&self, answered: &Answered<'_>, has_grpc_status: bool) -> Stored {
         let Answered { status, headers, whole, .. } = *answered;
-        if self.webhook.is_some() {
+        if self.webhook.is_some() && !self.keep_body {
             let metadata = Metadata { status: Some(status.as_u16()), ..Metadata::default() };
             return Stored { result: Vec::new().into(), metadata };
         }
@@ -186,8 +263,8 @@ impl Route {
         Stored { result, metadata: headers::metadata(status, headers, trailers, &self.kept) }
     }
 
-    /// The outcome that resolves a key in doubt with this response. A status that would release a claim decides nothing
-    /// here: it may be that of a lookup that failed.
+    /// The outcome that resolves a key in doubt with this response. A status that would release a claim without `strict`
+    /// decides nothing here: it may be that of a lookup that failed.
     pub(crate) fn recovered(
         &self,
         response: Response<Option<Bytes>>,
@@ -198,11 +275,14 @@ impl Route {
             stated: outcome::take_stated(&mut parts.headers),
             headers: &parts.headers,
             whole: body.as_ref().map(|body| (body, None)),
+            has_begun: false,
             is_grpc: false,
             to_status: Duration::MAX,
             to_end: Duration::MAX,
         };
-        match self.judge(&answered).ending {
+        let mut lax = self.clone();
+        lax.outcomes.strict = Some(false);
+        match lax.judge(&answered).ending {
             Ending::Success(it) => Ok(stored().outcome(OutcomeClass::Success, &it)),
             Ending::Rejected(it) => Ok(stored().outcome(OutcomeClass::Rejected, &it)),
             _ => Err("is neither a success nor a final refusal"),

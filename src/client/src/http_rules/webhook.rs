@@ -3,12 +3,16 @@
 use super::key_from::KeyFrom;
 use super::outcome::Outcome;
 use http::{HeaderName, StatusCode};
+use std::time::Duration;
+
+/// Stripe's command line resends an event for so long.
+const STRIPE_RESEND_MAX: Duration = Duration::from_hours(30 * 24);
 
 /// A sender of webhooks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Webhook {
-    /// The id is the body's member `id`.
+    /// The id is the body's member `id`. It is remembered for over 30 days, for which Stripe can resend an event.
     Stripe,
     /// The id is in `X-GitHub-Delivery`.
     GitHub,
@@ -17,6 +21,12 @@ pub enum Webhook {
     Shopify,
     /// Standard Webhooks: the id is in `Webhook-Id`.
     Standard,
+    /// Events of one payment share their `pspReference`, so the id also has `eventCode` and `success`.
+    Adyen,
+    /// The id is in `I-Twilio-Idempotency-Token`.
+    Twilio,
+    /// The id is in `Svix-Id`.
+    Svix,
 }
 
 /// What follows a delivery that ends in 408, a 5xx, a timeout or a crash.
@@ -36,6 +46,9 @@ impl Webhook {
             "github" => Self::GitHub,
             "shopify" => Self::Shopify,
             "standard" => Self::Standard,
+            "adyen" => Self::Adyen,
+            "twilio" => Self::Twilio,
+            "svix" => Self::Svix,
             _ => return None,
         })
     }
@@ -47,7 +60,15 @@ impl Webhook {
             Self::GitHub => header("x-github-delivery"),
             Self::Shopify => header("x-shopify-webhook-id"),
             Self::Standard => header("webhook-id"),
+            Self::Adyen => KeyFrom::adyen(),
+            Self::Twilio => header("i-twilio-idempotency-token"),
+            Self::Svix => header("svix-id"),
         }
+    }
+
+    /// How long after an event its sender can resend it, if that is longer than the default policy remembers a key.
+    pub(crate) fn resend_span(self) -> Option<Duration> {
+        (self == Self::Stripe).then_some(STRIPE_RESEND_MAX)
     }
 }
 

@@ -3,8 +3,10 @@
 use super::Settings;
 use super::body::{AnswerBody, Body, read_answer};
 use super::memory::Share;
+use super::stream::Stream;
 use crate::env::Instant;
-use crate::execute::{Ending, Stored};
+use crate::execute::{Ending, Execution, Stored};
+use crate::http_rules::problem::Document;
 use crate::http_rules::route::{Answered, Judged};
 use crate::http_rules::{Outcome, Problem, Route, is_event_stream, outcome};
 use bytes::Bytes;
@@ -13,7 +15,8 @@ use http::{Response, StatusCode};
 
 /// What is known about the call that a response answers.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Call {
+pub(super) struct Call<'a> {
+    pub(super) execution: &'a Execution,
     /// When the service was called.
     pub(super) begun: Instant,
     /// A response still incomplete at this time is a stream, and its client must not wait for its end.
@@ -28,23 +31,39 @@ pub(super) struct Read {
     pub(super) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
     pub(super) redirect: Option<Metadata>,
+    pub(super) released_by: Option<StatusCode>,
+    /// The rest of a response whose `ending` holds only if it ends well.
+    pub(super) stream: Option<Stream>,
 }
 
 /// Reads a response as far as it will be stored. `share` has room for a whole response.
-pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Share, call: Call) -> Read {
+pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Share, call: Call<'_>) -> Read {
     let (mut parts, body) = answer.into_parts();
     let elapsed = || settings.client.env().now().saturating_duration_since(call.begun);
     let to_status = elapsed();
     let stated = outcome::take_stated(&mut parts.headers);
     let judge = |whole: Option<(&Bytes, Option<&_>)>| {
         let (status, headers, is_grpc, to_end) = (parts.status, &parts.headers, call.is_grpc, elapsed());
-        settings.route.judge(&Answered { status, headers, stated, whole, is_grpc, to_status, to_end })
+        let has_begun = call.execution.has_begun();
+        settings.route.judge(&Answered {
+            status,
+            headers,
+            stated,
+            has_begun,
+            whole,
+            is_grpc,
+            to_status,
+            to_end,
+        })
     };
-    let read = match is_event_stream(&parts.headers) {
+
+    let is_events = is_event_stream(&parts.headers);
+    let read = match is_events {
         true => Ok(AnswerBody::Long(Bytes::new(), body)),
         false => read_answer(body, call.until).await,
     };
-    let (Judged { ending, redirect, .. }, body) = match read {
+    let is_long = matches!(read, Ok(AnswerBody::Long(..)));
+    let (Judged { ending, redirect, released_by, .. }, mut body) = match read {
         Ok(AnswerBody::Whole(bytes, trailers)) => {
             let bytes = share.bind(bytes);
             (judge(Some((&bytes, trailers.as_ref()))), Body::whole(bytes, trailers))
@@ -55,7 +74,20 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
             return broken_off(judge(None).outcome, &settings.route);
         }
     };
-    Read { answer: Response::from_parts(parts, body), ending, redirect }
+
+    // A success is recorded only when the work is over.
+    let is_completion = !matches!(ending, Ending::TryAgain(_) | Ending::Unknown(_));
+    let mut stream = None;
+    if is_completion && is_long {
+        let watched = Stream::watch(body, is_events);
+        stream = Some(watched.0);
+        body = watched.1;
+    }
+    // The first client gets what its retries get, also if the service made it of a problem.
+    if is_completion {
+        parts.extensions.remove::<Document>();
+    }
+    Read { answer: Response::from_parts(parts, body), ending, redirect, released_by, stream }
 }
 
 /// Part of the response is missing, so there is nothing to replay. Only if the service did nothing may the request run
@@ -68,5 +100,5 @@ fn broken_off(outcome: Outcome, route: &Route) -> Read {
         Outcome::Release => (problem, Ending::TryAgain(why.to_owned())),
         _ => (problem.indefinite(), route.failure(why)),
     };
-    Read { answer: problem.into_response(), ending, redirect: None }
+    Read { answer: problem.into_response(), ending, redirect: None, released_by: None, stream: None }
 }

@@ -6,7 +6,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::execute::{Acquired, Doubt, Ending, Execute, Finding, OwnClaim, resolve, stored};
 use crate::fingerprint::Print;
-use crate::http_rules::decide::{Claimant, Deciding, Decision};
+use crate::http_rules::decide::{Claimant, Compared, Deciding, Decision};
 use crate::http_rules::redirect::Redirect;
 use crate::reply::ClaimReply;
 use bytes::Bytes;
@@ -20,8 +20,6 @@ use std::time::Duration;
 
 /// The timeout of one call to the cluster.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a request waits while another one with the same key runs.
-const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The requested lease: how long the keys of a dead process stay in flight.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -55,19 +53,15 @@ impl Claim {
         first_sent: Option<LogTime>,
     ) -> Result<Decision<Box<OwnClaim>>, Error> {
         let Self { address, redirect, .. } = self;
-        let mut execute = client.execute(address.clone(), self.print.clone()).lease(LEASE_TIMEOUT);
-        if !settings.route.retries_failures() {
-            execute = execute.mark_with_claim();
+        let claimant = Local { claim: self, client, settings, first_sent };
+        let deciding =
+            Deciding { calls: client, claimant: &claimant, route: &settings.route, address, redirect };
+        let mut warnings = Vec::new();
+        let first = deciding.decide(&mut warnings).await?;
+        for warning in &warnings {
+            tracing::warn!(operation = address.operation(), "{warning}");
         }
-        if let Some(time) = first_sent {
-            execute = execute.first_sent(time);
-        }
-        // As text too: a node that takes no traces with calls still keeps this one in the record.
-        if let Some(trace) = self.trace.and_then(|parent| Trace::new(parent.to_string()).ok()) {
-            execute = execute.trace(trace);
-        }
-        let deciding = Deciding { calls: client, claimant: &execute, address, redirect };
-        let first = deciding.decide().await?;
+
         let Some(Recovery { after, lookup }) = &settings.recovery else { return Ok(first) };
         let Decision::Answer(Reply::InDoubt(reply), witness) = &first else { return Ok(first) };
         let doubt = Doubt::of_reply(address, &reply.clone().into());
@@ -80,13 +74,45 @@ impl Claim {
             let outcome = settings.route.recovered(response.map(Some));
             doubt.unless_failed(outcome.map_err(|why| format!("the recovered response {why}")))
         };
-        let Some(ask) = doubt.resolution(finding, "recover", outcome) else { return Ok(first) };
+        let Some(mut ask) = doubt.resolution(finding, "recover", outcome) else { return Ok(first) };
+        ask.retention_ms = ask.outcome.as_ref().and(settings.route.retention_ms());
         doubt.unless_failed(resolve(client, ask).await);
-        Ok(deciding.decide().await.unwrap_or_else(Decision::Undecided))
+        Ok(deciding.decide(&mut warnings).await.unwrap_or_else(Decision::Undecided))
     }
 }
 
-impl Claimant for Execute {
+/// The claim of a request that runs in this process.
+struct Local<'a> {
+    claim: &'a Claim,
+    client: &'a Client,
+    settings: &'a Settings,
+    first_sent: Option<LogTime>,
+}
+
+impl Local<'_> {
+    fn execute(&self, compared: Compared) -> Execute {
+        let Claim { address, print, trace, .. } = self.claim;
+        let print = if compared == Compared::All { print.clone() } else { print.fingerprint.into() };
+        let mut execute = self.client.execute(address.clone(), print).lease(LEASE_TIMEOUT);
+
+        if !self.settings.route.retries_failures() {
+            execute = execute.mark_with_claim();
+        }
+        if let Some(span) = self.settings.route.retention() {
+            execute = execute.retention(span);
+        }
+        if let Some(time) = self.first_sent {
+            execute = execute.first_sent(time);
+        }
+        // As text too: a node that takes no traces with calls still keeps this one in the record.
+        if let Some(trace) = trace.and_then(|parent| Trace::new(parent.to_string()).ok()) {
+            execute = execute.trace(trace);
+        }
+        execute
+    }
+}
+
+impl Claimant for Local<'_> {
     type Grant = Box<OwnClaim>;
 
     // The service is asked again, as after any release.
@@ -94,11 +120,12 @@ impl Claimant for Execute {
 
     /// Claims without a wait first, to detect an unavailable cluster within [`CALL_TIMEOUT`]; waits only for a request
     /// that is known to run.
-    async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
-        let acquired = match self.clone().wait(Duration::ZERO).acquire().await? {
-            Acquired::Not(running) if matches!(running.reply, ClaimReply::InFlight(_)) => {
+    async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
+        let wait = self.settings.wait;
+        let acquired = match self.execute(compared).wait(Duration::ZERO).acquire().await? {
+            Acquired::Not(running) if matches!(running.reply, ClaimReply::InFlight(_)) && !wait.is_zero() => {
                 // Even if the cluster stops answering now, this request must not run.
-                self.clone().wait(WAIT_MAX).acquire().await.unwrap_or(Acquired::Not(running))
+                self.execute(compared).wait(wait).acquire().await.unwrap_or(Acquired::Not(running))
             }
             acquired => acquired,
         };

@@ -8,38 +8,38 @@
 //! # async fn charge() {}
 //! fn service(client: Client) -> Router {
 //!     let once = IdempotencyLayer::new(client, "payments.charge")
+//!         .strict(true)
 //!         .caller(|request| caller::header(request, "acme", "x-merchant"));
 //!     Router::new().route("/charges", post(charge)).route_layer(once)
 //! }
 //! ```
 //!
 //! **Protected requests**: every POST and PATCH ([`IdempotencyLayer::methods`] selects others), as sent or as
-//! [overridden](method_overrides), except gRPC over HTTP/2. Other requests pass through unchanged. The key is 1 to 255
+//! [overridden](method_overrides), except gRPC over HTTP/2. With [`IdempotencyLayer::strict`], so is a PUT or
+//! DELETE that brings a key. Other requests pass through unchanged. The key is 1 to 255
 //! bytes, bare or quoted; a request without one is refused, unless [`IdempotencyLayer::optional_key`] is set.
 //! [`IdempotencyLayer::key_from`] and [`IdempotencyLayer::webhook`] take it from other places.
 //!
-//! **Steps**: read the body (1 MiB by default); claim the key, waiting up to 10 s while another request runs; set the
+//! **Steps**: read the body (1 MiB by default); claim the key, [waiting](IdempotencyLayer::wait) while another request runs; set the
 //! no-return mark; run the service in a task of its own, which continues if the client disconnects; read its response;
 //! complete or release the claim; and only then send the first byte to the client. So a retry gets exactly what the
 //! client saw.
 //!
-//! **The response to a retry** depends on the status of the first response:
+//! **The response to a retry** depends on the status of the first response. With [`strict`](IdempotencyLayer::strict):
 //!
 //! | status | a retry |
 //! |---|---|
 //! | 2xx, 3xx, 4xx | gets the same response, with `Idempotent-Replayed: true` |
-//! | 401, 403–405, 407, 409, 411, 413–415, 421, 425, 426, 428, 429, 431 | runs the service again: nothing was done |
+//! | 401, 403, 405, 407, 411, 413–415, 421, 425, 426, 428, 431 | runs the service again, unless that had set a mark or a checkpoint |
 //! | 307, 308 | gets the same redirect; the request that follows it runs |
-//! | 408, 503 within 500 ms ([`IdempotencyLayer::shed_within`]) | runs the service again: it was shed load |
-//! | a later 408 or 503, 502, 504, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
-//! | other 5xx | gets the same response for 5 minutes, then 410 |
+//! | 408, 429, 5xx, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
 //!
 //! A service overrides this table with the response header `Hapax-Outcome`: `success`, `rejected`, `error`, `release`
 //! or `in_doubt`. The client does not see that header. [`IdempotencyLayer::outcome`] overrides it for a status.
 //! gRPC-Web is judged by its `grpc-status`.
 //!
-//! **Responses over 256 KiB and streams** are recorded without their body as soon as they are recognised, and then
-//! streamed. A retry gets 410 and does not run the service again.
+//! **Responses over 256 KiB and streams** are passed on, and recorded without their body when they have ended. A retry
+//! gets 410 and does not run the service again. One that breaks off leaves the key in doubt.
 //!
 //! **Slow services**: after 60 s the client gets 504 and may retry to fetch the response; the service may take 10
 //! minutes ([`IdempotencyLayer::answer_within`], [`IdempotencyLayer::give_up`]).
@@ -59,9 +59,12 @@ mod calls;
 mod claim;
 mod memory;
 mod origins;
+mod refusal;
 mod report;
 mod run;
 mod service;
+mod stream;
+mod warnings;
 
 pub use crate::http_rules::explain::{PROBLEMS_PATH, explain};
 pub use crate::http_rules::first_sent_from::FirstSentFrom;
@@ -72,6 +75,8 @@ pub use crate::http_rules::webhook::{OnFailure, Webhook};
 pub use crate::http_rules::{KeyPresence, Outcome, Problem};
 pub use body::{Body, BoxError};
 pub use origins::Origins;
+#[doc(hidden)]
+pub use refusal::reformat;
 pub use report::{Handled, Report};
 pub use service::Idempotency;
 
@@ -85,7 +90,7 @@ pub mod remote {
 use crate::client::Client;
 use crate::execute::{Doubt, Finding};
 use crate::http_rules::fingerprint::Members;
-use crate::http_rules::{REQUEST_BYTES, Route};
+use crate::http_rules::{REQUEST_BYTES, Route, SeenPlaces};
 use bytes::Bytes;
 use claim::Recovery;
 use hapax_core::{Invalid, Operation, Tenant};
@@ -100,6 +105,12 @@ type CallerOf = Arc<dyn Fn(&Parts) -> Result<Tenant, Invalid> + Send + Sync>;
 
 /// Receives a [`Report`] of each request.
 type Watch = Arc<dyn Fn(&Report) + Send + Sync>;
+
+/// Checks the signature of a request.
+type Verify = Arc<dyn Fn(&Parts, &[u8]) -> bool + Send + Sync>;
+
+/// Makes a response of a problem's document.
+type Refusal = Arc<dyn Fn(&serde_json::Value) -> Response<Bytes> + Send + Sync>;
 
 /// The default memory limit for the bodies of all running requests.
 const BODY_MEMORY_BYTES: usize = 1 << 30;
@@ -127,8 +138,13 @@ pub struct IdempotencyLayer<C = Caller> {
 struct Settings {
     client: Client,
     operation: Operation,
-    methods: Vec<Method>,
+    /// `None` for the default.
+    methods: Option<Vec<Method>>,
     route: Route,
+    places: Arc<SeenPlaces>,
+    verify: Option<Verify>,
+    refusal: Option<Refusal>,
+    wait: Duration,
     recovery: Option<Recovery>,
     origins: Origins,
     request_bytes: usize,
@@ -150,8 +166,12 @@ impl IdempotencyLayer<NoCaller> {
         let settings = Settings {
             client,
             operation: checked(operation),
-            methods: vec![Method::POST, Method::PATCH],
+            methods: None,
             route: Route::default(),
+            places: Arc::default(),
+            verify: None,
+            refusal: None,
+            wait: Duration::from_secs(10),
             recovery: None,
             origins: Origins::default(),
             request_bytes: REQUEST_BYTES,
@@ -186,9 +206,58 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
+    /// With `true`, a key is released only on proof that nothing happened; the [module](self) has the table. **Set it.**
+    ///
+    /// With `false`, 404, 409 and 429 release the key too, as does a 408 or 503 within [`shed_within`](Self::shed_within); a
+    /// 5xx but 502 to 504 is replayed for 5 minutes; and a stream that its client cancels counts as done. A layer that does
+    /// not choose behaves like that, and logs a warning.
+    pub fn strict(mut self, is_strict: bool) -> Self {
+        self.settings.route.outcomes.strict = Some(is_strict);
+        self
+    }
+
+    /// How long a request waits while another one with its key runs, 10 s by default. After that it gets 409 `in_flight`.
+    pub fn wait(mut self, span: Duration) -> Self {
+        self.settings.wait = span;
+        self
+    }
+
+    /// Gives refusals the application's own format: `format` gets the problem's document. Headers such as `Retry-After`
+    /// stay. So does the status, unless that of the new response is 400 or above.
+    pub fn refusal(
+        mut self,
+        format: impl Fn(&serde_json::Value) -> Response<Bytes> + Send + Sync + 'static,
+    ) -> Self {
+        self.settings.refusal = Some(Arc::new(format));
+        self
+    }
+
+    /// Checks the signature of a request and its body before the key is claimed; one that fails gets 400. So a forged
+    /// delivery reaches neither [`recover`](Self::recover) nor a replay.
+    pub fn verify(mut self, is_signed: impl Fn(&Parts, &[u8]) -> bool + Send + Sync + 'static) -> Self {
+        self.settings.verify = Some(Arc::new(is_signed));
+        self
+    }
+
+    /// Replays a webhook's response with its body, for senders that act on it, such as Twilio.
+    ///
+    /// # Panics
+    /// Unless [`verify`](Self::verify) was called before: anyone who knows an id could read the response.
+    pub fn keep_body(mut self) -> Self {
+        assert!(self.settings.verify.is_some(), "keep_body needs verify before it");
+        self.settings.route.keep_body = true;
+        self
+    }
+
+    /// Takes a webhook's id at another path for the same event, for an endpoint that moves.
+    pub fn any_path(mut self) -> Self {
+        self.settings.route.any_path = true;
+        self
+    }
+
     /// Protects requests with these methods, instead of POST and PATCH.
     pub fn methods(mut self, methods: impl IntoIterator<Item = Method>) -> Self {
-        self.settings.methods = methods.into_iter().collect();
+        self.settings.methods = Some(methods.into_iter().collect());
         self
     }
 
@@ -218,7 +287,8 @@ impl<C> IdempotencyLayer<C> {
     /// Handles each event of a webhook once. The key is the event's id, and deliveries are not compared. Only a 2xx is
     /// remembered, and replayed without its body; a 3xx or 4xx but 408 releases the key.
     ///
-    /// Give each endpoint an operation of its own, or an event that is sent to two is handled by one.
+    /// Give each endpoint an operation of its own. An id that arrives at a second path is logged; with
+    /// [`strict`](Self::strict) it is refused, and without it acknowledged but not handled.
     pub fn webhook(mut self, sender: Webhook, on_failure: OnFailure) -> Self {
         self.settings.route.webhook = Some((sender, on_failure));
         self
@@ -273,7 +343,7 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
-    /// How soon a 503 or 408 must come to release its key, 500 ms by default: that is how load is shed. A later one may
+    /// Without [`strict`](Self::strict): how soon a 503 or 408 must come to release its key, 500 ms by default: that is how load is shed. A later one may
     /// come from a timer while the handler continues, and leaves the key in doubt. **Set it to zero if the service has
     /// a shorter timeout.**
     pub fn shed_within(mut self, span: Duration) -> Self {
@@ -370,6 +440,7 @@ impl<S> tower_layer::Layer<S> for IdempotencyLayer {
     type Service = Idempotency<S>;
 
     fn layer(&self, inner: S) -> Idempotency<S> {
+        warnings::log(&self.settings);
         Idempotency::new(inner, self.settings.clone(), self.caller.0.clone())
     }
 }

@@ -3,8 +3,9 @@
 use super::service::Shared;
 use crate::env::Instant;
 use crate::execute::{Ending, Stored};
-use crate::http_rules::{KeyPresence, Problem};
+use crate::http_rules::{KeyPresence, Place, Problem};
 use hapax_core::{Payload, Reply};
+use http::StatusCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,6 +125,10 @@ pub struct Report {
     pub fallback: Option<&'static str>,
     /// Whether it had a key; `None` for gRPC, and if it was refused for another reason than its key before any claim.
     pub key: Option<KeyPresence>,
+    /// If its key was released with no other proof than the status of the response: that status.
+    pub released_by: Option<StatusCode>,
+    /// An option, such as `only`, that names a member or a header which no request has had yet.
+    pub unseen: Option<&'static str>,
 }
 
 /// Collects a report and sends it when dropped, so that requests of disconnected clients are counted, too.
@@ -135,6 +140,9 @@ pub(super) struct Reporter {
     would: Option<&'static str>,
     fallback: Option<&'static str>,
     key_fault: Option<KeyPresence>,
+    released_by: Option<StatusCode>,
+    unseen: Option<&'static str>,
+    first_byte: Option<Instant>,
 }
 
 impl Reporter {
@@ -147,6 +155,9 @@ impl Reporter {
             would: None,
             fallback: None,
             key_fault: None,
+            released_by: None,
+            unseen: None,
+            first_byte: None,
         }
     }
 
@@ -176,6 +187,19 @@ impl Reporter {
         self.served = Some(span);
     }
 
+    /// Notes that the response begins now, before its claim has ended.
+    pub(super) fn first_byte(&mut self) {
+        self.first_byte = Some(self.shared.now());
+    }
+
+    pub(super) fn released_by(&mut self, status: Option<StatusCode>) {
+        self.released_by = status;
+    }
+
+    pub(super) fn unseen(&mut self, places: &[Place]) {
+        self.unseen = places.first().map(|place| place.option);
+    }
+
     pub(super) fn would(&mut self, reply: &'static str) {
         self.would = Some(reply);
     }
@@ -185,7 +209,8 @@ impl Drop for Reporter {
     fn drop(&mut self) {
         // Without a result, the client disconnected before anything had happened.
         let (Some(watch), Some(handled)) = (self.shared.watch(), self.handled) else { return };
-        let waited = self.begun.map(|begun| self.shared.now().saturating_duration_since(begun));
+        let first_byte = self.first_byte.unwrap_or_else(|| self.shared.now());
+        let waited = self.begun.map(|begun| first_byte.saturating_duration_since(begun));
         let added = waited.zip(self.served).map(|(waited, served)| waited.saturating_sub(served));
         let key = match handled {
             Handled::Grpc => None,
@@ -193,6 +218,7 @@ impl Drop for Reporter {
             Handled::WithoutKey => Some(KeyPresence::Missing),
             _ => Some(KeyPresence::Present),
         };
-        watch(&Report { handled, added, would: self.would, fallback: self.fallback, key });
+        let Self { would, fallback, released_by, unseen, .. } = *self;
+        watch(&Report { handled, added, would, fallback, key, released_by, unseen });
     }
 }

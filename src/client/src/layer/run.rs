@@ -5,6 +5,7 @@ use super::answer::{self, Call, Read};
 use super::body::Body;
 use super::memory::Share;
 use super::report::{Handled, Reporter};
+use super::stream::{Stream, StreamEnd};
 use crate::client::Client;
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
@@ -31,22 +32,29 @@ pub(super) struct Ran<E> {
     pub(super) report: Reporter,
 }
 
-/// Marks the claim, calls the service and reads its response. Returns how the claim ends, and passes the response to
-/// `give`.
+/// The ways to the client, who may have gone.
+pub(super) struct Replies<E> {
+    /// For a response that waits until the claim is closed.
+    pub(super) whole: oneshot::Sender<Ran<E>>,
+    /// For one that is sent at once, since the claim is held until it has ended.
+    pub(super) streamed: oneshot::Sender<Result<Response<Body>, E>>,
+}
+
+/// Marks the claim, calls the service and reads its response. Returns how the claim ends.
 pub(super) async fn run<F, E>(
     execution: Execution,
     inner: impl FnOnce(Request<Body>) -> F,
     Pending { mut request, share, redirect, client }: Pending,
     settings: &Settings,
     mut report: Reporter,
-    give: oneshot::Sender<Ran<E>>,
+    replies: Replies<E>,
 ) -> Ending<Stored>
 where
     F: Future<Output = Result<Response<Body>, E>>,
 {
     report.handled(Handled::Unavailable);
     if !settings.route.retries_failures()
-        && let Err(error) = execution.mark().await
+        && let Err(error) = execution.mark_ahead().await
     {
         // The service was not called: nothing has happened, even if the mark was set.
         return Ending::TryAgain(format!("the mark was not confirmed: {error}"));
@@ -62,12 +70,14 @@ where
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
-        Ok(answer::read(answer, settings, share, Call { begun, until, is_grpc }).await)
+        Ok(answer::read(answer, settings, share, Call { execution: &execution, begun, until, is_grpc }).await)
     };
     let answered = env::by(env::after(begun, settings.give_up), answering).await;
     report.served(env.now().saturating_duration_since(begun));
-    let (answer, ending) = match answered {
-        Some(Ok(Read { mut answer, ending, redirect: metadata })) => {
+
+    let (answer, mut ending, stream) = match answered {
+        Some(Ok(Read { mut answer, ending, redirect: metadata, released_by, stream })) => {
+            report.released_by(released_by.filter(|_| !is_shadow));
             if let Some(metadata) = metadata.filter(|_| !is_shadow) {
                 redirect.store(&client, metadata).await;
             }
@@ -77,14 +87,25 @@ where
                     answer.headers_mut().insert("hapax-would", HeaderValue::from_static(reply.name()));
                 }
             }
-            (Ok(answer), ending)
+            (Ok(answer), ending, stream)
         }
-        Some(Err(error)) => (Err(error), settings.route.failure("the service failed")),
+        Some(Err(error)) => (Err(error), settings.route.failure("the service failed"), None),
         None => (
             Ok(given_up(settings.give_up).into_response()),
             settings.route.failure("the service did not answer in time"),
+            None,
         ),
     };
+
+    let mut unsent = None;
+    if let Some(stream) = stream {
+        drop(replies.streamed.send(answer));
+        report.first_byte();
+        ending = after_stream(stream, ending, settings).await;
+    } else {
+        unsent = Some(answer);
+    }
+
     if let Ending::Unknown(why) = &ending
         && !is_shadow
     {
@@ -97,8 +118,23 @@ where
         );
     }
     report.handled(Handled::by_ending(&ending));
-    let _client_may_have_gone = give.send(Ran { answer, report });
+    if let Some(answer) = unsent {
+        let _client_may_have_gone = replies.whole.send(Ran { answer, report });
+    }
     ending
+}
+
+/// Waits for the end of a stream whose head was judged as `ending`.
+async fn after_stream(stream: Stream, ending: Ending<Stored>, settings: &Settings) -> Ending<Stored> {
+    let is_strict = settings.route.is_strict();
+    let read_until = || is_strict.then(|| env::after(settings.client.env().now(), settings.give_up));
+    match stream.end(read_until).await {
+        StreamEnd::Broken => settings.route.failure("the response broke off while it was streamed"),
+        StreamEnd::Cancelled if is_strict => {
+            settings.route.failure("the client hung up, which cancelled the stream")
+        }
+        StreamEnd::Whole | StreamEnd::Cancelled => ending,
+    }
 }
 
 fn given_up(after: Duration) -> Problem {

@@ -4,28 +4,29 @@ use super::body::{Body, BoxError, discard, read_request};
 use super::claim::{CALL_TIMEOUT, Claim};
 use super::memory::Share;
 use super::report::{Handled, Reporter};
-use super::run::{Pending, Ran, run};
-use super::{CallerOf, Settings, Watch};
+use super::run::{Pending, Ran, Replies, run};
+use super::{CallerOf, Settings, Watch, reformat};
 use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
-use crate::execute::{Executed, OwnClaim, stored};
+use crate::execute::{Executed, Fresh, OwnClaim, stored};
 use crate::http_rules::calls::look_up;
 use crate::http_rules::decide::Decision;
 use crate::http_rules::fingerprint::Target;
 use crate::http_rules::problem::{Problem, is_away};
 use crate::http_rules::redirect::Redirect;
-use crate::http_rules::{first_sent_from, grpc, method, outcome, replay};
+use crate::http_rules::{Place, first_sent_from, grpc, method, outcome, replay};
 use bytes::Bytes;
+use futures_util::future::{Either, select};
 use hapax_core::limits::RESULT_BYTES;
 use hapax_core::{Address, Key, StateKind, Tenant, TraceParent};
 use http::header::{ACCEPT_ENCODING, EXPECT, ORIGIN};
 use http::request::Parts;
-use http::{HeaderMap, Request, Response, StatusCode};
+use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::convert::Infallible;
 use std::future::Future;
-use std::pin::Pin;
-use std::sync::Arc;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Once};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -48,6 +49,17 @@ pub struct Idempotency<S> {
 pub(super) struct Shared {
     pub(super) settings: Settings,
     caller: CallerOf,
+    /// The warning of a policy that forgets a webhook's ids too soon.
+    short_retention: Once,
+}
+
+/// How a layer protects a request, by its method.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Protection {
+    /// As its route says.
+    Full,
+    /// Only if it brings a key.
+    WithKey,
 }
 
 /// A protected request whose body was read.
@@ -60,7 +72,7 @@ struct Keyed {
 
 impl<S> Idempotency<S> {
     pub(super) fn new(inner: S, settings: Settings, caller: CallerOf) -> Self {
-        Self { inner, shared: Arc::new(Shared { settings, caller }) }
+        Self { inner, shared: Arc::new(Shared { settings, caller, short_retention: Once::new() }) }
     }
 
     /// Whether the key of `request` is in use in this service's operation: running, in doubt or done. For requests that
@@ -70,7 +82,7 @@ impl<S> Idempotency<S> {
     /// The refusal for the client if the cluster does not answer.
     pub async fn has_key_of(&self, request: &Parts) -> Result<bool, Problem> {
         let (Some(Ok(Some(key))), Ok(tenant)) =
-            (self.shared.key_in_head(request), self.shared.tenant_of(request))
+            (self.shared.key_in_head(Protection::Full, request), self.shared.tenant_of(request))
         else {
             return Ok(false);
         };
@@ -118,6 +130,9 @@ where
         Box::pin(async move {
             let origin = request.headers().get(ORIGIN).cloned();
             let mut answer = Arc::clone(&shared).answer(inner, request).await?;
+            if let Some(format) = &shared.settings.refusal {
+                reformat(&mut answer, &**format);
+            }
             shared.settings.origins.allow(origin.as_ref(), &mut answer);
             Ok(answer)
         })
@@ -149,19 +164,19 @@ impl Shared {
         E: Send + 'static,
     {
         let (mut parts, mut body) = request.into_parts();
-        let is_protected = |method| self.settings.methods.contains(method);
-        if !is_protected(&parts.method) && !method::overrides(&parts).iter().any(is_protected) {
+        let Some(protection) = self.protection_of(&parts) else {
             return pass(inner, Request::from_parts(parts, body)).await;
-        }
+        };
         let mut report = Reporter::new(&self);
         if grpc::is_exempt(&parts) {
             report.handled(Handled::Grpc);
             return pass(inner, Request::from_parts(parts, body)).await;
         }
-        match self.prepare(&mut parts, &mut body, &mut report).await {
+        match self.prepare(protection, &mut parts, &mut body, &mut report).await {
             Ok(Some(keyed)) => self.run_once(inner, parts, keyed, report).await,
             Ok(None) => {
                 report.handled(Handled::WithoutKey);
+                self.note_places(self.settings.route.key_place(false).into_iter().collect(), &mut report);
                 pass(inner, Request::from_parts(parts, body)).await
             }
             Err(problem) => {
@@ -175,10 +190,34 @@ impl Shared {
         }
     }
 
-    /// The key of a request as [`Route::key`](super::Route::key) finds it; `None` if that takes the body.
-    fn key_in_head(&self, parts: &Parts) -> Option<Result<Option<Key>, Problem>> {
-        let route = &self.settings.route;
-        (!route.key_from().needs_body()).then(|| route.key(parts, &[], 0))
+    fn protection_of(&self, request: &Parts) -> Option<Protection> {
+        let overrides = method::overrides(request);
+        let mut methods = overrides.iter().chain([&request.method]);
+        let chosen = self.settings.methods.as_deref();
+        if methods.clone().any(|it| chosen.unwrap_or(&[Method::POST, Method::PATCH]).contains(it)) {
+            return Some(Protection::Full);
+        }
+        let is_covered =
+            chosen.is_none() && self.settings.route.is_strict() && methods.any(|it| !it.is_safe());
+        is_covered.then_some(Protection::WithKey)
+    }
+
+    /// The key of a request; `None` if it has none and needs none.
+    fn key(&self, protection: Protection, parts: &Parts, body: &[u8]) -> Result<Option<Key>, Problem> {
+        let Settings { route, request_bytes, .. } = &self.settings;
+        match protection {
+            Protection::Full => route.key(parts, body, *request_bytes),
+            Protection::WithKey => route.key_from().find(parts, body, *request_bytes),
+        }
+    }
+
+    /// The same before the body is read; `None` if it takes the body.
+    fn key_in_head(&self, protection: Protection, parts: &Parts) -> Option<Result<Option<Key>, Problem>> {
+        (!self.settings.route.key_from().needs_body()).then(|| self.key(protection, parts, &[]))
+    }
+
+    fn note_places(&self, places: Vec<Place>, report: &mut Reporter) {
+        report.unseen(&self.settings.places.unseen(self.settings.operation.as_str(), places));
     }
 
     fn tenant_of(&self, parts: &Parts) -> Result<Tenant, Problem> {
@@ -189,13 +228,14 @@ impl Shared {
     /// without key or caller is refused before its body is read, unless the key is there.
     async fn prepare(
         &self,
+        protection: Protection,
         parts: &mut Parts,
         unread: &mut Body,
         report: &mut Reporter,
     ) -> Result<Option<Keyed>, Problem> {
         let settings = &self.settings;
-        let in_head = match self.key_in_head(parts).transpose()? {
-            Some(None) => return Ok(None),
+        let in_head = match self.key_in_head(protection, parts).transpose()? {
+            Some(None) if settings.verify.is_none() => return Ok(None),
             found => found.flatten(),
         };
         let tenant = self.tenant_of(parts)?;
@@ -206,8 +246,12 @@ impl Shared {
         };
         let reading = read_request(unread, settings.request_bytes, &settings.memory);
         let body = env::by(until, reading).await.ok_or_else(too_slow)??;
+        if settings.verify.as_ref().is_some_and(|verify| !verify(parts, &body)) {
+            return Err(Problem::unverified());
+        }
+
         let key = match in_head {
-            None => settings.route.key(parts, &body, settings.request_bytes)?,
+            None => self.key(protection, parts, &body)?,
             key => key,
         };
         let Some(key) = key else {
@@ -219,6 +263,7 @@ impl Shared {
         let arrived = self.now();
         let identity = settings.route.identify(parts, &body, settings.request_bytes);
         report.begin(arrived, identity.fallback);
+        self.note_places(identity.places, report);
         if let Some(why) = identity.fallback {
             let operation = address.operation();
             tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
@@ -288,7 +333,7 @@ impl Shared {
             && !settings.client.inner().executions.is_draining()
     }
 
-    /// Runs the request under its claim. The client gets the response only after the claim is completed or released.
+    /// Runs the request under its claim. The client gets the response only after the claim has ended, unless it is a stream.
     async fn run_claimed<F, E>(
         self: Arc<Self>,
         claim: Box<OwnClaim>,
@@ -300,14 +345,30 @@ impl Shared {
         F: Future<Output = Result<Response<Body>, E>> + Send + 'static,
         E: Send + 'static,
     {
-        let (give, mut given) = oneshot::channel();
+        let (whole, mut given) = oneshot::channel();
+        let (streamed, stream) = oneshot::channel();
         let until = env::after(self.now(), self.settings.answer_within);
+        let shared = Arc::clone(&self);
         let work = |execution| async move {
-            Ok::<_, Infallible>(run(execution, inner, request, &self.settings, report, give).await)
+            let replies = Replies { whole, streamed };
+            Ok::<_, Infallible>(run(execution, inner, request, &shared.settings, report, replies).await)
         };
-        let Some(executed) = env::by(until, claim.run_apart(stored(), work)).await else {
-            return Ok(too_slow().into_response());
+
+        let executing = pin!(claim.run_apart(stored(), work));
+        let executed = match env::by(until, select(stream, executing)).await {
+            Some(Either::Left((Ok(answer), _))) => return answer,
+            Some(Either::Left((Err(_), executing))) => env::by(until, executing).await,
+            Some(Either::Right((executed, _))) => Some(executed),
+            None => None,
         };
+        let Some(executed) = executed else { return Ok(too_slow().into_response()) };
+
+        if let Ok(Executed::Fresh(Fresh { expires_at: Some(expires_at), witness, .. })) = &executed
+            && let Some(warning) = self.settings.route.short_retention(*expires_at, *witness)
+        {
+            let operation = self.settings.operation.as_str();
+            self.short_retention.call_once(|| tracing::warn!(operation, "{warning}"));
+        }
         match (executed, given.try_recv()) {
             (Ok(Executed::Conflict(_)), _) => Ok(Problem::overtaken().into_response()),
             // Also if the claim was taken over: the client must learn what it has paid for. Reported only now, to

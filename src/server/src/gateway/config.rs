@@ -4,11 +4,12 @@
 //! once, and the effective configuration can be printed as an equivalent file.
 
 use super::caller::{Caller, CallerConfig};
+use super::refusal_format::RefusalFormat;
 use super::route_config::RouteConfig;
 use crate::config::{ConfigError, Errors, LogSection, field_error, read};
 use axum::http::uri::{Authority, Uri};
 use hapax_client::layer::Origins;
-use hapax_client::limits::RESULT_BYTES;
+use hapax_client::limits::{RESULT_BYTES, WAIT_MS};
 use hapax_client::{ClientConfig, Tenant};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -52,6 +53,17 @@ pub struct GatewayConfig {
     /// `authorization` or else the first entry is required, and the others are headers that may be absent.
     #[serde(default)]
     pub caller: CallerConfig,
+    /// If `true`, a key is released only on proof that nothing happened: 404 and 409 are replayed, and 408, 429 and every 5xx
+    /// leave doubt. Set it. If it is absent, the gateway behaves as with `false`, and logs a warning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strict: Option<bool>,
+    /// A request waits this long while another one with its key runs, in milliseconds: 0 to 60000. It then gets status 409.
+    #[serde(default = "default_wait")]
+    pub wait_ms: u64,
+    /// This JSON replaces the problem document of every refusal. A string that is `$reply`, `$message`, `$status`, `$definite`
+    /// or `$fields` stands for that value of the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
     /// A request with a key that matches no route is forwarded unprotected with `pass`, and gets status 400 with
     /// `refuse`.
     #[serde(default)]
@@ -60,8 +72,8 @@ pub struct GatewayConfig {
     /// the default one, or `*` for all.
     #[serde(default)]
     pub origins: Vec<String>,
-    /// A 503 or 408 from the backend releases its key only if it arrives within this time, in milliseconds: 0 to 60000.
-    /// Set 0 if the backend has a shorter timeout of its own.
+    /// Without `strict`, a 503 or 408 from the backend releases its key if it arrives within this time, in milliseconds: 0 to
+    /// 60000. Set 0 if the backend has a shorter timeout of its own.
     #[serde(default = "default_shed_within")]
     pub shed_within_ms: u64,
     /// If `true`, answers under the policy mode `observe` get the header `Hapax-Would`, which names the reply that
@@ -110,6 +122,13 @@ pub struct GatewayLimits {
     pub request_bytes: u64,
 }
 
+impl GatewayLimits {
+    /// The largest body of a request that leaves room for its answer.
+    pub(super) fn request_bytes_max(&self) -> u64 {
+        (self.body_bytes.max(2 << 20) - RESULT_BYTES as u64).min(1 << 30)
+    }
+}
+
 impl Default for GatewayLimits {
     fn default() -> Self {
         Self { connections: 10_000, body_bytes: 1 << 30, request_bytes: 1 << 20 }
@@ -141,6 +160,10 @@ fn default_answer_within() -> u64 {
 
 fn default_shed_within() -> u64 {
     500
+}
+
+fn default_wait() -> u64 {
+    10_000
 }
 
 fn default_give_up() -> u64 {
@@ -252,7 +275,11 @@ impl GatewayConfig {
         if let Err(invalid) = Origins::new(&self.origins) {
             errors.add("origins", invalid.why);
         }
-        let bounded: [(&str, u64, u64, u64); 8] = [
+        if let Some(Err(why)) = self.refusal.as_deref().map(RefusalFormat::parse) {
+            errors.add("refusal", why);
+        }
+        let bounded: [(&str, u64, u64, u64); 9] = [
+            ("wait_ms", self.wait_ms, 0, WAIT_MS),
             ("shed_within_ms", self.shed_within_ms, 0, SHED_WITHIN_MAX_MS),
             ("answer_within_ms", self.answer_within_ms, 100, 3_600_000),
             ("give_up_ms", self.give_up_ms, self.answer_within_ms.min(86_400_000), 86_400_000),

@@ -5,15 +5,16 @@ use super::config::{GatewayConfig, Unmatched};
 use super::hop_headers::{self, KEY};
 use super::metrics::GatewayMetrics;
 use super::proxy::Proxy;
+use super::refusal_format::RefusalFormat;
 use super::routes::{Routes, methods_of};
 use super::serve::ConnectionSlot;
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use axum::body::Bytes;
 use axum::http::header::{CONTENT_TYPE, EXPECT, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use hapax_client::Client;
-use hapax_client::layer::{Body, Handled, Origins, PROBLEMS_PATH, Problem, explain};
+use hapax_client::layer::{Body, Handled, Origins, PROBLEMS_PATH, Problem, explain, reformat};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use std::sync::Arc;
@@ -33,6 +34,7 @@ pub(super) struct Front {
     key_headers: Vec<HeaderName>,
     proxy: Proxy,
     origins: Origins,
+    refusal: Option<RefusalFormat>,
     unmatched: Unmatched,
     pub(super) metrics: Arc<GatewayMetrics>,
     /// Asks the longest-waiting connection to yield.
@@ -47,11 +49,18 @@ impl Front {
         metrics: &Arc<GatewayMetrics>,
     ) -> anyhow::Result<Self> {
         let proxy = Proxy::new(config.authority().context("backend: is not http://HOST:PORT")?);
+        let refusal = config.refusal.as_deref().map(RefusalFormat::parse).transpose();
         Ok(Self {
             routes: Routes::new(config, client, &proxy, metrics)?,
-            key_headers: config.routes.iter().filter_map(|it| it.rules(config).ok()?.key_header()).collect(),
+            key_headers: config
+                .routes
+                .iter()
+                .flat_map(|it| it.rules(config))
+                .flat_map(|it| it.key_headers())
+                .collect(),
             proxy,
             origins: Origins::new(&config.origins)?,
+            refusal: refusal.map_err(|why| anyhow!("refusal: {why}"))?,
             unmatched: config.unmatched,
             metrics: Arc::clone(metrics),
             crowded: Notify::new(),
@@ -65,6 +74,9 @@ impl Front {
     ) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let mut answer = self.dispatch(request, slot).await;
+        if let Some(format) = &self.refusal {
+            reformat(&mut answer, |problem| format.render(problem));
+        }
         self.origins.allow(origin.as_ref(), &mut answer);
         answer
     }

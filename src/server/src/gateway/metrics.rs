@@ -3,6 +3,7 @@
 use crate::ingress::monitor::{Figures, Health};
 use crate::telemetry::metrics::{Families, Kind, counter_vec, register, render};
 use hapax_client::Client;
+use hapax_client::http_rules::Place;
 use hapax_client::layer::{Handled, KeyPresence, Report};
 use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
@@ -23,6 +24,8 @@ pub(super) struct GatewayMetrics {
     requests: IntCounterVec,
     keys: IntCounterVec,
     would_refuse: IntCounterVec,
+    status_releases: IntCounterVec,
+    unseen: IntCounterVec,
     fallbacks: IntCounter,
     added: Histogram,
     connections: IntGaugeVec,
@@ -50,6 +53,19 @@ impl GatewayMetrics {
              enforce, by reply.",
             &["reply"],
         )?;
+        let status_releases = counter_vec(
+            &registry,
+            "hapax_gateway_status_releases_total",
+            "Counts the keys that were released with no other proof than the status of the backend's answer.",
+            &["tenant", "operation", "status"],
+        )?;
+        let unseen = counter_vec(
+            &registry,
+            "hapax_gateway_unseen_places_total",
+            "Counts the requests whose route has an option with a member or header that no request has had yet, \
+             such as a misspelt one.",
+            &["operation", "option"],
+        )?;
         let fallbacks = IntCounter::new(
             "hapax_gateway_fingerprint_fallbacks_total",
             "Counts the requests whose whole body was compared although their route sets the field only \
@@ -74,7 +90,17 @@ impl GatewayMetrics {
         for reply in WOULD_REFUSE {
             would_refuse.with_label_values(&[reply]);
         }
-        Ok(Self { registry, requests, keys, would_refuse, fallbacks, added, connections })
+        Ok(Self {
+            registry,
+            requests,
+            keys,
+            would_refuse,
+            status_releases,
+            unseen,
+            fallbacks,
+            added,
+            connections,
+        })
     }
 
     /// Counts a request. Those that reach no layer may also be `passed`, `unmatched` (it had a key, but no route) or
@@ -84,10 +110,28 @@ impl GatewayMetrics {
     }
 
     /// Returns what counts the requests that a layer handles for an operation of the configuration.
-    pub(super) fn watcher(self: &Arc<Self>, operation: &str) -> impl Fn(&Report) + Send + Sync + use<> {
+    pub(super) fn watcher(
+        self: &Arc<Self>,
+        tenant: &str,
+        operation: &str,
+    ) -> impl Fn(&Report) + Send + Sync + use<> {
         let counter = |key: &KeyPresence| self.keys.with_label_values(&[operation, key.name()]);
         let (metrics, keys) = (Arc::clone(self), KeyPresence::ALL.iter().map(counter).collect::<Vec<_>>());
+        // Other statuses begin with their first release.
+        self.status_releases.with_label_values(&[tenant, operation, "401"]);
+        for option in Place::OPTIONS {
+            self.unseen.with_label_values(&[operation, option]);
+        }
+
+        let tenant = tenant.to_owned();
+        let operation = operation.to_owned();
         move |report: &Report| {
+            if let Some(status) = report.released_by {
+                metrics.status_releases.with_label_values(&[&tenant, &operation, status.as_str()]).inc();
+            }
+            if let Some(option) = report.unseen {
+                metrics.unseen.with_label_values(&[&operation, option]).inc();
+            }
             if let Some(key) = report.key {
                 keys[key as usize].inc();
             }

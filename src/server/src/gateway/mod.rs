@@ -14,6 +14,7 @@ mod metrics;
 pub mod past;
 mod path_spellings;
 mod proxy;
+mod refusal_format;
 mod route_config;
 mod route_match;
 mod routes;
@@ -23,7 +24,7 @@ mod tests;
 
 pub use caller::CallerConfig;
 pub use config::{GatewayConfig, GatewayLimits, Unmatched, load};
-pub use route_config::{KeyRule, RouteConfig, Unavailable};
+pub use route_config::{KeyPlaces, KeyRule, RouteConfig, Unavailable};
 
 use crate::ingress::monitor::{self, HttpLimits};
 use crate::process::file_budget::affordable;

@@ -8,11 +8,11 @@ use super::config::GatewayConfig;
 use super::hop_headers;
 use super::path_spellings::Spellings;
 use super::route_match::Target;
-use super::routes::methods_of;
+use super::routes::{is_covered_by_default, methods_of};
 use anyhow::anyhow;
 use axum::body::Bytes;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri};
 use hapax_client::http_rules::{DEFAULT_OPERATION, Route};
 use hapax_client::http_rules::{Outcome, Problem};
 use hapax_core::{Address, Forms, Operation};
@@ -26,7 +26,7 @@ pub struct PastRoutes {
 
 /// One route of a gateway.
 pub struct PastRoute {
-    /// `None` for every POST and PATCH.
+    /// `None` for a gateway without routes.
     target: Option<Target>,
     operation: Operation,
     caller: Caller,
@@ -64,7 +64,7 @@ impl PastRoutes {
                 target: None,
                 operation: Operation::new(DEFAULT_OPERATION)?,
                 caller: caller(&config.caller)?,
-                rules: Route::default(),
+                rules: Route::with_strict(config.strict),
                 fingerprint_headers: Vec::new(),
                 is_webhook: false,
             });
@@ -78,7 +78,7 @@ impl PastRoutes {
         let (methods, path) = (methods_of(&request.parts), Spellings::of(request.parts.uri.path()));
         self.routes.iter().find(|route| match &route.target {
             Some(target) => target.matches(&methods, &path),
-            None => methods.contains(&Method::POST) || methods.contains(&Method::PATCH),
+            None => is_covered_by_default(&methods, route.rules.is_strict()),
         })
     }
 

@@ -6,6 +6,7 @@ use super::route_match::Target;
 use crate::config::Errors;
 use hapax_client::Operation;
 use hapax_client::http_rules::{DEFAULT_OPERATION, Faults, Options, Route};
+use hapax_client::limits::WAIT_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -24,21 +25,36 @@ pub struct RouteConfig {
     #[serde(default)]
     pub key: KeyRule,
     /// The key is in `header:NAME`, `json:/POINTER`, `form:NAME` or `path:NAME`; by default, where the webhook has it, or
-    /// else in the header `Idempotency-Key`.
+    /// else in the header `Idempotency-Key`. With a list, the key consists of all these parts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key_from: Option<String>,
+    pub key_from: Option<KeyPlaces>,
     /// The time at which a request was first sent is in its `key` (a UUID of version 7 or a ULID), in `header:NAME`, or
     /// with `header` in `Idempotency-First-Sent`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_sent_from: Option<String>,
-    /// The route receives the webhooks of `stripe`, `github`, `shopify` or `standard`. It needs `on_failure`, an
-    /// `operation` of its own, and a `caller` unless the gateway's is `one`.
+    /// The route receives the webhooks of `stripe`, `github`, `shopify`, `standard`, `adyen`, `twilio` or `svix`. It needs
+    /// `on_failure`, an `operation` of its own, and a `caller` unless the gateway's is `one`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<String>,
     /// After a webhook's delivery ends in 408, a 5xx, a timeout or a crash, the next one runs with `retry`, and none does
     /// with `in_doubt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_failure: Option<String>,
+    /// If `true`, a webhook takes an id at another path for the same event, as an endpoint that moves needs it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub any_path: bool,
+    /// If `true`, a webhook's replay has the body of the first answer. Set it only behind a proxy that checks signatures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_body: bool,
+    /// This replaces the gateway's `strict` for the route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strict: Option<bool>,
+    /// This replaces the gateway's `wait_ms` for the route, in milliseconds: 0 to 60000.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_ms: Option<u64>,
+    /// This replaces the gateway's `limits.request_bytes` for the route, in bytes: 1 to 1 GiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_bytes: Option<u64>,
     /// This replaces the gateway's `caller` for the route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller: Option<CallerConfig>,
@@ -69,6 +85,25 @@ pub struct RouteConfig {
     /// `rejected`, `error`, `release` or `in_doubt`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, String>,
+}
+
+/// The field `key_from`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "is not header:NAME, json:/POINTER, form:NAME, path:NAME, or a list of them")]
+pub enum KeyPlaces {
+    /// The place of the whole key.
+    One(String),
+    /// The places of its parts.
+    List(Vec<String>),
+}
+
+impl KeyPlaces {
+    fn as_slice(&self) -> &[String] {
+        match self {
+            Self::One(place) => std::slice::from_ref(place),
+            Self::List(places) => places,
+        }
+    }
 }
 
 /// Whether a request needs a key.
@@ -103,11 +138,13 @@ impl RouteConfig {
         Options {
             operation: &self.operation,
             path: self.target.split_once(' ').map_or("", |(_, path)| path.trim_start()),
-            key_from: self.key_from.as_deref(),
+            key_from: self.key_from.as_ref().map(KeyPlaces::as_slice),
             first_sent_from: self.first_sent_from.as_deref(),
             required: self.key == KeyRule::Required,
             webhook: self.webhook.as_deref(),
             on_failure: self.on_failure.as_deref(),
+            any_path: self.any_path,
+            keep_body: self.keep_body,
             only: &self.only,
             ignore: &self.ignore,
             fingerprint_headers: &self.fingerprint_headers,
@@ -115,6 +152,7 @@ impl RouteConfig {
             drop_headers: &self.drop_headers,
             outcomes: &self.outcomes,
             shed_within_ms: self.shed_within_ms.or(Some(gateway.shed_within_ms)),
+            strict: self.strict.or(gateway.strict),
         }
         .route()
     }
@@ -141,6 +179,12 @@ impl RouteConfig {
         }
         if let Some(ms) = self.shed_within_ms {
             errors.between(&field("shed_within_ms"), ms, 0, SHED_WITHIN_MAX_MS);
+        }
+        if let Some(ms) = self.wait_ms {
+            errors.between(&field("wait_ms"), ms, 0, WAIT_MS);
+        }
+        if let Some(bytes) = self.request_bytes {
+            errors.between(&field("request_bytes"), bytes, 1, gateway.limits.request_bytes_max());
         }
         if self.webhook.is_some() {
             let sharing = gateway.routes.iter().filter(|route| route.operation == self.operation);

@@ -7,6 +7,7 @@
 
 use super::caller::{Caller, CallerConfig};
 use super::config::GatewayConfig;
+use super::hop_headers::KEY;
 use super::metrics::GatewayMetrics;
 use super::path_spellings::Spellings;
 use super::proxy::Proxy;
@@ -27,8 +28,11 @@ const METHODS: [Method; 4] = [Method::POST, Method::PATCH, Method::PUT, Method::
 
 /// The routes, each with a layer with its own settings around the same proxy.
 pub(super) enum Routes {
-    /// None is configured: every POST and PATCH with a key is protected.
-    Default(Box<Idempotency<Proxy>>),
+    /// None is configured: every POST and PATCH with a key is protected, and with `strict` every other unsafe method.
+    Default {
+        service: Box<Idempotency<Proxy>>,
+        is_strict: bool,
+    },
     Listed(Vec<Route>),
 }
 
@@ -51,30 +55,35 @@ impl Routes {
         proxy: &Proxy,
         metrics: &Arc<GatewayMetrics>,
     ) -> anyhow::Result<Self> {
-        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let mut layer = IdempotencyLayer::new(client.clone(), DEFAULT_OPERATION)
             .answer_within(config.answer_within())
             .give_up(config.give_up())
+            .wait(Duration::from_millis(config.wait_ms))
             .shed_within(Duration::from_millis(config.shed_within_ms))
             .body_memory(size(config.limits.body_bytes))
             .request_bytes(size(config.limits.request_bytes));
         if config.warn {
             layer = layer.warn();
         }
+        if let Some(is_strict) = config.strict {
+            layer = layer.strict(is_strict);
+        }
+
         if config.routes.is_empty() {
-            let layer = with_caller(layer.watch(metrics.watcher(DEFAULT_OPERATION)), &config.caller, config)?;
-            return Ok(Self::Default(Box::new(layer.optional_key().layer(proxy.clone()))));
+            let layer = layer.watch(metrics.watcher(&config.tenant, DEFAULT_OPERATION));
+            let service = with_caller(layer, &config.caller, config)?.optional_key().layer(proxy.clone());
+            return Ok(Self::Default { service: Box::new(service), is_strict: config.strict == Some(true) });
         }
         let route = |route: &RouteConfig| {
-            let layer = layer.clone().watch(metrics.watcher(&route.operation));
-            let strict = RouteConfig { key: KeyRule::Required, ..route.clone() };
+            let layer = layer.clone().watch(metrics.watcher(&config.tenant, &route.operation));
+            let requiring_key = RouteConfig { key: KeyRule::Required, ..route.clone() };
             Ok(Route {
                 target: Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?,
                 operation: route.operation.clone(),
                 key: route.key,
                 unavailable: route.unavailable,
                 service: protect(layer.clone(), route, config)?.layer(proxy.clone()),
-                requiring_key: protect(layer, &strict, config)?.layer(proxy.clone()),
+                requiring_key: protect(layer, &requiring_key, config)?.layer(proxy.clone()),
             })
         };
         config.routes.iter().map(route).collect::<anyhow::Result<_>>().map(Self::Listed)
@@ -88,9 +97,10 @@ impl Routes {
         let methods = methods_of(request);
         let routes = match self {
             Self::Listed(routes) => routes,
-            Self::Default(service) => {
-                let is_protected = methods.contains(&Method::POST) || methods.contains(&Method::PATCH);
-                return Ok(is_protected.then_some(&**service));
+            Self::Default { service, is_strict } => {
+                let is_covered =
+                    is_covered_by_default(&methods, *is_strict && request.headers.contains_key(KEY));
+                return Ok(is_covered.then_some(&**service));
             }
         };
         if !methods.iter().any(|method| METHODS.contains(method)) {
@@ -123,6 +133,17 @@ pub(super) fn methods_of(request: &Parts) -> Vec<Method> {
     methods
 }
 
+/// Whether a gateway without routes protects a request with these methods.
+pub(super) fn is_covered_by_default(methods: &[Method], covers_all_unsafe: bool) -> bool {
+    methods
+        .iter()
+        .any(|it| [Method::POST, Method::PATCH].contains(it) || (covers_all_unsafe && !it.is_safe()))
+}
+
+fn size(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
 fn protect(
     layer: IdempotencyLayer<NoCaller>,
     route: &RouteConfig,
@@ -131,6 +152,12 @@ fn protect(
     let rules = route.rules(config).map_err(|faults| anyhow!("route: {faults:?}"))?;
     // The route has already matched the method.
     let mut layer = layer.operation(&route.operation).methods(METHODS).route(rules);
+    if let Some(ms) = route.wait_ms {
+        layer = layer.wait(Duration::from_millis(ms));
+    }
+    if let Some(bytes) = route.request_bytes {
+        layer = layer.request_bytes(size(bytes));
+    }
     if route.unavailable == Unavailable::Pass {
         layer = layer.pass_when_unavailable();
     }

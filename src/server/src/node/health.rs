@@ -7,6 +7,7 @@ use crate::ingress::monitor::Health;
 use crate::security::{REJECTED, SecurityDir};
 use crate::service::{NodeService, Service};
 use crate::telemetry::inspect::Inspection;
+use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::Question;
 use futures_util::future::BoxFuture;
@@ -155,6 +156,12 @@ impl Backend for NodeHealth {
     fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         if let Some((_, inspection)) = self.inspection() {
             inspection.hub().count_key(tenant, operation, key);
+        }
+    }
+
+    fn count_notable(&self, pair: &[u8], notable: Notable) {
+        if let Some((_, inspection)) = self.inspection() {
+            inspection.hub().count_notable(pair, notable);
         }
     }
 }

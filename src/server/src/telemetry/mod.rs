@@ -4,7 +4,7 @@ pub mod anomaly;
 pub mod hub;
 pub mod inspect;
 pub mod journal;
-mod meaning;
+pub mod meaning;
 pub mod metrics;
 pub mod moment;
 pub mod report;

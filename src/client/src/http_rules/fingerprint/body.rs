@@ -4,10 +4,10 @@
 //! the order of members, whitespace and the spelling of numbers and strings do not matter. A form counts by its
 //! parameters or parts. Any other body counts byte by byte.
 
-use super::{Chosen, Members, digest_of, first, multipart};
+use super::{BodyDigest, Chosen, Members, digest_of, first, multipart};
 use crate::digest::sha256;
 use crate::fingerprint::exact::Json;
-use crate::http_rules::{media_type, parameters};
+use crate::http_rules::{Place, media_type, parameters};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
@@ -25,6 +25,19 @@ pub(super) struct Content {
     pub(super) members: Chosen,
     /// Why the whole body counts, although members are chosen or ignored.
     pub(super) fallback: Option<&'static str>,
+    /// The members that are chosen or ignored, if the body is JSON.
+    pub(super) places: Vec<Place>,
+}
+
+/// The content of a body of which only the digest is known.
+pub(super) fn content_by(digest: &BodyDigest, members: &Members) -> Content {
+    let fallback = (!matches!(members, Members::All)).then_some("it exceeds 1 MiB");
+    Content {
+        whole: digest_of([b"digest", &digest.0[..]]),
+        members: Chosen::new(),
+        fallback,
+        places: Vec::new(),
+    }
 }
 
 /// The content of a body that is decoded up to `limit` bytes.
@@ -35,7 +48,7 @@ pub(super) fn content_of(request: &Parts, body: &[u8], members: &Members, limit:
     };
     let as_whole = |whole, why| {
         let is_fallback = !matches!(members, Members::All) && !body.is_empty();
-        Content { whole, members: absent.clone(), fallback: is_fallback.then_some(why) }
+        Content { whole, members: absent.clone(), fallback: is_fallback.then_some(why), places: Vec::new() }
     };
     let decoded = match decoded(request, body, limit) {
         Ok(decoded) => decoded,
@@ -44,6 +57,7 @@ pub(super) fn content_of(request: &Parts, body: &[u8], members: &Members, limit:
     let Ok(mut document) = Json::parse(&decoded) else {
         return as_whole(other(request, &decoded), "it is not JSON, repeats a name, or is nested too deep");
     };
+    let places = places_in(&document, members);
     match members {
         Members::All => {}
         Members::Ignore(pointers) => pointers.iter().for_each(|pointer| document.remove(pointer)),
@@ -52,12 +66,27 @@ pub(super) fn content_of(request: &Parts, body: &[u8], members: &Members, limit:
             let members: Chosen = pointers.iter().map(of).collect();
             // Otherwise all requests without any chosen member would be the same.
             if members.values().all(Option::is_none) {
-                return as_whole(text(&document.canonical()), "it has none of the chosen members");
+                return Content {
+                    places,
+                    ..as_whole(text(&document.canonical()), "it has none of the chosen members")
+                };
             }
-            return Content { whole: digest_of([b"members"]), members, fallback: None };
+            return Content { whole: digest_of([b"members"]), members, fallback: None, places };
         }
     }
-    Content { whole: text(&document.canonical()), members: absent, fallback: None }
+    Content { whole: text(&document.canonical()), members: absent, fallback: None, places }
+}
+
+fn places_in(document: &Json, members: &Members) -> Vec<Place> {
+    let (option, pointers) = match members {
+        Members::All => return Vec::new(),
+        Members::Only(pointers) => ("only", pointers),
+        Members::Ignore(pointers) => ("ignore", pointers),
+    };
+    pointers
+        .iter()
+        .map(|it| Place { option, name: it.clone(), is_present: document.pointer(it).is_some() })
+        .collect()
 }
 
 fn text(bytes: &[u8]) -> [u8; 32] {

@@ -15,7 +15,7 @@ mod tests;
 
 pub(crate) use body::decoded as decoded_body;
 
-use super::{method, parameters};
+use super::{Place, method, parameters};
 use crate::digest::sha256;
 use crate::fingerprint::Print;
 use hapax_core::limits::{FIELD_NAME_BYTES, FIELDS};
@@ -45,6 +45,10 @@ pub(crate) struct Rules {
     pub(crate) headers: Vec<HeaderName>,
 }
 
+/// The SHA-256 of a body that is too large to reach a node, as an extension of its request.
+#[derive(Clone, Copy, Debug)]
+pub struct BodyDigest(pub [u8; 32]);
+
 /// What identifies a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
@@ -54,13 +58,23 @@ pub(crate) struct Identity {
     pub(crate) exact: [u8; 32],
     /// Why the whole body counts, although members are chosen or ignored.
     pub(crate) fallback: Option<&'static str>,
+    /// The members and headers that the rules name.
+    pub(crate) places: Vec<Place>,
 }
 
 impl Identity {
-    /// That of every delivery of a webhook: senders change timestamps and counters between two deliveries.
-    pub(crate) fn of_delivery() -> Self {
+    /// That of a delivery of a webhook. Senders change timestamps and counters between two deliveries, so only its `path`
+    /// counts, if that is given. It is the exact form, so a record without one matches any path.
+    pub(crate) fn of_delivery(path: Option<&str>) -> Self {
         let fingerprint = crate::fingerprint::bytes(b"webhook");
-        Self { print: fingerprint.into(), exact: fingerprint.digest, fallback: None }
+        let exact = path.map(|path| digest_of([b"webhook", &path_of(path)[..]]));
+        let fields = exact.into_iter().fold(Fields::default(), Fields::with_exact);
+        Self {
+            print: Print { fingerprint, fields },
+            exact: fingerprint.digest,
+            fallback: None,
+            places: Vec::new(),
+        }
     }
 }
 
@@ -80,7 +94,16 @@ pub(crate) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize
         ("query", sha256(&parameters::canonical(query))),
     ];
     let headers = headers_of(request, &rules.headers);
-    let body::Content { whole, members, fallback } = body::content_of(request, body, &rules.members, limit);
+    let digest = request.extensions.get::<BodyDigest>();
+    let body::Content { whole, members, fallback, mut places } = match digest {
+        Some(digest) => body::content_by(digest, &rules.members),
+        None => body::content_of(request, body, &rules.members, limit),
+    };
+    places.extend(rules.headers.iter().map(|name| Place {
+        option: "fingerprint_headers",
+        name: name.to_string(),
+        is_present: request.headers.contains_key(name),
+    }));
 
     let parts = [digest_of_chosen(&headers), digest_of_chosen(&members), whole];
     let exact = digest_of(target.iter().map(|(_, digest)| digest).chain(&parts));
@@ -94,8 +117,8 @@ pub(crate) fn identify(request: &Parts, body: &[u8], rules: &Rules, limit: usize
         fields.push(field("headers", digest_of_chosen(&other_headers)));
     }
     let fields = Fields::new(fields).expect("the names are few, short and distinct").with_exact(exact);
-    let fingerprint = first::fingerprint_of(request, body, &rules.members);
-    Identity { print: Print { fingerprint, fields }, exact, fallback }
+    let fingerprint = first::fingerprint_of(request, digest.map_or(body, |it| &it.0), &rules.members);
+    Identity { print: Print { fingerprint, fields }, exact, fallback, places }
 }
 
 /// Whether the fields of a mismatch leave it possible that the request follows a redirect. A policy may hide them all.

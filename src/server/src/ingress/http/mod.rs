@@ -36,6 +36,7 @@ pub use serve::Port;
 use crate::ingress::monitor::{self, Health};
 use crate::security::{Identified, identify};
 use crate::service::Service;
+use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::extract::{Extension, Path, Request, State};
@@ -44,7 +45,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
 use connection_slots::Connection;
-use hapax_client::http_rules::KeyPresence;
+use hapax_client::http_rules::{KeyPresence, SeenPlaces};
 use hapax_core::{ErrorCode, Operation, Refusal, Tenant, TraceParent};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;
@@ -66,6 +67,8 @@ pub trait Backend: Health {
     }
     /// Counts a request that a middleware has brought, by its key.
     fn count_key(&self, _: &Tenant, _: &Operation, _: KeyPresence) {}
+    /// Counts what was notable of such a request, for its [pair](hapax_core::Address::pair_bytes).
+    fn count_notable(&self, _pair: &[u8], _: Notable) {}
 }
 
 /// The state shared by all requests.
@@ -74,6 +77,7 @@ struct Api {
     metrics: Arc<Metrics>,
     env: Env,
     room: Room,
+    places: SeenPlaces,
     security: Arc<Security>,
     /// Whether only this machine can reach the port.
     is_local: bool,

@@ -62,7 +62,15 @@ impl Port {
     ) -> Self {
         let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
         let room = Room::new();
-        let api = Arc::new(Api { backend, metrics, env, room, security, is_local });
+        let api = Arc::new(Api {
+            backend,
+            metrics,
+            env,
+            room,
+            places: hapax_client::http_rules::SeenPlaces::default(),
+            security,
+            is_local,
+        });
         Self::serving(listener, api, limits)
     }
 

@@ -26,6 +26,7 @@ pub(super) use doubts::PairDoubts;
 use crate::config::{Config, MetricsSection};
 use crate::telemetry::anomaly::{Alarms, Readings};
 use crate::telemetry::journal::Journal;
+use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::{Families, Kind, Metrics};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::spans::Spans;
@@ -147,6 +148,11 @@ impl Hub {
     /// Counts a request that a middleware has brought, by its key.
     pub fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         self.traffic.count_key(&Address::operation_prefix(tenant, operation), key, self.now());
+    }
+
+    /// Counts what was notable of a request that a middleware has brought.
+    pub fn count_notable(&self, pair: &[u8], notable: Notable) {
+        self.traffic.count_notable(pair, notable, self.now());
     }
 
     /// The node, from its start until it is gone.

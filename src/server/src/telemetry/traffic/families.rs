@@ -3,7 +3,7 @@
 use super::call::{ClaimReply, Level};
 use super::histogram::{Histogram, LONG_BOUNDS, SHORT_BOUNDS};
 use super::rows::{Counts, OperationCounts, PairCounts, Row, others_of};
-use crate::telemetry::meaning::Import;
+use crate::telemetry::meaning::{Import, Notable};
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::{Doubts, OTHER, Pair};
 use hapax_client::http_rules::KeyPresence;
@@ -19,6 +19,7 @@ type OperationRows = [Row<String, OperationCounts>];
 pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
     of_claims(&counts.pairs, families);
     of_adoption(&counts.pairs, families);
+    of_notable(&counts.pairs, families);
     of_money(&counts.pairs, families);
     of_doubts(&counts.pairs, doubts, families);
     of_levels(&counts.operations, families);
@@ -58,6 +59,27 @@ fn of_adoption(rows: &PairRows, families: &mut Families) {
     let help = "Counts the rows of imports, without dry runs. exists and differs changed nothing; with differs, the \
                 record has another request or outcome than the row.";
     families.labelled(Kind::Counter, "hapax_imports_total", help, imports.flatten());
+}
+
+fn of_notable(rows: &PairRows, families: &mut Families) {
+    let mut releases = Vec::new();
+    let mut unseen = Vec::new();
+    for row in rows {
+        for (notable, count) in &row.counts.notable {
+            let sample =
+                |label, value: &str| (of_pair(&row.label, Some((label, value))), count.shown() as f64);
+            match notable {
+                Notable::StatusRelease(status) => releases.push(sample("status", &status.to_string())),
+                Notable::UnseenPlace(option) => unseen.push(sample("option", option)),
+            }
+        }
+    }
+
+    let help = "Counts the keys of a middleware that were released with no other proof than the status of the response.";
+    families.labelled(Kind::Counter, "hapax_middleware_status_releases_total", help, releases.into_iter());
+    let help = "Counts the requests of a middleware that has an option with a member or header that no request has \
+                had yet, such as a misspelt one.";
+    families.labelled(Kind::Counter, "hapax_middleware_unseen_places_total", help, unseen.into_iter());
 }
 
 fn of_money(rows: &PairRows, families: &mut Families) {

@@ -24,6 +24,7 @@ pub use summary::{Merged, TrafficReport, merge};
 
 use crate::config::MetricsSection;
 use crate::telemetry::meaning::Import;
+use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::Families;
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::Doubts;
@@ -100,6 +101,12 @@ impl Traffic {
             recent.weigh(pair);
         }
         rows.count_key(rows.route(pair), key);
+    }
+
+    /// Counts what was notable of a request that a middleware has brought.
+    pub fn count_notable(&self, pair: &[u8], notable: Notable, now: Moment) {
+        let State { rows, .. } = &mut *self.state_at(now);
+        rows.count_notable(rows.route(pair), notable);
     }
 
     /// Counts the value of a key whose second run was stopped.

@@ -10,10 +10,10 @@ use super::call::{Call, ClaimReply, Grade, Level, operation_in};
 use super::currency::Currency;
 use super::histogram::Histogram;
 use super::labels::{LabelList, pair_bytes};
-use crate::telemetry::meaning::Import;
+use crate::telemetry::meaning::{Import, Notable};
 use crate::telemetry::report::{OTHER, Pair};
 use foldhash::HashMap;
-use hapax_client::http_rules::KeyPresence;
+use hapax_client::http_rules::{KeyPresence, Place};
 use hapax_core::facts::How;
 use hapax_raft::base::served::Stage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,6 +69,7 @@ pub(super) struct PairCounts {
     pub(super) shadows: Option<OnDemand<ByReply>>,
     /// The requests of middleware.
     pub(super) keys: Option<OnDemand<[u64; KeyPresence::ALL.len()]>>,
+    pub(super) notable: BTreeMap<Notable, OnDemand<u64>>,
     pub(super) imports: Option<OnDemand<[u64; Import::NAMES.len()]>>,
 }
 
@@ -132,6 +133,9 @@ impl Rows {
         let mut rest = Row::<_, PairCounts>::new(others_of(OTHER));
         rest.counts.shadows = Some(OnDemand::at_once());
         rest.counts.keys = Some(OnDemand::at_once());
+        let notable =
+            Place::OPTIONS.map(Notable::UnseenPlace).into_iter().chain([Notable::StatusRelease(401)]);
+        rest.counts.notable = notable.map(|it| (it, OnDemand::at_once())).collect();
         rest.counts.imports = Some(OnDemand::at_once());
         let (pairs, operations) = (vec![rest], vec![Row::new(OTHER.to_owned())]);
         let counts = Counts { pairs, operations, stages: Default::default(), held: Histogram::default() };
@@ -187,6 +191,10 @@ impl Rows {
         self.counts.pairs[route.pair].counts.keys.get_or_insert_default().value[key as usize] += 1;
     }
 
+    pub(super) fn count_notable(&mut self, route: Route, notable: Notable) {
+        self.counts.pairs[route.pair].counts.notable.entry(notable).or_default().value += 1;
+    }
+
     pub(super) fn count_import(&mut self, route: Route, import: Import) {
         self.counts.pairs[route.pair].counts.imports.get_or_insert_default().value[import as usize] += 1;
     }
@@ -229,6 +237,7 @@ impl Rows {
             counts.protected.values_mut().for_each(|amount| amount.was_shown = true);
             counts.shadows.iter_mut().for_each(|shadows| shadows.was_shown = true);
             counts.keys.iter_mut().for_each(|keys| keys.was_shown = true);
+            counts.notable.values_mut().for_each(|count| count.was_shown = true);
             counts.imports.iter_mut().for_each(|imports| imports.was_shown = true);
         }
         let pairs = self.counts.pairs.iter_mut().map(|row| &mut row.retired);

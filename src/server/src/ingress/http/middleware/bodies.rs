@@ -135,6 +135,10 @@ objects! {
         /// Its body in base64, at most 1 MiB once decoded.
         #[cfg_attr(test, schema(value_type = String))]
         body: Base64,
+        /// For a larger body, which is left empty: its SHA-256 in hex.
+        body_sha256: Option<String>,
+        /// The decoded parameters of the path that a list in `route.key_from` names.
+        parameters: Option<BTreeMap<String, String>>,
     }
     /// The response of a handler.
     HttpResponse {
@@ -150,19 +154,28 @@ objects! {
         elapsed_ms: Option<u64>,
         /// Whether the framework made it of an exception.
         raised: Option<bool>,
+        /// Whether the work is known to have begun, as by the handler's own mark or checkpoint. No status releases then.
+        begun: Option<bool>,
     }
     /// The options of a route, as in the gateway's configuration.
     HttpRoute {
-        /// `header:NAME`, `json:/POINTER` or `form:NAME`.
-        key_from: Option<String>,
+        /// Whether a key is released only on proof that nothing happened; default: false.
+        strict: Option<bool>,
+        /// `header:NAME`, `json:/POINTER` or `form:NAME`; or a list of several of these and `path:NAME`.
+        #[cfg_attr(test, schema(inline))]
+        key_from: Option<KeyPlaces>,
         /// Where a request says when it was first sent: `key`, `header` or `header:NAME`.
         first_sent_from: Option<String>,
         /// Whether a request without a key is refused; default: true.
         required: Option<bool>,
-        /// `stripe`, `github`, `shopify` or `standard`.
+        /// `stripe`, `github`, `shopify`, `standard`, `adyen`, `twilio` or `svix`.
         webhook: Option<String>,
         /// For a webhook: `retry` or `in_doubt`.
         on_failure: Option<String>,
+        /// For a webhook: whether an id at another path is the same event.
+        any_path: Option<bool>,
+        /// For a webhook whose signature was checked: whether a replay has the body of the first response.
+        keep_body: Option<bool>,
         /// The members of a JSON body that are compared.
         only: Option<Vec<String>>,
         /// The members of a JSON body that are not compared.
@@ -177,6 +190,30 @@ objects! {
         outcomes: Option<BTreeMap<String, String>>,
         /// How soon a 503 or 408 must come to release the key, ms; default: 500.
         shed_within_ms: Option<u64>,
+    }
+}
+
+/// The place of a key, or those of its parts.
+#[derive(serde::Deserialize)]
+#[cfg_attr(test, derive(ToSchema))]
+#[serde(untagged)]
+pub(in crate::ingress::http) enum KeyPlaces {
+    One(String),
+    List(Vec<String>),
+}
+
+impl KeyPlaces {
+    fn as_slice(&self) -> &[String] {
+        match self {
+            Self::One(place) => std::slice::from_ref(place),
+            Self::List(places) => places,
+        }
+    }
+}
+
+impl Member for KeyPlaces {
+    fn read(raw: &RawValue) -> Result<Self, &'static str> {
+        serde_json::from_str(raw.get()).map_err(|_| "is not a string or a list of strings")
     }
 }
 
@@ -209,11 +246,13 @@ pub(super) fn route(options: Option<HttpRoute>, operation: &str) -> Result<Route
     let options = Options {
         operation,
         path: "",
-        key_from: it.key_from.as_deref(),
+        key_from: it.key_from.as_ref().map(KeyPlaces::as_slice),
         first_sent_from: it.first_sent_from.as_deref(),
         required: it.required.unwrap_or(true),
         webhook: it.webhook.as_deref(),
         on_failure: it.on_failure.as_deref(),
+        any_path: it.any_path.unwrap_or_default(),
+        keep_body: it.keep_body.unwrap_or_default(),
         only: &it.only.unwrap_or_default(),
         ignore: &it.ignore.unwrap_or_default(),
         fingerprint_headers: &it.fingerprint_headers.unwrap_or_default(),
@@ -221,6 +260,7 @@ pub(super) fn route(options: Option<HttpRoute>, operation: &str) -> Result<Route
         drop_headers: &it.drop_headers.unwrap_or_default(),
         outcomes: &it.outcomes.unwrap_or_default(),
         shed_within_ms: it.shed_within_ms,
+        strict: it.strict,
     };
     options.route().map_err(|faults| match faults.into_iter().next().unwrap_or_default() {
         ("operation", why) => invalid("operation", &why),

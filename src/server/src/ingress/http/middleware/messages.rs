@@ -2,12 +2,13 @@
 
 use super::bodies::{HttpRequest, HttpResponse};
 use crate::ingress::http::strict_json::{Member, invalid};
+use crate::text::values;
 use axum::http::header::HOST;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use hapax_client::http_rules::Problem;
+use hapax_client::http_rules::{BodyDigest, PathParameters, Problem};
 use hapax_core::Refusal;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -57,6 +58,14 @@ impl HttpRequest {
         parts.headers.insert(HOST, value_of(&self.host).ok_or_else(|| malformed("host"))?);
         for line in self.headers.iter().flatten().filter(|(name, _)| !name.eq_ignore_ascii_case("host")) {
             append(&mut parts.headers, line).ok_or_else(|| malformed("header"))?;
+        }
+
+        if let Some(text) = &self.body_sha256 {
+            let digest = values::hex(text).filter(|_| self.body.0.is_empty());
+            parts.extensions.insert(BodyDigest(digest.ok_or_else(|| malformed("body_sha256"))?));
+        }
+        if let Some(parameters) = self.parameters {
+            parts.extensions.insert(PathParameters(parameters));
         }
         Ok((parts, self.body.0))
     }

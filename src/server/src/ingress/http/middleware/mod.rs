@@ -13,13 +13,14 @@ use super::status_codes::{self, Rendered};
 use super::strict_json::{Members, invalid};
 use super::{Api, Backend, shared_fields};
 use crate::security::Identified;
+use crate::telemetry::meaning::Notable;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use bodies::{HttpClaim, HttpEnd, HttpResolve};
 use hapax_client::first_sent;
-use hapax_client::http_rules::remote::{Context, Handled, Keyed, Step};
-use hapax_client::http_rules::{Calls, KeyPresence, Problem};
+use hapax_client::http_rules::remote::{Context, Ended, Handled, Keyed, Step};
+use hapax_client::http_rules::{Calls, KeyPresence, Place, Problem, SeenPlaces};
 use hapax_core::request::ReleaseAsk;
 use hapax_core::{Address, Answer, Ask, Key, Nonce, Operation, Reason, Refusal, Reply, Tenant, Token};
 use hapax_host::env::Env;
@@ -70,6 +71,15 @@ pub(super) struct HttpReply {
     /// The response for the end client.
     #[serde(skip_serializing_if = "Option::is_none")]
     http: Option<ReadyResponse>,
+    /// What the middleware logs for the application's developers, each text once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<Vec<String>>,
+}
+
+impl HttpReply {
+    fn warning(texts: Vec<String>) -> Self {
+        Self { warnings: Some(texts).filter(|it| !it.is_empty()), ..Self::default() }
+    }
 }
 
 /// The cluster, as one caller reaches it.
@@ -77,18 +87,39 @@ struct Cluster<'a> {
     line: Line<'a>,
     env: &'a Env,
     backend: &'a dyn Backend,
+    places: &'a SeenPlaces,
 }
 
 impl Cluster<'_> {
-    /// Counts a request by its key, unless the caller may not use these names: it must not get a label for them.
-    fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
+    /// Whether the caller may use these names. Otherwise it must not get a label for them.
+    fn may_use(&self, tenant: &Tenant, operation: &Operation) -> bool {
         // The role for a holder's call does not depend on its key.
-        let Ok(any) = Key::new("-") else { return };
+        let Ok(any) = Key::new("-") else { return false };
         let ask =
             ReleaseAsk { address: Address::new(tenant, operation, &any), token: Token::NONE, reason: None };
-        if self.line.security.access().check(&self.line.caller.principal, &Ask::Release(ask)).is_ok() {
+        self.line.security.access().check(&self.line.caller.principal, &Ask::Release(ask)).is_ok()
+    }
+
+    /// Counts a request by its key.
+    fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
+        if self.may_use(tenant, operation) {
             self.backend.count_key(tenant, operation, key);
         }
+    }
+
+    /// Counts the places of a request that none has had yet, and returns their warnings.
+    fn warn_of_unseen(&self, tenant: &Tenant, operation: &Operation, places: Vec<Place>) -> Vec<String> {
+        if places.is_empty() || !self.may_use(tenant, operation) {
+            return Vec::new();
+        }
+        let unseen = self.places.unseen(operation.as_str(), places);
+        if let Some(first) = unseen.first() {
+            self.backend.count_notable(
+                &Address::operation_prefix(tenant, operation),
+                Notable::UnseenPlace(first.option),
+            );
+        }
+        unseen.iter().map(Place::to_string).collect()
     }
 }
 
@@ -121,8 +152,12 @@ pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request
         let body = api.room.read_up_to(request, CALL_BYTES_MAX).await?;
         let members = Members::read(body.text()?, "the body")?;
         let service = api.service()?;
-        let cluster =
-            Cluster { line: api.as_caller(&*service, caller, trace), env: &api.env, backend: &*api.backend };
+        let cluster = Cluster {
+            line: api.as_caller(&*service, caller, trace),
+            env: &api.env,
+            backend: &*api.backend,
+            places: &api.places,
+        };
         match call {
             Call::Claim => claim(&cluster, HttpClaim::read(members)?, body).await,
             Call::End => end(&cluster, HttpEnd::read(members)?).await,
@@ -168,14 +203,14 @@ async fn claim(
     if let Some(presence) = presence {
         cluster.count_key(&tenant, &operation, presence);
     }
-    let (Keyed { key, print, context, fallback }, route, request) = match identified {
+    let (Keyed { key, print, context, fallback, places }, route, request) = match identified {
         (Ok(Some(keyed)), route, request) => (keyed, route, request),
-        (Ok(None), ..) => {
-            return Ok(Rendered {
-                status: 200,
-                retry_after_s: None,
-                text: br#"{"reply":"without_key"}"#.into(),
-            });
+        (Ok(None), route, _) => {
+            let warnings =
+                cluster.warn_of_unseen(&tenant, &operation, route.key_place(false).into_iter().collect());
+            let without_key =
+                Rendered { status: 200, retry_after_s: None, text: br#"{"reply":"without_key"}"#.into() };
+            return Ok(without_key.with(&HttpReply::warning(warnings)));
         }
         (Err(problem), ..) => return Ok(refused(problem)),
     };
@@ -196,10 +231,12 @@ async fn claim(
         tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
     }
     let ask = terms.ask(Address::new(&tenant, &operation, &key), Some(print), &|| cluster.env.nonce())?;
+    let unseen = cluster.warn_of_unseen(&tenant, &operation, places);
     let step = route.claim(cluster, &ask, &context).await;
+    log_warnings(&step, operation.as_str());
     let context = matches!(step.answer.reply, Reply::Granted(_)).then(|| context.encode());
     let (key, key_encoding) = Some(encoding::text(key.as_bytes())).unzip();
-    Ok(render(step, HttpReply { key, key_encoding, context, ..HttpReply::default() }))
+    Ok(render(step, HttpReply { key, key_encoding, context, ..HttpReply::warning(unseen) }))
 }
 
 /// Runs slow work on another thread. Few at a time: the replicas need those threads and the processor too, and a parsed
@@ -221,8 +258,16 @@ async fn end(cluster: &Cluster<'_>, call: HttpEnd) -> Result<Rendered, Refusal> 
     let context = Context::decode(&context).ok_or_else(|| invalid("context", "is not that of a grant"))?;
     // Without a time, a 503 does not count as shed load.
     let took = http.elapsed_ms.map_or(Duration::MAX, Duration::from_millis);
-    let handled = Handled { took, raised: http.raised.unwrap_or_default(), response: http.into_response()? };
-    let (outcome, step) = route.end(cluster, (address, token), &context, handled).await;
+    let raised = http.raised.unwrap_or_default();
+    let has_begun = http.begun.unwrap_or_default();
+    let handled = Handled { took, raised, has_begun, response: http.into_response()? };
+
+    let Ended { outcome, released_by, step } =
+        route.end(cluster, (address.clone(), token), &context, handled).await;
+    if let Some(status) = released_by.filter(|_| step.answer.reply == Reply::Released) {
+        cluster.backend.count_notable(address.pair_bytes(), Notable::StatusRelease(status.as_u16()));
+    }
+    log_warnings(&step, address.operation());
     Ok(render(step, HttpReply { outcome: Some(outcome), ..HttpReply::default() }))
 }
 
@@ -242,10 +287,23 @@ fn refused(problem: Problem) -> Rendered {
         StatusCode::PAYLOAD_TOO_LARGE => Refusal::too_large("http.body", 1 << 20),
         _ => invalid("http", "cannot be protected; the response in http says why"),
     };
-    render(Step { answer: Answer::refused(refusal), response: Some(response) }, HttpReply::default())
+    render(
+        Step { answer: Answer::refused(refusal), response: Some(response), warnings: Vec::new() },
+        HttpReply::default(),
+    )
 }
 
-fn render(Step { answer, response }: Step, more: HttpReply) -> Rendered {
+/// A middleware of 0.2.0 does not log them.
+fn log_warnings(step: &Step, operation: &str) {
+    for warning in &step.warnings {
+        tracing::warn!(operation, "{warning}");
+    }
+}
+
+fn render(Step { answer, response, warnings }: Step, mut more: HttpReply) -> Rendered {
+    for warning in warnings {
+        more.warnings.get_or_insert_default().push(warning.to_owned());
+    }
     let more = HttpReply { http: response.map(ReadyResponse::from), ..more };
     status_codes::render_as(&answer, Body::without_result, false).with(&more)
 }

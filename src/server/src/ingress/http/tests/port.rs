@@ -108,6 +108,7 @@ async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr)
     let address = listener.local_addr().unwrap();
     let metrics = Arc::new(Metrics::new("test").unwrap());
     let api = Api {
+        places: hapax_client::http_rules::SeenPlaces::default(),
         backend: Arc::new(Node(fake)),
         metrics,
         env: Env::real(),
