@@ -4,6 +4,7 @@
 pub mod bugs;
 #[cfg(feature = "long")]
 pub mod chaos;
+pub mod faulty_shop;
 pub mod inject;
 #[cfg(feature = "long")]
 pub mod power;

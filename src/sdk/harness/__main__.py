@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import shops, stripe_clients, subjects
+from . import matrix, shops, stripe_clients, subjects
 from .cluster import running_cluster
 from .languages import Languages
 from .processes import Result
@@ -23,7 +23,8 @@ def bench(program: str, languages: Languages, directory: Path) -> Iterator[Resul
 
 
 def main() -> int:
-    checks = {"cases": subjects.check, "shops": shops.check, "stripe": stripe_clients.check, "bench": bench}
+    checks = {"cases": subjects.check, "shops": shops.check, "stripe": stripe_clients.check, "bench": bench,
+              "matrix": matrix.check, "matrix-sample": matrix.check_sample}
     parser = argparse.ArgumentParser(prog="check-frameworks")
     parser.add_argument("check", choices=checks)
     parser.add_argument("program", help="target/debug/hapax-under-test")

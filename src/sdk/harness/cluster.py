@@ -23,6 +23,10 @@ class Cluster:
         #: The HTTP API of all nodes, and the client port of the first.
         self.nodes, self.native = ",".join(f"http://127.0.0.1:{port}" for port in self._ports), f"127.0.0.1:{base + 1}"
 
+    @property
+    def api_port(self) -> int:
+        return self._ports[0]
+
     def wait(self) -> None:
         until("the nodes to be ready", lambda: all(map(is_ready, self._ports)))
 

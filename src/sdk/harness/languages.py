@@ -59,6 +59,10 @@ class Languages:
     def __init__(self, scratch: Path, names: Sequence[str]) -> None:
         self.work, self._names = Path(os.environ.get("HAPAX_SDK_WORK") or scratch / "work").resolve(), set(names)
 
+    @property
+    def has_rust(self) -> bool:
+        return not self._names or "rust" in self._names
+
     def get(self, name: str) -> Language:
         return Language(name, self.work / name)
 
@@ -66,7 +70,7 @@ class Languages:
         return [self.get(name) for name in NAMES if (not self._names or name in self._names) and has_tools(name)]
 
     def applications(self, kind: str) -> dict[str, list[str]]:
-        """The command of each chosen `subject` or `shop`, ready to run."""
+        """The command of each chosen `subject`, `shop` or `faulty-shop`, ready to run."""
         frameworks = self._names - {*NAMES, "rust"}
         asked = map(self.get, NAMES) if frameworks else self.chosen()
         found = {name: it for it in asked for name in it.run(f"{kind}s").split() if name in frameworks or it in self.chosen()}
