@@ -3,6 +3,7 @@
 All that can be refused is refused in the constructor, before the claim. After the work has begun, every path ends the claim."""
 
 import contextvars
+import logging
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -20,12 +21,17 @@ from ._result import ITERATORS, LAYERS_HEADER, NO_FORM, TYPES_HEADER, form_of, h
 from ._revisions import revision_members
 from ._run import Executed, Run, T, unpack
 from ._text import message
+from ._transaction import after_commit, connections_to_follow
 from .errors import Answer, HapaxError, Mismatch, NothingHappened, Reject, Rejected, Spent, TryAgain, Unrecorded
 
+_log = logging.getLogger("hapax")
 _REFUSAL_BYTES_MAX: Final = 32 << 10  # Fits into a result even if every byte is escaped.
 
 #: The attempts whose work has led to the code that runs now.
 _enclosing: contextvars.ContextVar[tuple["Attempt", ...]] = contextvars.ContextVar("hapax_enclosing", default=())
+
+#: If a caller sets this list, it gets the exceptions that have left a key in doubt.
+left_doubt: contextvars.ContextVar[list[BaseException] | None] = contextvars.ContextVar("hapax_left_doubt", default=None)
 
 #: Runs the work to its end; returns its value, and the lazy layers that were around it.
 Driver = Callable[[Run], tuple[Any, list[Layer]]]
@@ -60,7 +66,8 @@ class Attempt:
         self.claim: Answer = {"tenant": tenant, "operation": operation, "key": key, "request": self._request.form, **members}
         raw_key = key.encode(errors="replace") if isinstance(key, str) else key
         self._address = (self.claim["tenant"] or "default", operation, raw_key)
-        self._is_working = False
+        self._is_working = self._awaits_commit = False
+        self._connections = connections_to_follow(self.options.complete_on_commit)
 
     @property
     def is_nested(self) -> bool:
@@ -111,7 +118,8 @@ class Attempt:
             _enclosing.reset(entered)
             if not is_handed_over:
                 self._is_working = False
-                run._over.set()
+                if not self._awaits_commit:
+                    run._over.set()
 
     def _succeed(self, run: Run, value: Any, layers: list[Layer]) -> Executed[Any]:
         options = self.options
@@ -123,8 +131,29 @@ class Attempt:
         has_hook = options.encode is not None or options.decode is not None
         keeps_own = form is NO_FORM or not (has_hook or _is_plain(value))
         if_unrecorded = restore(value if keeps_own or has_hook else form, [it for it in layers if it in ITERATORS])
-        answer = run._complete("success", form, options.retention_ms, headers_of(self._request.types, layers), if_unrecorded)
+        headers = headers_of(self._request.types, layers)
+        complete = partial(run._complete, "success", form, options.retention_ms, headers, if_unrecorded)
+        answer = self._complete_on_commit(run, complete) if any(it.in_atomic_block for it in self._connections) else complete()
         return _executed(value if keeps_own else self._decoded(form), False, answer, layers)
+
+    def _complete_on_commit(self, run: Run, complete: Callable[[], Answer]) -> Answer:
+        """Keeps the claim until the transaction ends. A rollback is a failure of the work."""
+
+        def committed() -> None:
+            try:
+                complete()
+            except HapaxError as error:  # The caller has its result, and the commit stands.
+                _log.error("%s has committed, but its result is not recorded: %s", self.claim["operation"], error)
+            finally:
+                run._over.set()
+
+        def rolled_back() -> None:
+            run._over.set()
+            run._release("its transaction was rolled back")
+
+        after_commit([it for it in self._connections if it.in_atomic_block], committed, rolled_back)
+        self._awaits_commit = True
+        return {"reply": "awaits_commit"}
 
     def _fail(self, run: Run, error: BaseException) -> NoReturn:
         options = self.options
@@ -139,6 +168,8 @@ class Attempt:
             run._release(f"the work raised {type(error).__name__}, which is retryable", nothing_happened=True)
             raise error
         run._release(f"the work raised {type(error).__name__}")  # Not its message, which may hold secrets.
+        if run._marked != "no" and (errors := left_doubt.get()) is not None:
+            errors.append(error)
         if isinstance(error, HapaxError):  # That of another call must not pass for the end of this one.
             raise Unrecorded({"reply": "unrecorded", "detail": f"the work raised {message(error, show=repr)}"}) from error
         raise error

@@ -89,12 +89,13 @@ class Client:
                 wait_ms: int = 30_000, mark: bool = True, rejected: Exceptions = (), retryable: Exceptions = (),
                 retention_ms: int | None = None, encode: Hook = None, decode: Hook = None,
                 recover: Callable[[Doubt], Any] | None = None, recover_after: timedelta | None = None,
-                **claim: Any) -> Executed[Any]:
+                complete_on_commit: bool | None = None, **claim: Any) -> Executed[Any]:
         """Runs `work` to its end, or returns what it returned before. Another `request` with the same key is a Mismatch.
 
         Exceptions in `rejected` are final, those in `retryable` release the key; others leave the record in doubt, or before
         the mark release it. `encode` makes what is stored of a result, and `decode` what every caller gets of that.
         `recover` looks up a key that has been in doubt for `recover_after`, like the function of `reconcile`.
+        With `complete_on_commit`, a success inside an open Django transaction is recorded when that commits.
         `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`. With `revision` the key names
         an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict).
         `first_sent` is the time of the first attempt, the same for every retry; `first_sent_from="key"` takes it from the key."""
@@ -107,7 +108,8 @@ class Client:
 
         check_work(work)
         options = dict(claim, wait_ms=wait_ms, mark=mark, rejected=rejected, retryable=retryable, retention_ms=retention_ms,
-                       encode=encode, decode=decode, recover=recover, recover_after=recover_after)
+                       encode=encode, decode=decode, recover=recover, recover_after=recover_after,
+                       complete_on_commit=complete_on_commit)
         return self._execute(Attempt(self._tenant, operation, key, request, self._traced(options)), Run, drive)
 
     def reconcile(self, operation: str, function: Callable[[Doubt], Any], after: timedelta, *, tenant: str | None = None,

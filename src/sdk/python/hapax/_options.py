@@ -35,8 +35,19 @@ class ExceptionFilter:
                 raise BadValueError(f"{name} takes exception classes and plain functions of one argument, not {matcher!r}")
 
     def matches(self, error: BaseException) -> bool:
-        """Never raises: a predicate that fails selects nothing."""
+        """Never raises: a predicate that fails selects nothing. A group matches only if each of its exceptions does too."""
+        return self._selects(error) and (not _is_group(error) or self._selects_each(error))
+
+    def _selects(self, error: BaseException) -> bool:
         return any(isinstance(error, it) if isinstance(it, type) else self._holds(it, error) for it in self._matchers)
+
+    def _selects_each(self, group: Any) -> bool:
+        """One step cannot vouch for another. A predicate may be written for groups, so it also gets a group of each part."""
+
+        def selects_alone(part: BaseException) -> bool:
+            return any(self._holds(it, group.derive([part])) for it in self._matchers if not isinstance(it, type))
+
+        return all(self._selects_each(it) if _is_group(it) else selects_alone(it) or self._selects(it) for it in group.exceptions)
 
     def _holds(self, predicate: Callable[[Any], object], error: BaseException) -> bool:
         if not isinstance(error, Exception):  # An interrupt says nothing about the effect.
@@ -79,6 +90,7 @@ class Options:
     encode: Hook
     decode: Hook
     recovery: Recovery | None
+    complete_on_commit: bool | None
 
 
 def take_options(given: dict[str, Any]) -> Options:
@@ -94,6 +106,9 @@ def take_options(given: dict[str, Any]) -> Options:
     for name, hook in hooks.items():
         if hook is not None and not _takes_one(hook):
             raise BadValueError(f"{name} must be a plain function of one argument, not {hook!r}")
+    on_commit = given.pop("complete_on_commit", None)
+    if on_commit is not None and not isinstance(on_commit, bool):
+        raise BadValueError(f"complete_on_commit must be True or False, not {on_commit!r}")
     lookup, after = given.pop("recover", None), given.pop("recover_after", None)
     return Options(
         wait_ms=float(wait_ms),
@@ -102,6 +117,7 @@ def take_options(given: dict[str, Any]) -> Options:
         retryable=ExceptionFilter("retryable", given.pop("retryable", None)),
         retention_ms=None if retention_ms is None else int(retention_ms),
         recovery=None if lookup is None and after is None else recovery_of(lookup, after),
+        complete_on_commit=on_commit,
         **hooks,
     )
 
@@ -121,6 +137,10 @@ def accepts(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
     except TypeError:
         return False
     return True
+
+
+def _is_group(error: BaseException) -> bool:
+    return any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)  # Python 3.10 has it from a package.
 
 
 def _takes_one(function: object) -> bool:

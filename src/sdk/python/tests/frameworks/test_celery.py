@@ -3,6 +3,7 @@ from datetime import timedelta
 import pytest
 from celery import Celery
 from celery.app.trace import trace_task
+from celery.exceptions import Ignore, SoftTimeLimitExceeded
 
 import hapax
 from hapax.celery import idempotent_task
@@ -112,3 +113,54 @@ def test_a_superseded_task_fails_without_a_retry(hapax_client, autoretry_for):
         assert deliver(sync)[1] == []
         result = app.AsyncResult("id")
         assert (result.state, type(result.result), result.result.current) == ("FAILURE", hapax.Superseded, 7)
+
+
+@pytest.mark.parametrize(("kind", "reply", "sent"), [
+    *((hapax.HapaxError, reply, [3]) for reply in ("quota", "forbidden", "unauthenticated", "version")),
+    (hapax.LostLease, "fenced", [3]), (hapax.HapaxError, "invalid", []),
+])
+def test_a_refusal_that_can_be_lifted_postpones_the_task(app, kind, reply, sent):
+    class Refusing(hapax.Client):
+        def call(self, *_, **__):
+            raise kind({"reply": reply, "definite": True})
+
+    @app.task(shared=False)
+    @once(client=Refusing())
+    def charge():
+        pytest.fail("it ran")
+
+    assert deliver(charge, retries=3)[1] == sent
+
+
+@pytest.mark.parametrize("error", [SoftTimeLimitExceeded, OSError, hapax.Unavailable({})])
+def test_a_task_that_leaves_doubt_comes_again_for_recover(app, error):
+    @app.task(shared=False)
+    @once(recover=lambda doubt: "found", recover_after=timedelta(0))
+    def charge():
+        raise error
+
+    assert deliver(charge)[1] == [1]
+    assert deliver(charge, retries=1) == ("found", [])
+
+
+@pytest.mark.parametrize(("error", "options", "retries"), [
+    (OSError, {}, 3), (OSError, {"mark": False}, 0), (OSError, {"retryable": OSError}, 0), (hapax.Reject, {}, 0), (Ignore, {}, 0),
+])
+def test_recover_adds_no_other_retry(app, error, options, retries):
+    @app.task(shared=False)
+    @once(recover=lambda doubt: "found", recover_after=timedelta(0), **options)
+    def charge():
+        raise error
+
+    assert deliver(charge, retries)[1] == []
+
+
+def test_autoretry_runs_the_task_again_if_its_exception_is_retryable(app):
+    @app.task(autoretry_for=[ConnectionRefusedError], shared=False)
+    @once(retryable=ConnectionRefusedError)
+    def charge(run):
+        if run.attempt == 1:
+            raise ConnectionRefusedError
+        return "paid"
+
+    assert (deliver(charge)[1], deliver(charge, retries=1)) == ([1], ("paid", []))
