@@ -11,6 +11,7 @@ from typing import Any, Literal
 from ._doubt import Doubt
 from ._forms import BadValueError
 from ._http import native
+from ._http.older_nodes import send_response
 from ._http.response import OUTCOME_HEADER, Response
 from ._lazy import Finish, Layer
 from ._options import Hook
@@ -72,7 +73,7 @@ class Resolver:
         _log.info("%s: %s", subject, resolution)
         return resolution, send is not None
 
-    def _decide(self, doubt: Doubt, lookup: Callable[[Doubt], Any]) -> tuple[_Resolution, Callable[[], None] | None]:
+    def _decide(self, doubt: Doubt, lookup: Callable[[Doubt], Any]) -> tuple[_Resolution, Callable[[], object] | None]:
         try:
             found = lookup(doubt)
             value, layers = self.finish(None if native.is_failed_call(found) else found)  # Some responses are iterators.
@@ -97,7 +98,7 @@ class Resolver:
         if isinstance(value, Response):
             stated = [(OUTCOME_HEADER, outcome)] if outcome == "rejected" else []
             response = Response(value.status, [*value.headers, *stated], value.body)
-            return partial(self._send, "http/resolve", doubt, route=self.route, http=response._to_wire())
+            return partial(self._send_response, doubt, response)
         form = success_form(doubt.operation, value, self.encode) if outcome == "success" else form_of(doubt.operation, value)
         if form is NO_FORM and hasattr(value, "status_code"):
             raise TypeError("the lookup returned the response of an HTTP library: return a result, or a hapax.Response")
@@ -113,9 +114,13 @@ class Resolver:
                 raise
             send(**members_of(form, headers, keep=False))
 
-    def _send(self, verb: str, doubt: Doubt, **members: Any) -> None:
+    def _send_response(self, doubt: Doubt, response: Response) -> None:
+        send_response(partial(self._send, "http/resolve", doubt), self.route, response._to_wire(), is_end=False)
+
+    def _send(self, verb: str, doubt: Doubt, **members: Any) -> Answer:
         answer = self.call(
             verb, doubt.operation, doubt.key, tenant=doubt.tenant, token=str(doubt.token), reason=self.reason, **members
         )
         if answer["reply"] != "resolved":
             raise HapaxError(answer)
+        return answer

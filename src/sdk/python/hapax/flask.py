@@ -1,13 +1,15 @@
-"""The Flask extension. It runs after all `before_request` functions and before all `after_request` functions."""
+"""The Flask extension. It claims after all `before_request` functions, and takes the response before all `after_request` functions.
+
+The claim ends after those and the teardown functions, either of which may commit."""
 
 from __future__ import annotations
 
 import io
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Iterable
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
-from flask import Flask, current_app, g, request
+from flask import Flask, current_app, g, got_request_exception, request
 from flask.typing import ResponseReturnValue
 from werkzeug import wrappers
 from werkzeug.exceptions import HTTPException
@@ -16,17 +18,21 @@ from ._http.body import Body, read_environ, read_stream
 from ._http.exchange import EXCHANGE, Exchange, refuse_nesting
 from ._http.head import Head
 from ._http.native import to_response
+from ._http.outside import Closing, Outside, close, follow
 from ._http.raised import Raised
 from ._http.response import OUTCOME_HEADER, Response
 from ._http.route import RouteOptions
 from ._http.table import Routes, Table, as_sent
 
 if TYPE_CHECKING:
+    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
     from typing_extensions import Unpack
 
 __all__ = ["Idempotency"]
 
 _PREPARED: Final = "hapax.prepared"
+_OUTSIDE: Final = "hapax.outside"
+_WORKS_ON_CLOSE: Final = "hapax.works_on_close"
 _Dispatch = Callable[..., ResponseReturnValue]
 
 
@@ -49,6 +55,8 @@ class Idempotency:
         app.after_request_funcs.setdefault(None, []).insert(0, _without_outcome)
         # Flask has no hook between the last `before_request` of a blueprint and the view.
         app.dispatch_request = partial(_dispatch, app.dispatch_request)  # type: ignore[method-assign]
+        app.wsgi_app = partial(_serve, app.wsgi_app)  # type: ignore[method-assign]
+        got_request_exception.connect(_on_unhandled_exception, app)
 
     def _prepare(self) -> wrappers.Response | None:
         """Reads the body before another function parses it as a form, which keeps no bytes."""
@@ -61,19 +69,19 @@ class Idempotency:
         route = self._table.get(request.endpoint) if request.endpoint else None
         parameters = as_sent(request.view_args or {}, str(request.url_rule), request.path)
         if exchange := self._table.exchange(route, head, parameters):
-            body = b"" if exchange.lacks_key else _read(head.length)
+            body = _read(head.length, exchange.route.request_bytes) if exchange.needs_body else b""
             if isinstance(body, Response):
-                return _to_flask(body)
+                return _to_flask(exchange.admit(request, body, _to_response) or body)
             request.environ[_PREPARED] = exchange, body
         return None
 
 
-def _read(length: int | None) -> Body:
+def _read(length: int | None, limit: int) -> Body:
     if "stream" in vars(request):  # An earlier hook has opened it.
         if len(request.get_data()) != length:
             raise RuntimeError("the body was read before Idempotency could: call request.get_data() there first")
-        return read_stream(io.BytesIO(request.get_data()).read, length)
-    return read_environ(request.environ, length)
+        return read_stream(io.BytesIO(request.get_data()).read, length, limit)
+    return read_environ(request.environ, length, limit)
 
 
 def _dispatch(dispatch: _Dispatch, *args: Any) -> ResponseReturnValue:
@@ -116,6 +124,8 @@ def _run(exchange: Exchange, view: _Dispatch) -> wrappers.Response:
     response.headers.extend(exchange.added_headers)
     if not exchange.is_open:
         return response
+    # Werkzeug does not publish what `call_on_close` has collected.
+    request.environ[_WORKS_ON_CLOSE] = exchange.route.is_webhook and bool(getattr(response, "_on_close", None))
     buffer = exchange.buffer(response.status_code, response.headers.to_wsgi_list())
     try:
         if response.is_sequence:
@@ -123,15 +133,64 @@ def _run(exchange: Exchange, view: _Dispatch) -> wrappers.Response:
         else:
             original = response.response
             response.response, response.direct_passthrough = buffer.fill(response.iter_encoded()), False
-            if close := getattr(original, "close", None):
-                response.call_on_close(close)
+            response.call_on_close(partial(close, original))
     except BaseException:
         response.close()
         raise
-    if replacement := exchange.end(buffer, raised):
+
+    exchange.take(buffer, raised)
+    if (outside := request.environ.get(_OUTSIDE)) and outside.adopt(exchange):
+        return response
+    if not buffer.is_whole:
+        response.response = follow(exchange, response.iter_encoded())
+        response.call_on_close(exchange.end)
+    elif replacement := exchange.end():
         response.close()
         return _to_flask(replacement)
     return response
+
+
+def _serve(app: WSGIApplication, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+    """Calls the whole application, and then ends the claim. The server gets the head only after that."""
+    outside = environ[_OUTSIDE] = Outside()
+    head: list[Any] = []
+    pass_head = cache(lambda: start_response(*head))
+
+    def start(*args: Any, **kwargs: Any) -> Callable[[bytes], object]:
+        if outside.is_over or not outside.holder:
+            return start_response(*args, **kwargs)
+        head[:] = *args, *kwargs.values()
+        return lambda data: pass_head()(data)
+
+    try:
+        body = app(environ, start)
+    except BaseException as error:
+        if outside.holder:
+            outside.holder.fail(error)
+        raise
+    finally:
+        outside.is_over = True
+    if not (holder := outside.holder) or not holder.response:
+        return body
+
+    status = int(head[0][:3]) if head else holder.response.status
+    if not holder.has_failed(status) and not holder.response.is_whole:
+        body = Closing(holder, follow(holder, body), body)
+    elif not holder.has_failed(status) and environ.get(_WORKS_ON_CLOSE) and status < 300:
+        body = Closing(holder, body, body)
+    elif replacement := holder.end(status):
+        close(body)
+        head[:] = replacement._wsgi_head()
+        body = [replacement.body]
+    if head:
+        pass_head()
+    return body
+
+
+def _on_unhandled_exception(_app: Flask, exception: BaseException, **_: object) -> None:
+    """The handler for 500 may give it any status."""
+    if (outside := request.environ.get(_OUTSIDE)) and outside.holder:
+        outside.holder.fail(exception)
 
 
 def _raised(error: Exception) -> Raised:
@@ -153,4 +212,4 @@ def _to_flask(response: Response) -> wrappers.Response:
 
 
 def _to_response(value: Any) -> Response:
-    return to_response(current_app.make_response(value))
+    return to_response(current_app.make_response(value) if current_app else value)  # The claim ends outside of its context.

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import http.client
 import io
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from ._http.body import read_environ
@@ -12,6 +11,7 @@ from ._http.buffer import Buffer
 from ._http.exchange import EXCHANGE, Exchange, refuse_nesting
 from ._http.head import Head
 from ._http.native import to_response
+from ._http.outside import Closing, close, follow
 from ._http.raised import Raised
 from ._http.response import OUTCOME_HEADER, Headers, Response
 from ._http.route import RouteOptions
@@ -49,7 +49,7 @@ class IdempotencyMiddleware:
         if exchange is None:
             return self.app(environ, start)
         if response := _admit(exchange, environ, head):
-            _start(response, start)
+            start(*response._wsgi_head())
             return [response.body]
         environ[EXCHANGE], environ["hapax.execution"] = exchange, exchange.execution
         if not exchange.is_open:
@@ -59,7 +59,7 @@ class IdempotencyMiddleware:
 
 
 class _Call:
-    """One call of the application, and then its response's iterable."""
+    """One call of the application."""
 
     def __init__(self, exchange: Exchange, start_response: StartResponse, catches_exceptions: bool) -> None:
         self._exchange, self._start_response, self._catches_exceptions = exchange, start_response, catches_exceptions
@@ -67,40 +67,41 @@ class _Call:
         self._buffer: Buffer | None = None
         self._raised: Raised | None = None
         self._has_body = False
-        self._replacement: Response | None = None
-        self._iterable: Iterable[bytes] = ()
-        self._rest: Iterator[bytes] = iter(())
-        #: The server's `write`, once the claim has ended.
+        #: The server's `write`, once the response has gone to it.
         self._write: Callable[[bytes], object] | None = None
 
     def run(self, app: WSGIApplication, environ: WSGIEnvironment) -> Iterable[bytes]:
+        iterable: Iterable[bytes] = ()
         try:
-            self._iterable = app(environ, self._start_for_handler)
-            self._rest = iter(self._iterable)
-            while not (self._buffer and self._buffer.is_stream) and (chunk := next(self._rest, None)) is not None:
-                self._add(chunk, is_last=isinstance(self._iterable, (list, tuple)))
-            self._end()
+            iterable = app(environ, self._start_for_handler)
+            return Closing(self._exchange, self._body_of(iterable), iterable)
         except BaseException as error:
             self._exchange.fail(error)
-            self.close()
+            close(iterable)
             raise
-        return self
 
-    def __iter__(self) -> Iterator[bytes]:
-        if self._replacement:
-            yield self._replacement.body
-        else:
-            yield self._started().take()
-            yield from iter(lambda: next(self._rest, None), None)  # Not the iterator itself, which would be closed twice.
+    def _body_of(self, iterable: Iterable[bytes]) -> Iterable[bytes]:
+        chunks = iter(iterable)
+        if isinstance(iterable, (list, tuple)):
+            self._add(b"".join(chunks), is_last=True)
+        while not (self._buffer and (self._buffer.is_stream or self._buffer.is_whole)):
+            chunk = next(chunks, None)
+            self._add(chunk or b"", is_last=chunk is None)
 
-    def close(self) -> None:
-        if close := getattr(self._iterable, "close", None):
-            close()
+        buffer = self._started()
+        if not buffer.is_whole or self._write:
+            self._pass_head()
+            return follow(self._exchange, buffer.fill(chunks))
+
+        self._exchange.take(buffer, self._raised, self._catches_exceptions)
+        other = self._exchange.end()
+        self._start_response(*other._wsgi_head() if other else self._head)
+        return iter([other.body if other else buffer.take()])
 
     def _start_for_handler(self, status: str, headers: Headers, exc_info: Any = None) -> Callable[[bytes], object]:
+        if self._has_body or self._write:  # A server would have sent the head by now.
+            raise exc_info[1].with_traceback(exc_info[2]) if exc_info else RuntimeError("the response has already started")
         if exc_info:
-            if self._has_body or self._write:
-                raise exc_info[1].with_traceback(exc_info[2])
             self._raised = Raised(exc_info[1])
         self._head, self._buffer = (status, headers), self._exchange.buffer(int(status[:3]), headers)
         return self._write_for_handler
@@ -108,13 +109,11 @@ class _Call:
     def _write_for_handler(self, chunk: bytes) -> None:
         self._add(chunk)
         if self._started().is_stream:
-            write, data = self._end(), self._started().take()
-            if not self._replacement:
-                write(data)
+            self._pass_head()(self._started().take())
 
     def _add(self, chunk: bytes, is_last: bool = False) -> None:
-        if chunk:
-            self._has_body = True
+        self._has_body |= bool(chunk)
+        if chunk or is_last:
             self._started().add(chunk, is_last)
 
     def _started(self) -> Buffer:
@@ -122,15 +121,15 @@ class _Call:
             raise RuntimeError("the application did not call start_response")
         return self._buffer
 
-    def _end(self) -> Callable[[bytes], object]:
+    def _pass_head(self) -> Callable[[bytes], object]:
         if self._write is None:
-            self._replacement = other = self._exchange.end(self._started(), self._raised, self._catches_exceptions)
-            self._write = _start(other, self._start_response) if other else self._start_response(*self._head)
+            self._exchange.take(self._started(), self._raised, self._catches_exceptions)
+            self._write = self._start_response(*self._head)
         return self._write
 
 
 def _admit(exchange: Exchange, environ: WSGIEnvironment, head: Head) -> Response | None:
-    body = b"" if exchange.lacks_key else read_environ(environ, head.length)
+    body = read_environ(environ, head.length, exchange.route.request_bytes) if exchange.needs_body else b""
 
     def rewind() -> None:  # Each of the application's functions may read the body.
         if body and isinstance(body, bytes):
@@ -144,8 +143,3 @@ def _admit(exchange: Exchange, environ: WSGIEnvironment, head: Head) -> Response
     response = exchange.admit(environ, body, to_response, finish_and_rewind)
     rewind()
     return response
-
-
-def _start(response: Response, start_response: StartResponse) -> Callable[[bytes], object]:
-    status = f"{response.status} {http.client.responses.get(response.status, 'Unknown')}"
-    return start_response(status, response._headers_with_length())

@@ -32,7 +32,9 @@ class Routes(unittest.TestCase):
             ("fingerprint_headers", ["Authorization"]), ("drop_headers", ["content-type"]), ("outcomes", {404: "fine"}),
             ("outcomes", {100: "release"}), ("shed_within_ms", 0.5), ("recover", max), ("value", "1EUR"), ("requierd", False),
             ("webhook", "stripe"), ("client", "localhost"), ("first_sent", 1), ("first_sent_from", "now"),
-            ("first_sent_from", "header:"), ("first_sent_from", "header:Cookie"),
+            ("first_sent_from", "header:"), ("first_sent_from", "header:Cookie"), ("strict", "yes"), ("wait_ms", 60_001),
+            ("request_bytes", 0), ("verify", True), ("refusal", lambda document: 1), ("any_path", True), ("keep_body", True),
+            ("key_from", []), ("key_from", ["header:a", "path:id"]), ("key_from", ["header:a", max]),
         ]
         for name, value in invalid:
             with self.subTest(name, value=value), self.assertRaisesRegex(ValueError, name):
@@ -42,6 +44,8 @@ class Routes(unittest.TestCase):
         invalid = [{"/a": HOOK, "/b": HOOK}, {"/a": {**HOOK, "operation": "http"}}, {"/a": {**HOOK, "only": ["/id"]}},
                    {"/a": {**HOOK, "outcomes": {400: "rejected"}}},
                    {"/a": {"first_sent_from": "header", "fingerprint_headers": ["Idempotency-First-Sent"]}},
+                   {"/a": {**HOOK, "keep_body": True}}, {"/a": {**HOOK, "request_bytes": 2 << 20}},
+                   {"/a": {"key_from": ["header:a", "form:b"], "request_bytes": 2 << 20}},
                    {"/a": None}, {"/a/<id>": {}}, {"/a/{id:int}": {}}, {"/a/{id}": {"key_from": "path:key"}}]
         for routes in invalid:
             with self.subTest(routes), self.assertRaises(ValueError):

@@ -7,7 +7,6 @@ from typing import Any, Final
 from . import refusals
 from .response import Response
 
-BODY_BYTES_MAX: Final = 1 << 20
 _DISCARDED_BYTES_MAX: Final = 16 << 20  # A client that is still sending may not read its refusal.
 _READ_BYTES: Final = 64 << 10
 
@@ -16,30 +15,31 @@ Body = bytes | Response
 
 
 class Collector:
-    """Collects a body of the declared length, if any. It discards one that is too large."""
+    """Collects a body of the declared length, if any. It discards one over `limit`."""
 
-    def __init__(self, length: int | None) -> None:
+    def __init__(self, length: int | None, limit: int) -> None:
         self._length, self._data = length, io.BytesIO()
+        self._limit = limit
         self.size = 0
 
     @property
     def wants_more(self) -> bool:
-        return max(self.size, self._length or 0) <= _DISCARDED_BYTES_MAX
+        return max(self.size, self._length or 0) <= self._limit + _DISCARDED_BYTES_MAX
 
     def add(self, chunk: bytes) -> None:
         self.size += len(chunk)
-        if self.size <= BODY_BYTES_MAX:
+        if self.size <= self._limit:
             self._data.write(chunk)
 
     def body(self, is_broken: bool = False) -> Body:
-        if max(self.size, self._length or 0) > BODY_BYTES_MAX:
-            return refusals.too_large()
+        if max(self.size, self._length or 0) > self._limit:
+            return refusals.too_large(self._limit)
         return refusals.unreadable() if is_broken or self.size < (self._length or 0) else self._data.getvalue()
 
 
-def read_stream(read: Callable[[int], bytes], length: int | None) -> Body:
+def read_stream(read: Callable[[int], bytes], length: int | None, limit: int) -> Body:
     """Reads `length` bytes, or to the end."""
-    collector = Collector(length)
+    collector = Collector(length, limit)
     try:
         while collector.wants_more and collector.size != length:
             if not (chunk := read(_READ_BYTES if length is None else min(_READ_BYTES, length - collector.size))):
@@ -50,11 +50,11 @@ def read_stream(read: Callable[[int], bytes], length: int | None) -> Body:
     return collector.body()
 
 
-def read_environ(environ: dict[str, Any], length: int | None) -> Body:
+def read_environ(environ: dict[str, Any], length: int | None, limit: int) -> Body:
     """Reads `wsgi.input`, and puts the body back for the application."""
     if length is None and not environ.get("wsgi.input_terminated"):
         return refusals.unreadable() if "HTTP_TRANSFER_ENCODING" in environ else b""
-    body = read_stream(environ["wsgi.input"].read, length)
+    body = read_stream(environ["wsgi.input"].read, length, limit)
     if body == b"" and "HTTP_TRANSFER_ENCODING" in environ:  # If earlier code has read it, all bodies would look the same.
         return refusals.unreadable()
     if isinstance(body, bytes):

@@ -1,33 +1,42 @@
 """Claims the key of a request: waits for another holder, and recovers from doubt."""
 
 import base64
+import hashlib
 import json
+import re
 import uuid
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Callable, Mapping
+from typing import Any, Final
 
 from .._clock import now
+from .._warnings import warn_once
 from ..errors import Answer, HapaxError
 from .execution import CALL_TIMEOUT_S
 from .head import Head
+from .older_nodes import needs_newer_node
+from .refusals import BODY_BYTES_MAX
 from .route import Route
 
 LEASE_MS: Final = 10_000
-_WAIT_MS: Final = 10_000
+_BOUNDARY: Final = re.compile(r'\s*multipart/.*?;\s*boundary=(?:"([^"]+)"|([^;\s]+))', re.IGNORECASE)
 _NONCES_MAX: Final = 3
 
 
 class Claim:
     """The calls of `/v1/http/claim` for one request. It holds an encoded copy of the body, so it is dropped after the grant."""
 
-    def __init__(self, route: Route, head: Head, body: bytes, members: Answer, traceparent: str | None) -> None:
-        http = {
+    def __init__(self, route: Route, head: Head, body: bytes, parameters: Mapping[str, Any], members: Answer,
+                 traceparent: str | None) -> None:
+        http: Answer = {
             "method": head.method,
             "host": head.first("host"),
             "target": head.target,
             "headers": [(name, value) for name in route.headers for value in head.header(name)],
-            "body": base64.b64encode(body).decode(),
+            **_body_members(route, head, body),
         }
+        if route.key_source == "list" and (names := route.key_names("path")):
+            http["parameters"] = {name: str(parameters[name]) for name in names if parameters.get(name) is not None}
+        self._wait_ms = route.wait_ms
         self._members = {**members, "route": route.rules, "http": http}
         self._client, self._traceparent = route.client, traceparent
         #: When the last call began, from which its lease counts.
@@ -44,9 +53,9 @@ class Claim:
 
     def _wait(self) -> Answer:
         first = self._ask(0)
-        if first["reply"] != "in_flight":
+        if first["reply"] != "in_flight" or not self._wait_ms:
             return first
-        second = self._ask(_WAIT_MS)
+        second = self._ask(self._wait_ms)
         return second if second["reply"] == "granted" or ("http" in second and "witness" in second) else first
 
     def _ask(self, wait_ms: int) -> Answer:
@@ -60,6 +69,23 @@ class Claim:
         body = json.dumps({**self._members, "nonce": str(uuid.uuid4()), "wait_ms": wait_ms}).encode()
         self.sent = now()
         try:
-            return self._client._ask("/v1/http/claim", body, CALL_TIMEOUT_S, wait_ms / 1000, self._traceparent)
+            answer = self._client._ask("/v1/http/claim", body, CALL_TIMEOUT_S, wait_ms / 1000, self._traceparent)
         except HapaxError as error:
-            return error.answer
+            answer = error.answer
+
+        for text in answer.get("warnings", ()):
+            warn_once(text)
+        if needs_newer_node(answer, self._members["route"]):
+            return {"reply": "version", "detail": f"{answer['field']} needs nodes of 0.3.0"}
+        return answer
+
+
+def _body_members(route: Route, head: Head, body: bytes) -> Answer:
+    if route.is_webhook and not route.is_key_in_body:  # Deliveries are not compared.
+        return {"body": ""}
+    if len(body) <= BODY_BYTES_MAX:
+        return {"body": base64.b64encode(body).decode()}
+
+    if match := _BOUNDARY.match(head.first("content-type")):  # A retry has another one.
+        body = body.replace(b"--" + (match[1] or match[2]).encode("latin-1"), b"--")
+    return {"body": "", "body_sha256": hashlib.sha256(body).hexdigest()}

@@ -1,6 +1,7 @@
 """A claim that a middleware holds for a handler."""
 
 import logging
+from functools import partial
 from typing import Any, Final
 
 from .._aio import apart
@@ -8,6 +9,7 @@ from .._client import Client
 from .._clock import now
 from .._run import Run
 from ..errors import Answer, LostLease
+from .older_nodes import send_response
 
 _log = logging.getLogger("hapax")
 CALL_TIMEOUT_S: Final = 2.0
@@ -22,11 +24,29 @@ class Execution(Run):
         self.tenant: str = claim["tenant"]
         self.key: str | bytes = claim["key"]
         self.value: str | None = claim.get("value")
-        self._give_up_at = now() + _HANDLER_TIMEOUT_S
+        self._has_begun = False
+        self._keep_renewing()
+
+    def mark(self) -> None:
+        """The effect comes next: from here on, no status releases the key. Raises LostLease."""
+        self._has_begun = True
+        super().mark()
+
+    def checkpoint(self, point: Any) -> None:
+        """Keeps a JSON value, at most 4 KiB, for a next attempt. From here on, no status releases the key. Raises LostLease."""
+        self._has_begun = True
+        super().checkpoint(point)
+
+    async def amark(self) -> None:
+        """`mark` without blocking the event loop."""
+        await apart(self.mark)
 
     async def acheckpoint(self, point: Any) -> None:
         """`checkpoint` without blocking the event loop."""
         await apart(self.checkpoint, point)
+
+    def _keep_renewing(self) -> None:
+        self._give_up_at = now() + _HANDLER_TIMEOUT_S
 
     def _call(self, verb: str, timeout: float = 0, **members: Any) -> Any:
         if verb == "renew" and now() >= self._give_up_at:
@@ -34,4 +54,7 @@ class Execution(Run):
             raise LostLease({"reply": "fenced", "detail": "the handler took too long"})
         if "checkpoint" not in members:  # A failed checkpoint fails the handler, so it has the client's longer timeout.
             timeout = timeout or CALL_TIMEOUT_S
+        if verb == "http/end":
+            call = partial(super()._call, verb, timeout=timeout, context=members["context"])
+            return send_response(call, members["route"], members["http"], is_end=True)
         return super()._call(verb, timeout=timeout, **members)

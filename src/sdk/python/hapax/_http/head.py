@@ -2,15 +2,23 @@
 
 import re
 import string
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote
 
 OVERRIDE_HEADERS: Final = ("x-http-method-override", "x-http-method", "x-method-override")
+SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE"})
 UNSAFE_METHODS: Final = frozenset({"POST", "PATCH", "PUT", "DELETE"})
 _GRPC: Final = re.compile(r"application/grpc($|[+;])", re.IGNORECASE)
 _UNESCAPED_IN_PATH: Final = "/:@!$&'()*+,;="
+
+
+class AllButSafeMethods:
+    """Every method that may change something, also one of an extension."""
+
+    def __contains__(self, method: object) -> bool:
+        return bool(method) and method not in SAFE_METHODS
 
 
 @dataclass(frozen=True)
@@ -63,7 +71,7 @@ class Head:
     def first(self, name: str) -> str:
         return next(iter(self.header(name)), "")
 
-    def is_protected(self, methods: frozenset[str]) -> bool:
+    def is_protected(self, methods: Container[str]) -> bool:
         """Whether the application may run the request as one of these methods."""
         if self.method == "OPTIONS" or (self.is_http2 and _GRPC.match(self.first("content-type"))):
             return False

@@ -12,7 +12,7 @@ _DJANGO, _REST = ("django.http", "HttpResponse"), ("rest_framework.response", "R
 
 def is_response(value: object) -> bool:
     """Whether it is ours or a web framework's, and not an HTTP client's."""
-    return isinstance(value, Response) or any(_is(value, *kind) for kind in (_STARLETTE, _WERKZEUG, _DJANGO))
+    return isinstance(value, Response) or any(is_instance(value, *kind) for kind in (_STARLETTE, _WERKZEUG, _DJANGO))
 
 
 def is_failed_call(value: object) -> bool:
@@ -29,19 +29,20 @@ def to_response(value: Any) -> Response:
         return value
     if isinstance(value, (dict, list)):
         return Response.json(value)
-    if _is(value, *_STARLETTE) and hasattr(value, "body"):
+    if is_instance(value, *_STARLETTE) and hasattr(value, "body"):
         return Response(value.status_code, value.headers.items(), bytes(value.body))
-    if _is(value, *_WERKZEUG):
+    if is_instance(value, *_WERKZEUG):
         with value:
             return Response(value.status_code, value.headers.to_wsgi_list(), b"".join(value.iter_encoded()))
-    if _is(value, *_REST) and not hasattr(value, "accepted_renderer"):  # `reconcile` has no request to negotiate with.
+    if is_instance(value, *_REST) and not hasattr(value, "accepted_renderer"):  # `reconcile` has no request to negotiate with.
         renderer = import_module("rest_framework.settings").api_settings.DEFAULT_RENDERER_CLASSES[0]()
         value.accepted_renderer, value.accepted_media_type, value.renderer_context = renderer, renderer.media_type, {}
-    if _is(value, *_DJANGO):
+    if is_instance(value, *_DJANGO):
         rendered = value.render() if hasattr(value, "render") else value
         return Response(rendered.status_code, rendered.items(), rendered.content)
     raise TypeError(f"the lookup must return a response that is not a stream, a dict or a list, not {type(value).__name__}")
 
 
-def _is(value: object, module: str, name: str) -> bool:
+def is_instance(value: object, module: str, name: str) -> bool:
+    """`isinstance`, for a class of a module that need not be imported."""
     return isinstance(value, getattr(sys.modules.get(module), name, ()))

@@ -1,8 +1,13 @@
 """The refusals that a middleware makes without a node. They equal `refusals` in src/sdk/http-cases.json."""
 
 import json
+from typing import Final
 
 from .response import Response
+
+_MIB: Final = 1 << 20
+#: The largest body that a node takes, and the default of `request_bytes`.
+BODY_BYTES_MAX: Final = _MIB
 
 
 def no_key(field: str) -> Response:
@@ -13,8 +18,13 @@ def no_caller() -> Response:
     return _problem(400, "invalid", "the request cannot be protected", field="caller", detail="caller is unknown")
 
 
-def too_large() -> Response:
-    return _problem(413, "too_large", "the request body exceeds 1 MiB and cannot be protected")
+def unverified() -> Response:
+    return _problem(400, "invalid", "the request cannot be protected", field="signature", detail="signature is not valid")
+
+
+def too_large(limit: int = BODY_BYTES_MAX) -> Response:
+    size = f"{limit} bytes" if limit % _MIB else f"{limit // _MIB} MiB"
+    return _problem(413, "too_large", f"the request body exceeds {size} and cannot be protected")
 
 
 def unreadable() -> Response:
@@ -29,6 +39,14 @@ def unavailable() -> Response:
 
 def forbidden(reply: str) -> Response:
     return _problem(503, reply, "the key could not be claimed")
+
+
+def reformatted(refusal: Response, own: Response) -> Response:
+    """The application's own form of a refusal. It keeps the other headers, and never looks like a success."""
+    replaced = {"content-type", "content-length", *(name.lower() for name, _ in own.headers)}
+    headers = [it for it in refusal.headers if it[0].lower() not in replaced]
+    headers += (it for it in own.headers if it[0].lower() != "content-length")
+    return Response(own.status if own.status >= 400 else refusal.status, headers, own.body)
 
 
 def _problem(status: int, reply: str, title: str, **more: str) -> Response:

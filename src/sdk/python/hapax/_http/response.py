@@ -2,6 +2,7 @@
 
 import base64
 from collections.abc import Iterable, Mapping
+from http.client import responses
 from typing import Any, Final
 
 from .._forms import result_json
@@ -36,6 +37,9 @@ class Response:
         if is_whole and len(self.body) <= RESULT_BYTES_MAX:
             http["body"] = base64.b64encode(self.body).decode()
         return http
+
+    def _wsgi_head(self) -> tuple[str, Headers]:
+        return f"{self.status} {responses.get(self.status, 'Unknown')}", self._headers_with_length()
 
     def _headers_with_length(self) -> Headers:
         return self.headers if self.status in WITHOUT_BODY else [*self.headers, ("content-length", str(len(self.body)))]

@@ -1,10 +1,11 @@
 """The options of a middleware or of one of its routes, checked."""
 
+import copy
 import enum
 import hashlib
 import re
 import uuid
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Final, Literal
 
@@ -12,13 +13,18 @@ from .._aio import AsyncClient
 from .._client import Client, shared_client
 from .._doubt import Doubt
 from .._options import ExceptionFilter, Exceptions, accepts, recovery_of
-from .head import OVERRIDE_HEADERS, UNSAFE_METHODS
-from .response import CREDENTIALS
-from .rules import HEADER_NAME, WEBHOOK_KEYS, Rules, check_rules, first_sent_header, require, strings
+from .._warnings import warn_once
+from .head import OVERRIDE_HEADERS, UNSAFE_METHODS, AllButSafeMethods, Head
+from .key_from import DEFAULT_HEADER, places_of
+from .refusals import BODY_BYTES_MAX
+from .rules import WEBHOOK_KEYS, Rules, check_rules, first_sent_header, require, strings
 
 _TENANT: Final = re.compile(r"[a-z0-9._-]{1,64}(/[a-z0-9._-]{1,64}){0,3}")
 _PLAIN_CALLER: Final = re.compile(rb"[a-z0-9._-]{1,63}")
 _MISSING_CALLERS: Final = ("", "None", "AnonymousUser")  # What `str` makes of a missing id.
+_DEFAULT_TEXT: Final = re.compile(r" at 0x[0-9a-fA-F]+>")  # What it makes of an object without `__str__`.
+_WAIT_MS: Final = 10_000
+_WAIT_MS_MAX: Final = 60_000
 
 
 class Marker(enum.Enum):
@@ -44,7 +50,11 @@ class RouteOptions(Rules, total=False):
     methods: Collection[str]
     required: bool
     unavailable: Literal["refuse", "pass"]
-    key_from: str | Callable[[Any, bytes], Any] | None
+    key_from: str | Sequence[str] | Callable[[Any, bytes], Any] | None
+    verify: Callable[[Any, bytes], Any] | None
+    refusal: Callable[[Any, dict[str, Any]], Any] | None
+    wait_ms: int
+    request_bytes: int
     warn: bool
     recover: Callable[[Any, Doubt], Any] | None
     recover_after: timedelta | None
@@ -73,20 +83,46 @@ class Route:
         client, key_from = given.pop("client", None), given.pop("key_from", None)
         self._client: Client | None = client._client if isinstance(client, AsyncClient) else client
         self._tenant: str | None = given.pop("tenant", None)
+        self.verify = given.pop("verify", None)
+        self.refusal = given.pop("refusal", None)
+        self.wait_ms: int = given.pop("wait_ms", _WAIT_MS)
+        self.request_bytes: int = given.pop("request_bytes", BODY_BYTES_MAX)
         self.rules = check_rules(given)
+        self.has_chosen_strict = "strict" in given
+        self.is_strict = "strict" in self.rules
+        self.is_webhook = "webhook" in self.rules
         self._check()
 
         self.key_function = key_from if callable(key_from) else None
-        default_key = WEBHOOK_KEYS.get(self.rules.get("webhook", ""), "header:idempotency-key")
-        self.key_source, self.key_name = _key_place(default_key if key_from is None else key_from)
-        if key_from and self.key_source in ("header", "json", "form"):
-            self.rules["key_from"] = key_from
+        default_key = WEBHOOK_KEYS.get(self.rules.get("webhook", ""), f"header:{DEFAULT_HEADER}")
+        self._places = places_of(default_key if key_from is None else key_from)
+        self.key_source, self.key_name = self._places[0] if len(self._places) == 1 else ("list", "")
+        self.is_key_in_body = bool(self.key_names("json") or self.key_names("form"))
+        is_found = self.request_bytes <= BODY_BYTES_MAX or not self.is_key_in_body
+        require(is_found, "request_bytes must not exceed 1 MiB while the key is in the body: let a function in key_from find it")
+        if key_from and self.key_source not in ("path", "function"):
+            texts = [":".join(place) for place in self._places]
+            self.rules["key_from"] = texts if len(texts) > 1 else texts[0]
         if not self.required:
             self.rules["required"] = False
-        key_header = [self.key_name] if self.key_source == "header" else []
+
         of_rules = filter(None, [first_sent_header(self.rules), *self.rules.get("fingerprint_headers", ())])
+        names = ["content-type", "content-encoding", *OVERRIDE_HEADERS, *self.key_names("header"), *of_rules]
         #: The only headers of a request that a node sees.
-        self.headers = tuple(dict.fromkeys(["content-type", "content-encoding", *OVERRIDE_HEADERS, *key_header, *of_rules]))
+        self.headers = tuple(dict.fromkeys(names))
+        #: Whether the header of an optional key may be misspelt, since no request has had it.
+        self.awaits_header = not self.required and self.key_source == "header" and self.key_name != DEFAULT_HEADER
+        self._for_other_methods = self._with_optional_key() if self.is_strict and options.get("methods") is None else None
+
+    def for_request(self, head: Head) -> "Route | None":
+        """The options for a request with this method, or None if it passes."""
+        if head.is_protected(self.methods):
+            return self
+        return self._for_other_methods if self._for_other_methods and head.is_protected(AllButSafeMethods()) else None
+
+    def key_names(self, source: str) -> list[str]:
+        """The names of the key's parts in this source."""
+        return [place.name for place in self._places if place.source == source]
 
     @property
     def client(self) -> Client:
@@ -106,8 +142,18 @@ class Route:
             raise TypeError(f"caller must return a string, an integer, a UUID or None, not {type(caller).__name__}")
         if caller is None or caller.strip() in _MISSING_CALLERS:
             return None
+        if _DEFAULT_TEXT.search(caller):  # Each try would have a tenant of its own.
+            warn_once("requests are refused because `caller` returns the default text of an object: return the client's id")
+            return None
         name = caller.encode(errors="surrogatepass")
         return f"{self.tenant}/{name.decode() if _PLAIN_CALLER.fullmatch(name) else hashlib.sha256(name).hexdigest()}"
+
+    def _with_optional_key(self) -> "Route":
+        route = copy.copy(self)
+        route.required = False
+        route.rules = {**self.rules, "required": False}
+        route.awaits_header = False
+        return route
 
     def _check(self) -> None:
         is_one = self.caller is ONE_CALLER
@@ -124,21 +170,14 @@ class Route:
         require(isinstance(self.required, bool), "required must be True or False")
         require(isinstance(self.warn, bool), "warn must be True or False")
         require(self.unavailable in ("refuse", "pass"), 'unavailable must be "refuse" or "pass"')
+        require(self.verify is None or _takes(self.verify, 2), "verify must be a function of the request and its body")
+        require(self.verify or "keep_body" not in self.rules, "keep_body needs verify, or anyone with an id could read the body")
+        require(self.refusal is None or _takes(self.refusal, 2), "refusal must be a function of the request and the document")
+        require(type(self.wait_ms) is int and 0 <= self.wait_ms <= _WAIT_MS_MAX, f"wait_ms must be from 0 to {_WAIT_MS_MAX}")
+        require(type(self.request_bytes) is int and self.request_bytes > 0, "request_bytes must be a whole number above 0")
         for name, function in self.details.items():
             require(_takes(function, 1), f"{name} must be a function of the request")
 
 
 def _takes(function: object, count: int) -> bool:
     return callable(function) and accepts(function, (None,) * count, {})
-
-
-def _key_place(key_from: object) -> tuple[str, str]:
-    if _takes(key_from, 2):
-        return "function", ""
-    source, _, name = str(key_from).partition(":")
-    is_valid = {"header": HEADER_NAME.fullmatch(name), "json": name.startswith("/"), "form": name, "path": name}.get(source)
-    require(is_valid, "key_from must be header:NAME, json:/POINTER, form:NAME, path:NAME, or a function of request and body")
-    if source == "header":
-        name = name.lower()
-        require(name.replace("_", "-") not in CREDENTIALS, f"key_from: {name} is a credential, and operators see keys")
-    return source, name

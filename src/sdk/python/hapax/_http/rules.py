@@ -8,11 +8,14 @@ from .._forms import BadValueError
 from .response import CREDENTIALS
 
 HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
-WEBHOOK_KEYS: Final = {
+WEBHOOK_KEYS: Final[dict[str, str]] = {
     "stripe": "json:/id",
     "github": "header:x-github-delivery",
     "shopify": "header:x-shopify-webhook-id",
     "standard": "header:webhook-id",
+    "svix": "header:svix-id",
+    "twilio": "header:i-twilio-idempotency-token",
+    "adyen": "json:/notificationItems",  # The node knows its parts.
 }
 NOT_FOR_WEBHOOKS: Final = ("only", "ignore", "fingerprint_headers", "keep_headers", "drop_headers")
 OUTCOMES: Final = ("success", "rejected", "error", "release", "in_doubt")
@@ -31,8 +34,11 @@ _REFUSED_HEADERS: Final[dict[str, tuple[Collection[str], str]]] = {
 class Rules(TypedDict, total=False):
     """What makes two requests the same, and what a response means."""
 
-    webhook: Literal["stripe", "github", "shopify", "standard"] | None
+    strict: bool | None
+    webhook: Literal["stripe", "github", "shopify", "standard", "svix", "twilio", "adyen"] | None
     on_failure: Literal["retry", "in_doubt"] | None
+    any_path: bool | None
+    keep_body: bool | None
     first_sent_from: str | None
     only: Collection[str] | None
     ignore: Collection[str] | None
@@ -61,6 +67,11 @@ def check_rules(given: Mapping[str, Any]) -> dict[str, Any]:
     for name in given:
         require(name in Rules.__annotations__, f"there is no option {name!r}")
     rules = {name: value for name, value in given.items() if value is not None}
+    for name in rules.keys() & {"strict", "any_path", "keep_body"}:
+        require(isinstance(rules[name], bool), f"{name} must be True or False")
+        require(name == "strict" or not rules[name] or "webhook" in rules, f"{name} applies only to a webhook")
+        if not rules[name]:  # An older node would refuse it.
+            del rules[name]
     for name in rules.keys() & {"only", "ignore"}:
         rules[name] = strings(name, rules[name])
         require(all(it.startswith("/") for it in rules[name]), f"{name} must be a list of JSON pointers (/amount, /source/id)")

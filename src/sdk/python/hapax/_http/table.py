@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final, Literal
 
 from .._forms import BadValueError
+from .._warnings import warn_once
 from .exchange import Exchange
 from .head import UNSAFE_METHODS, Head
 from .route import EXEMPT, Marker, Route, RouteOptions
@@ -30,9 +31,19 @@ class Table:
         for route in protected:
             is_shared = "webhook" in route.rules and sum(it.operation == route.operation for it in protected) > 1
             require(not is_shared, f"a webhook needs an operation of its own, but another route has {route.operation} too")
-        #: The methods that any route protects.
-        self.methods = frozenset(method for route in protected for method in route.methods)
+        self._protected = protected
         self._warned_methods: set[str] = set()
+
+        if not all(route.has_chosen_strict for route in protected):
+            warn_once("`strict` is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs again. "
+                      "Set `strict` to True, or to False to keep this")
+        for route in protected:
+            if route.is_webhook and route.recovery and not route.verify:
+                warn_once(f"the webhook {route.operation} has `recover` without `verify`: a forged delivery can release a key")
+
+    def may_protect(self, head: Head) -> bool:
+        """Whether any route protects the method of this request."""
+        return any(route.for_request(head) for route in self._protected)
 
     def exchange(self, route: Route | None, head: Head, parameters: Mapping[str, Any]) -> Exchange | None:
         """`Exchange.of`, with a warning for the first request of each method whose key is ignored."""
@@ -58,13 +69,13 @@ class PathTable(Table):
 
     def __init__(self, routes: Routes | None, options: Mapping[str, Any]) -> None:
         super().__init__(routes, options)
-        require(self._default.key_source != "path", "key_from: a key from the path needs an entry in routes that names it")
+        require(not self._default.key_names("path"), "key_from: a key from the path needs an entry in routes that names it")
         self._loose: list[tuple[re.Pattern[str], Route | None]] = []
         self._exact = [(re.compile(_regex(path), re.DOTALL), route) for path, route in self._routes.items()]
         for path, route in self._routes.items():
             if route:  # Routers accept other spellings, and `$` a final line feed. Only an exemption must match exactly.
                 loose = re.compile(_regex(path.rstrip("/") or "/") + "/?\n?", re.DOTALL | re.IGNORECASE)
-                has_key = route.key_source != "path" or route.key_name in loose.groupindex
+                has_key = all(name in loose.groupindex for name in route.key_names("path"))
                 require(has_key, f"routes[{path!r}]: key_from names no parameter of this path")
                 self._loose.append((loose, route))
 

@@ -117,7 +117,7 @@ def test_the_handler_has_its_execution(hapax_client):
         execution = request.state.hapax
         if execution.attempt == 1:
             await execution.acheckpoint("half")
-            raise HTTPException(429)
+            raise HTTPException(429, headers={"Hapax-Outcome": "release"})
         return [execution.key, execution.value, execution.last_checkpoint]
 
     async def value(request):

@@ -71,3 +71,14 @@ def test_a_chunked_body_that_is_gone_does_not_count_as_empty(states):
     client = Client(IdempotencyMiddleware(Flask(__name__), caller=hapax.ONE_CALLER))
     headers = {"Idempotency-Key": "k", "Transfer-Encoding": "chunked"}
     assert (client.post(headers=headers, environ_overrides={"wsgi.input_terminated": True}).status_code, states()) == (400, [])
+
+
+def test_a_late_status_does_not_release(states):
+    def app(environ, start_response):
+        start_response("201 Created", [])(b"paid")
+        start_response("404 Not Found", [])
+        return []
+
+    with pytest.raises(RuntimeError, match="already started"):
+        post(app)
+    assert states() == ["in_doubt"]

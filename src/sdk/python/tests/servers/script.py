@@ -25,9 +25,17 @@ def routes(recover):
             own["caller"] = hapax.ONE_CALLER
         if "recover_after_ms" in own:
             own.update(recover=recover, recover_after=timedelta(milliseconds=own.pop("recover_after_ms")))
+        if own.get("verify"):
+            own["verify"] = is_signed
+        if own.get("refusal"):
+            own["refusal"] = lambda request, document: {"code": document["reply"]}
         return own
 
     return {path: options(given) for path, given in ROUTES.items()}
+
+
+def is_signed(request, body):
+    return (request.get("HTTP_X_SIGNATURE") if isinstance(request, dict) else request.headers.get("x-signature")) == "good"
 
 
 def with_angles(path):
@@ -40,7 +48,7 @@ def caller(headers):
 
 def handle(headers, body, execution):
     token = str(execution.token) if execution else None
-    return ask("handle", headers.get("x-step"), body_sha256=hashlib.sha256(body).hexdigest(), token=token,
+    return ask("handle", headers.get("x-step"), execution, body_sha256=hashlib.sha256(body).hexdigest(), token=token,
                accept_encoding=headers.get("accept-encoding"))
 
 
@@ -49,10 +57,14 @@ def recover(headers, body):
     return instruction if instruction.status else None
 
 
-def ask(verb, step, **members):
+def ask(verb, step, execution=None, **members):
     body = json.dumps({"step": step, **members}).encode()
     with OPENER.open(Request(f"{os.environ['SCRIPT']}/{verb}", body, {"Content-Type": "application/json"})) as response:
         given = json.load(response)
+    if given.get("mark"):
+        execution.mark()
+    if given.get("checkpoint"):
+        execution.checkpoint("half")
     if given.get("raise"):
         raise {"crash": RuntimeError, "nothing_happened": hapax.NothingHappened}[given["raise"]]("as instructed")
     return Instruction(step, given)

@@ -1,0 +1,162 @@
+"""The claim of a request, from its grant to its end.
+
+The handler's response is taken where the middleware stands. The claim ends later, when the application has finished the request:
+its hooks, its outer middleware, its transaction and its stream. A failure until then is a crash."""
+
+import asyncio
+import logging
+import threading
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from .._clock import now
+from .._text import message
+from ..errors import HapaxError, NothingHappened, Unavailable
+from .buffer import Buffer
+from .execution import Execution
+from .raised import Raised
+from .response import Response
+from .route import Route
+
+_log = logging.getLogger("hapax")
+
+
+class _Failure(NamedTuple):
+    why: str
+    nothing_happened: bool = False
+
+
+class Holder:
+    """While `is_open`, one of `end`, `fail` and `release` must follow. These block, and only the first has an effect."""
+
+    def __init__(self, route: Route) -> None:
+        self.route = route
+        #: None while the request has no claim.
+        self.execution: Execution | None = None
+        #: The handler's response, once it is taken.
+        self.response: Buffer | None = None
+        self._context = ""
+        self._called = 0.0
+        self._responses_begun = 0
+        self._may_be_raised = False
+        self._failure: _Failure | None = None
+        self._ending = threading.RLock()  # A second caller waits, so that no answer overtakes the end.
+
+    @property
+    def is_open(self) -> bool:
+        """Whether there is a claim to end."""
+        return bool(self._context)
+
+    def buffer(self, status: int, headers: Iterable[tuple[str, str]]) -> Buffer:
+        """For the response whose status the handler has just given."""
+        self._responses_begun += 1
+        return Buffer(status, headers, self._called, self.execution._keep_renewing if self.execution else None)
+
+    def take(self, buffer: Buffer, raised: Raised | None, may_hide_exceptions: bool = False, not_run: str | None = None) -> None:
+        """Takes the handler's response, which was made of `raised`.
+
+        With `may_hide_exceptions`, any 5xx may stand for a crash. `not_run` says why the framework did not call the handler."""
+        self.response = buffer
+        self._may_be_raised = raised is not None or (may_hide_exceptions and buffer.status >= 500)
+        self._failure = self._failure_of(buffer, raised, not_run)
+
+    def has_failed(self, status: int) -> bool:
+        """Whether the taken response will not be recorded, now that the client gets this status."""
+        return self._failure is not None or self._is_replaced_by(status)
+
+    def end(self, status: int | None = None) -> Response | None:
+        """Records the taken response; returns another if that is to be sent instead. `status` is what the client gets."""
+        if (buffer := self.response) is None:
+            return None
+        if failure := self._failure or self._late_failure(buffer, status):
+            self.release(*failure)
+            return None
+        with self._ending:
+            return self._record(self.execution, buffer) if self.execution and self.is_open else None
+
+    def fail(self, error: BaseException) -> None:
+        """Ends the claim of a request that raised an exception."""
+        self.release(*self._failure or (_why(error), not self._responses_begun and self._means_nothing_happened(error)))
+
+    def release(self, why: str, nothing_happened: bool = False) -> None:
+        """Ends the claim without a response."""
+        with self._ending:
+            if self.execution and self.is_open:
+                self._context = ""
+                self._release(self.execution, _Failure(why, nothing_happened))
+
+    def __str__(self) -> str:
+        held = f" in {self.execution.tenant}, key {self.execution.key!r}, token {self.execution.token}" if self.execution else ""
+        return self.route.operation + held
+
+    def _hold(self, execution: Execution, context: str) -> None:
+        self.execution = execution
+        self._context = context
+        self._called = now()
+
+    def _record(self, execution: Execution, buffer: Buffer) -> Response | None:
+        context, self._context = self._context, ""
+        http = {**buffer.to_wire(), "raised": self._may_be_raised, **({"begun": True} if execution._has_begun else {})}
+        try:
+            answer = execution._end("http/end", context=context, route=self.route.rules, http=http)
+        except Unavailable as error:
+            _log.warning("%s: the response is not recorded yet, and is offered for an hour: %s", self, error)
+            return None
+        except Exception as error:
+            _log.error("%s: the response is not recorded: %s", self, error)
+            answer = error.answer if isinstance(error, HapaxError) else {}
+            if answer.get("reply") not in ("fenced", "conflict"):
+                self._release(execution, _Failure("its response was refused"))
+        finally:
+            execution._over.set()
+
+        if answer.get("outcome") == "in_doubt":
+            _log.warning("%s: the key is in doubt after status %s", self, buffer.status)
+        return Response._from_wire(answer["http"]) if "http" in answer else None
+
+    def _release(self, execution: Execution, failure: _Failure) -> None:
+        execution._over.set()
+        if not failure.nothing_happened and execution._marked == "yes":
+            _log.warning("%s: the key is in doubt: %s", self, failure.why)
+        execution._release(*failure)
+
+    def _failure_of(self, buffer: Buffer, raised: Raised | None, not_run: str | None) -> _Failure | None:
+        outcomes = self.route.rules.get("outcomes", {})
+        if self._responses_begun > 1:  # WSGI lets an error replace a response.
+            return _Failure(_why(raised.error) if raised else "the handler replaced its response")
+        if buffer.states_outcome:
+            return None
+        if raised and self._means_nothing_happened(raised.error):
+            return _Failure(_why(raised.error), nothing_happened=True)
+        if not_run and str(buffer.status) not in outcomes:
+            has_begun = self.execution is not None and self.execution._has_begun
+            return _Failure(f"{not_run}, after the work had begun" if has_begun else not_run, nothing_happened=not has_begun)
+        if raised and raised.is_crash(buffer.status, outcomes, self.route.is_strict):
+            return _Failure(f"{_why(raised.error)}, which became status {buffer.status}")
+        return None
+
+    def _late_failure(self, buffer: Buffer, status: int | None) -> _Failure | None:
+        if status and self._is_replaced_by(status):
+            return _Failure(f"status {buffer.status} became {status} after the handler had returned")
+        if buffer.is_broken:
+            return _Failure("the response broke off")
+        if buffer.is_cut_short:
+            return _Failure("the response was shorter than its Content-Length")
+        if not buffer.is_whole and self.route.is_strict:
+            return _Failure("the stream was cancelled before its end")
+        return None
+
+    def _is_replaced_by(self, status: int) -> bool:
+        """Whether a success has become an error, or a refusal a 5xx."""
+        return self.response is not None and status >= 400 and status // 100 > self.response.status // 100
+
+    def _means_nothing_happened(self, error: BaseException | None) -> bool:
+        return isinstance(error, NothingHappened) or (error is not None and self.route.retryable.matches(error))
+
+
+def _why(error: BaseException | None) -> str:
+    if isinstance(error, NothingHappened):  # The message of another exception may hold secrets.
+        return message(error)
+    if isinstance(error, asyncio.CancelledError):
+        return "the request was cancelled, as when an outer middleware fails"
+    return f"the handler raised {'an exception' if error is None else type(error).__name__}"

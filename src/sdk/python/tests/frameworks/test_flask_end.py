@@ -1,0 +1,73 @@
+"""When the claim of a Flask request ends."""
+
+import contextlib
+import sqlite3
+
+import ledger
+import pytest
+from flask import Response, after_this_request, stream_with_context
+from test_flask import KEY, app_of
+
+
+def post(app, **options):
+    return app.test_client().post(headers=KEY, **options)
+
+
+@pytest.mark.parametrize("hook", ["after_request", "after_this_request", "teardown_request", "teardown_appcontext"])
+@pytest.mark.parametrize(("statement", "options", "state"), [
+    (ledger.CREDIT, {}, "completed"), (ledger.BAD_CREDIT, {}, "in_doubt"), (ledger.BAD_CREDIT, ledger.HOOK, "open"),
+], ids=["committed", "failed", "failed webhook"])
+def test_the_commit_comes_before_the_record(states, hook, statement, options, state):
+    database = ledger.connect()
+
+    def commit(argument):
+        database.commit()
+        return argument
+
+    def credit():
+        database.execute(statement)
+        if hook == "after_this_request":
+            after_this_request(commit)
+        return "paid"
+
+    app = app_of(credit, **options)
+    app.register_error_handler(500, lambda _: ("", 302))
+    if hook != "after_this_request":
+        getattr(app, hook)(commit)
+    with contextlib.suppress(sqlite3.IntegrityError):
+        assert (post(app).status_code == 200) == (state == "completed")
+    assert states() == [state]
+
+
+def test_a_success_that_a_hook_replaces_is_in_doubt(states):
+    app = app_of(str)
+    app.after_request(lambda _: Response(status=401))
+    assert (post(app).status_code, states()) == (401, ["in_doubt"])
+
+
+@pytest.mark.parametrize(("options", "state"), [({}, "completed"), (ledger.HOOK, "open")], ids=["order", "webhook"])
+def test_an_error_after_the_answer_counts_only_for_a_webhook(states, options, state):
+    def view():
+        response = Response()
+        response.call_on_close(lambda: 1 / 0)
+        return response
+
+    response = post(app_of(view, **options))
+    with pytest.raises(ZeroDivisionError):
+        response.close()
+    assert (response.status_code, states()) == (200, [state])
+
+
+@pytest.mark.parametrize(("is_strict", "state"), [(True, "in_doubt"), (False, "completed")])
+def test_a_stream_that_a_hang_up_cancels(states, is_strict, state):
+    response = post(app_of(lambda: Response(stream_with_context(iter("ab")), mimetype="text/event-stream"), strict=is_strict))
+    assert states() == ["claimed"]
+    response.close()
+    assert states() == [state]
+
+
+def test_a_request_that_bypasses_the_wsgi_application_is_recorded(states):
+    app = app_of(str)
+    with app.test_request_context(method="POST", headers=KEY):
+        app.full_dispatch_request()
+    assert states() == ["completed"]
