@@ -2,6 +2,7 @@ package hapax_test
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
@@ -134,6 +135,7 @@ func TestCertificates(t *testing.T) {
 	testkit.Is(t, executeWith("ca.crt", "tls.crt", "tls.key"), nil)
 	testkit.Equal(t, asError(t, executeWith("ca.crt")).Reply, "unauthenticated")
 
+	x509.SystemCertPool() // On a busy machine, the first load of the system's roots can use up the call's time.
 	untrusting := testkit.Client(t, hapax.Config{Nodes: []string{node}, Timeout: 4 * time.Second})
 	if _, err := execute(untrusting, "k", 1, 7, nil, hapax.Wait(0)); !strings.Contains(asError(t, err).Detail, "x509") {
 		t.Errorf("got error %v, want one about the node's certificate", err)
