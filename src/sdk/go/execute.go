@@ -114,7 +114,7 @@ type execution struct {
 
 // acquire returns the lease under which to run the work, or else the reply with the stored outcome.
 func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, error) {
-	body, err := e.claim.body()
+	bodies, err := e.client.claimBodies(e.address.Operation, e.claim)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -126,7 +126,7 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 	mayRecover, lapses := e.lookup != nil, 0
 	for {
 		waits := time.Now().Before(deadline)
-		held, reply, err := e.claimOnce(ctx, body, deadline)
+		held, reply, err := e.claimOnce(ctx, bodies[0], deadline)
 		switch {
 		case held != nil:
 			return held, nil, nil
@@ -136,6 +136,8 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 			refusal := wire.NewError("in_flight", "Execute is nested: the work that holds this key would wait for itself")
 			refusal.Revision = reply.Revision
 			return nil, nil, refusal
+		case wire.Is(err, "mismatch") && len(bodies) > 1:
+			bodies = bodies[1:]
 		case wire.Is(err, "ended", "fenced"):
 			if lapses++; !waits && lapses > maxLapses {
 				return nil, nil, wire.NewError("ended", "each lease was over before the work could begin")
@@ -178,11 +180,11 @@ func (e execution) fail(held *lease.Lease, err error) error {
 		held.Release(nothing.Reason)
 		return &Error{Reply: "try_again", Cause: err}
 	}
-	if e.rejected != nil && e.rejected(err) {
+	if ending.Matches[*ending.Rejection](err, e.rejected) {
 		return e.reject(held, map[string]string{"error": typeName(err), "message": wire.Clip(err.Error(), maxRefusalText)}, err)
 	}
 	reason := fmt.Sprintf("the work returned %T", err) // Not its text, which may hold secrets.
-	if e.retryable != nil && e.retryable(err) {
+	if ending.Matches[*ending.NothingHappened](err, e.retryable) {
 		held.Release(reason + ", which is retryable")
 		return err
 	}

@@ -60,6 +60,10 @@ func ManualMark() Option { return func(o *options) { o.manualMark = true } }
 // Fields chooses the parts of the request that count, as names with a JSON pointer each.
 func Fields(pointers map[string]string) Option { return func(o *options) { o.claim.Fields = pointers } }
 
+// ExactRequest also compares what JSON leaves out of a request: the name of its type, those of the named types in its interfaces,
+// and fields that are tagged `json:"-"` but not also `hapax:"-"`. Keys that were claimed without it still match.
+func ExactRequest() Option { return func(o *options) { o.claim.ExactRequest = true } }
+
 // Label describes the claim to operators, in at most 256 bytes.
 func Label(label string) Option { return func(o *options) { o.claim.Label = label } }
 
@@ -77,10 +81,11 @@ func FirstSent(t time.Time) Option {
 func FirstSentFromKey() Option { return func(o *options) { o.claim.FirstSentFromKey = true } }
 
 // Rejected makes the work's errors that match final refusals. The stored result is {"error": type, "message": text}.
+// Of joined errors, each must match.
 func Rejected(match func(error) bool) Option { return func(o *options) { o.rejected = match } }
 
 // Retryable names the work's errors that mean that nothing happened. They release the key, and reach the caller unchanged.
-// [Rejected] is asked first.
+// Of joined errors, each must match. [Rejected] is asked first.
 func Retryable(match func(error) bool) Option { return func(o *options) { o.retryable = match } }
 
 // Recover resolves a key that has been in doubt for at least after, by the cluster's clock. Choose a time after which the first

@@ -29,7 +29,7 @@ type Result struct {
 }
 
 // Decode reads the result into the value that target points to. A number in an interface becomes a json.Number.
-// A nil result, which was not stored, gives an error.
+// A nil result, which was not stored, gives an error. So does a struct that lacks a stored member and has a field that is not stored.
 func (r *Result) Decode(target any) error {
 	if r == nil {
 		return errors.New("the result was not stored")
@@ -46,7 +46,7 @@ func (r *Result) Decode(target any) error {
 			return nil
 		}
 	}
-	if err := exact.Unmarshal(r.Data, target); err != nil {
+	if err := exact.Read(r.Data, target); err != nil {
 		return fmt.Errorf("the stored result cannot be read into %T: %w", target, err)
 	}
 	return nil

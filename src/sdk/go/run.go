@@ -46,7 +46,7 @@ func (r *Run) LastCheckpoint(target any) (found bool, err error) {
 	if data == nil {
 		return false, nil
 	}
-	if err := exact.Unmarshal(data, target); err != nil {
+	if err := exact.Read(data, target); err != nil {
 		return true, invalid("the checkpoint cannot be read", err)
 	}
 	return true, nil

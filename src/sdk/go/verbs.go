@@ -30,6 +30,7 @@ type ClaimParams struct {
 	Expect    *int64
 
 	FirstSentFromKey bool
+	ExactRequest     bool
 }
 
 // Claimed is the reply to a claim: a grant, or else the outcome of an earlier run.
@@ -52,11 +53,16 @@ type Grant struct {
 
 // Claim claims a key. Unlike with [Execute], the caller must mark, renew and end the claim.
 func (c *Client) Claim(ctx context.Context, a Address, p ClaimParams) (Claimed, error) {
-	body, err := p.body()
+	bodies, err := c.claimBodies(a.Operation, p)
 	if err != nil {
 		return Claimed{}, err
 	}
-	r, err := c.call(ctx, "claim", a, body.Add(wire.Body{"nonce": wire.Nonce()}))
+	var r *wire.Reply
+	for _, body := range bodies {
+		if r, err = c.call(ctx, "claim", a, body.Add(wire.Body{"nonce": wire.Nonce()})); !errors.Is(err, ErrMismatch) {
+			break
+		}
+	}
 	if err != nil {
 		return Claimed{}, err
 	}

@@ -29,7 +29,7 @@ func main() {
 		return Receipt{Number: 7}, nil
 	}
 	for range 2 {
-		done, err := hapax.Execute(context.Background(), client, "payments.charge", order.ID, order, charge)
+		done, err := hapax.Execute(context.Background(), client, "payments.charge", order.ID, order, charge, hapax.ExactRequest())
 		if err != nil {
 			log.Fatal(err)
 		}

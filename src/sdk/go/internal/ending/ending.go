@@ -9,7 +9,7 @@ func (e *NothingHappened) Error() string { return "nothing happened: " + e.Reaso
 // Rejection is a final refusal.
 type Rejection struct{ Result any }
 
-func (e *Rejection) Error() string { return "rejected" }
+func (e *Rejection) Error() string { return "the work refused the request" }
 
 // Find returns the E that err is or wraps, or nil. Unlike errors.As, it needs one in every branch of a joined error:
 // that nothing happened in one step says nothing about the others.

@@ -75,12 +75,9 @@ func flatten(t reflect.Type, index []int, names map[string]bool, embedded map[re
 	var fields []reflect.StructField
 	for _, field := range declaredFields(t) {
 		field.Index = slices.Concat(index, field.Index)
-		inner := field.Type
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		embedsStruct := field.Anonymous && inner.Kind() == reflect.Struct
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		inner := embeddedStruct(field)
+		embedsStruct := inner != nil
+		name := tagName(field)
 		switch {
 		case embedsStruct && name == "":
 			if embedded[inner] {
@@ -94,7 +91,7 @@ func flatten(t reflect.Type, index []int, names map[string]bool, embedded map[re
 			fields = append(fields, promoted...)
 			continue
 		case !embedsStruct && !field.IsExported():
-			return nil, fmt.Errorf("JSON would lack the field %s of %v: export it, or tag it `json:\"-\"`", field.Name, t)
+			return nil, fmt.Errorf("JSON would lack the field %s of %v: export it, or write MarshalJSON and UnmarshalJSON", field.Name, t)
 		case name == "":
 			name = field.Name
 		}
@@ -105,6 +102,24 @@ func flatten(t reflect.Type, index []int, names map[string]bool, embedded map[re
 		fields = append(fields, field)
 	}
 	return fields, nil
+}
+
+// embeddedStruct returns the struct that field embeds, or nil.
+func embeddedStruct(field reflect.StructField) reflect.Type {
+	inner := field.Type
+	if inner.Kind() == reflect.Pointer {
+		inner = inner.Elem()
+	}
+	if !field.Anonymous || inner.Kind() != reflect.Struct {
+		return nil
+	}
+	return inner
+}
+
+// tagName returns the JSON name in the tag of field, or "".
+func tagName(field reflect.StructField) string {
+	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+	return name
 }
 
 // declaredFields returns the fields of a struct, except those that its author has excluded.

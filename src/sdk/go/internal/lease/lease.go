@@ -61,6 +61,7 @@ type Lease struct {
 	renewAt  time.Time
 	actUntil time.Time
 	mark     markState
+	begun    bool
 	ended    bool
 }
 
@@ -76,7 +77,7 @@ func Begin(ctx context.Context, client *wire.Client, grant Grant, mark bool) (*L
 	}
 	var err error
 	if mark && !grant.Reply.Marked {
-		err = l.Mark(ctx)
+		err = l.sendMark(ctx)
 	} else if until(l.renewAt) <= 0 { // The claim has waited for much of its lease.
 		err = l.renew(ctx, wire.Body{"seq": 0}, grant.Timeout)
 	}
@@ -116,8 +117,26 @@ func (l *Lease) Lose() {
 	}
 }
 
-// Mark sets the mark.
+// HasBegun reports whether the work itself has asked for the mark or a checkpoint.
+func (l *Lease) HasBegun() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.begun
+}
+
+func (l *Lease) noteBegun() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.begun = true
+}
+
+// Mark sets the mark for the work.
 func (l *Lease) Mark(ctx context.Context) error {
+	l.noteBegun()
+	return l.sendMark(ctx)
+}
+
+func (l *Lease) sendMark(ctx context.Context) error {
 	l.mu.Lock()
 	l.mark = max(l.mark, markSent)
 	l.mu.Unlock()
@@ -126,6 +145,7 @@ func (l *Lease) Mark(ctx context.Context) error {
 
 // Checkpoint stores point for the next attempt.
 func (l *Lease) Checkpoint(ctx context.Context, point []byte) error {
+	l.noteBegun()
 	return l.renewInOrder(ctx, wire.Body{"checkpoint": point, "checkpoint_encoding": "base64"})
 }
 

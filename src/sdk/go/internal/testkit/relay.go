@@ -27,8 +27,8 @@ type Call struct {
 	Body      map[string]any
 	Abandoned <-chan struct{} // closed when the client has hung up
 
-	t    *testing.T
-	node string
+	t   *testing.T
+	url string
 }
 
 // An Answer is a response to a [Call].
@@ -42,7 +42,7 @@ func NewRelay(t *testing.T, handle func(*Call) *Answer) *Relay {
 	t.Helper()
 	relay, node := new(Relay), Env(t, "HAPAX_NODES")
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		call := &Call{Verb: path.Base(r.URL.Path), Abandoned: r.Context().Done(), t: t, node: node}
+		call := &Call{Verb: path.Base(r.URL.Path), Abandoned: r.Context().Done(), t: t, url: node + r.URL.Path}
 		if decode(r.Body, &call.Body) != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -95,7 +95,7 @@ func (c *Call) Marks() bool { return c.Body["mark"] == true }
 // Forward sends the call to the node, even if the client has hung up.
 func (c *Call) Forward() *Answer {
 	data, _ := json.Marshal(c.Body)
-	response, err := http.Post(c.node+"/v1/"+c.Verb, "application/json", bytes.NewReader(data))
+	response, err := http.Post(c.url, "application/json", bytes.NewReader(data))
 	if err != nil {
 		c.t.Error(err)
 		return nil

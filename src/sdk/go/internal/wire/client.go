@@ -35,6 +35,7 @@ type Client struct {
 	hints     hints
 	marks     marks
 	pending   pending
+	warnings  warnings
 
 	lifetime     context.Context // of calls
 	close        context.CancelFunc
@@ -87,7 +88,14 @@ func (c *Client) Call(ctx context.Context, verb string, body Body, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	return c.send(ctx, c.lifetime, req, timeout)
+	reply, err := c.send(ctx, c.lifetime, req, timeout)
+	if reply != nil {
+		operation, _ := body["operation"].(string)
+		for _, text := range reply.Warnings {
+			c.WarnOnce(operation, text)
+		}
+	}
+	return reply, err
 }
 
 func newRequest(verb string, body Body) (request, error) {
@@ -103,9 +111,21 @@ func newRequest(verb string, body Body) (request, error) {
 	return req, nil
 }
 
-// Store is Call for a verb that stores an outcome. If the result is not accepted, it stores the outcome without it.
+// A Downgrader is the member route of a call, which knows what an older node takes.
+type Downgrader interface {
+	// Downgrade returns the call to send in place of one that got this refusal, or nil if the node's age is not the cause.
+	Downgrade(body Body, refusal error) Body
+}
+
+// Store is Call for a verb that stores an outcome. If the result or a newer member is not accepted, it stores the outcome without it.
 func (c *Client) Store(ctx context.Context, verb string, a Address, body Body, timeout time.Duration) (*Reply, error) {
 	reply, err := c.Call(ctx, verb, a.Body(body), timeout)
+	if route, ok := body["route"].(Downgrader); ok {
+		if older := route.Downgrade(body, err); older != nil {
+			c.WarnOnce(a.Operation, "an outcome is stored without an option that needs nodes of 0.3.0: "+err.Error())
+			return c.Call(ctx, verb, a.Body(older), timeout)
+		}
+	}
 	if Is(err, "too_large", "invalid") && body["result"] != nil {
 		c.Log(a).ErrorContext(ctx, "hapax: the result is not stored, and retries get none", "error", err)
 		body.OmitResult()

@@ -136,8 +136,9 @@ type Reply struct {
 	NextPage     string   `json:"next_page"`
 	FailedShards []int    `json:"failed_shards"`
 
-	Context string    `json:"context"`
-	HTTP    *Response `json:"http"`
+	Context  string    `json:"context"`
+	HTTP     *Response `json:"http"`
+	Warnings []string  `json:"warnings"`
 
 	leader string // the header Hapax-Leader
 }
