@@ -19,7 +19,7 @@ func TestTheGuidesShowCodeThatCompiles(t *testing.T) {
 		return text
 	}
 	guides := read("README.md", "../../../docs/guides/go.md", "../../../docs/guides/go-frameworks.md")
-	programs := []string{"examples/once/main.go", "examples/shop/main.go", "examples/shop/shop.go"}
+	programs := []string{"examples/once/main.go", "examples/shop/main.go", "examples/shop/serve.go", "examples/shop/shop.go"}
 	for _, path := range programs {
 		if !strings.Contains(guides, "```go\n"+read(path)+"```") {
 			t.Errorf("no guide shows %s as it is", path)

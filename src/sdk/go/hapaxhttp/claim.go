@@ -13,7 +13,6 @@ import (
 const (
 	leaseLength = 10 * time.Second
 	callTimeout = 2 * time.Second
-	waitTimeout = 10 * time.Second
 	maxLapses   = 2 // grants that may end before their reply arrives
 	maxLabel    = 256
 )
@@ -32,6 +31,8 @@ func (e *exchange) protect() *wire.Response {
 		return nil
 	case reply != nil && reply.HTTP != nil:
 		return reply.HTTP
+	case e.route.isTooNew(err):
+		return e.refuse(ctx, wire.NewError("version", "an option needs nodes of 0.3.0: "+err.Error()))
 	case err != nil:
 		return e.refuse(ctx, err)
 	case reply.Name == "without_key":
@@ -78,8 +79,8 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 			grant.Address.Key = grant.Reply.Key
 		}
 		switch {
-		case wire.Is(err, "in_flight") && inFlight == nil:
-			inFlight, body["wait_ms"] = grant.Reply, waitTimeout.Milliseconds()
+		case wire.Is(err, "in_flight") && inFlight == nil && e.waitTimeout > 0:
+			inFlight, body["wait_ms"] = grant.Reply, e.waitTimeout.Milliseconds()
 		case wire.Is(err, "ended") && lapses < maxLapses:
 			lapses++
 		case wire.Is(err, "in_doubt") && mayRecover:

@@ -1,13 +1,13 @@
 package hapaxhttp
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hapax"
@@ -20,20 +20,16 @@ var unsafeMethods = []string{http.MethodPost, http.MethodPatch, http.MethodPut, 
 
 var outcomes = []Outcome{OutcomeSuccess, OutcomeRejected, OutcomeError, OutcomeRelease, OutcomeInDoubt}
 
-var eventIDs = map[Sender]string{
-	Stripe:   "json:/id",
-	GitHub:   "header:x-github-delivery",
-	Shopify:  "header:x-shopify-webhook-id",
-	Standard: "header:webhook-id",
-}
-
 // route holds the options that the node applies.
 type route struct {
-	KeyFrom            string          `json:"key_from,omitempty"`
+	Strict             bool            `json:"strict,omitempty"`
+	KeyFrom            any             `json:"key_from,omitempty"` // a string, or a []string of several
 	FirstSentFrom      string          `json:"first_sent_from,omitempty"`
 	Required           bool            `json:"required"`
 	Webhook            Sender          `json:"webhook,omitempty"`
 	OnFailure          OnFailure       `json:"on_failure,omitempty"`
+	AnyPath            bool            `json:"any_path,omitempty"`
+	KeepBody           bool            `json:"keep_body,omitempty"`
 	Only               []string        `json:"only,omitempty"`
 	Ignore             []string        `json:"ignore,omitempty"`
 	FingerprintHeaders []string        `json:"fingerprint_headers,omitempty"`
@@ -53,11 +49,15 @@ type config struct {
 	exempt    func(*http.Request) bool
 	caller    func(*http.Request) string
 	oneCaller bool
+	key       keySource
 
-	// At most one of these is set. With none, the node finds the key in the body.
-	keyHeader string
-	keyPath   string
-	keyFunc   func(*http.Request, []byte) string
+	choseStrict  bool
+	choseMethods bool
+
+	requestBytes int64
+	tooLarge     *wire.Response
+	verify       func(*http.Request, []byte) bool
+	refusal      func(*http.Request, Problem) *Response
 
 	firstSentHeader string
 	firstSent       func(*http.Request, []byte) time.Time
@@ -69,8 +69,9 @@ type config struct {
 	lookup          func(*http.Request, hapax.Doubt) (*Response, error)
 	recoverAfter    time.Duration
 
+	waitTimeout    time.Duration // of a duplicate
 	bufferTimeout  time.Duration // after it, an incomplete response is a stream
-	handlerTimeout time.Duration // after it, the lease is no longer renewed
+	handlerTimeout time.Duration // after it, only a stream's lease is renewed
 
 	problems      []error
 	warnedMethods sync.Map
@@ -86,6 +87,9 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 		operation:      defaultOperation,
 		route:          route{Required: true},
 		methods:        []string{http.MethodPost, http.MethodPatch},
+		requestBytes:   maxBody,
+		tooLarge:       tooLarge(),
+		waitTimeout:    10 * time.Second,
 		bufferTimeout:  54 * time.Second,
 		handlerTimeout: 10 * time.Minute,
 	}
@@ -102,27 +106,22 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 	return c, nil
 }
 
-func (c *config) require(ok bool, format string, args ...any) {
-	if !ok {
-		c.problems = append(c.problems, fmt.Errorf(format, args...))
+var warnedOfStrict atomic.Bool
+
+// warnOfRisks logs the unsafe choices that are not errors, because released programs make them.
+func (c *config) warnOfRisks() {
+	if !c.choseStrict && !warnedOfStrict.Swap(true) {
+		c.client.Logger().Warn("hapax: Strict is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs " +
+			"again, and so does a PUT. Set Strict(true), or Strict(false) to keep this")
+	}
+	if c.route.Webhook != "" && c.lookup != nil && c.verify == nil {
+		c.client.WarnOnce(c.operation, "a webhook has Recover but no Verify: a forged delivery can release an event that was handled")
 	}
 }
 
-func (c *config) parseKeySource() {
-	if c.keyFunc != nil {
-		return
-	}
-	source := cmp.Or(c.route.KeyFrom, eventIDs[c.route.Webhook], "header:idempotency-key")
-	switch kind, name, _ := strings.Cut(source, ":"); {
-	case kind == "header":
-		c.keyHeader = strings.ToLower(name)
-		c.checkHeaders("KeyFrom", []string{c.keyHeader}, neverCompared, "is a credential or applies to one connection")
-	case kind == "path" && name != "":
-		c.keyPath, c.route.KeyFrom = name, ""
-		c.require(c.route.Required, "KeyFrom: %q excludes Required(false): a wrong name would protect nothing", source)
-	default:
-		c.require(kind == "json" && strings.HasPrefix(name, "/") || kind == "form" && name != "",
-			"KeyFrom: %q is not header:NAME, json:/POINTER, form:NAME or path:NAME", source)
+func (c *config) require(ok bool, format string, args ...any) {
+	if !ok {
+		c.problems = append(c.problems, fmt.Errorf(format, args...))
 	}
 }
 
@@ -171,6 +170,8 @@ func (c *config) checkRoute() {
 		c.require(r.Webhook == "" || status/100 == 2 || outcome == OutcomeRelease || outcome == OutcomeInDoubt,
 			"Outcomes: %d must be release or in_doubt, since a webhook remembers only a 2xx", status)
 	}
+	c.require(r.Webhook != "" || !r.AnyPath && !r.KeepBody, "AnyPath and KeepBody apply only to a Webhook")
+	c.require(!r.KeepBody || c.verify != nil, "KeepBody needs Verify, or a forged delivery could read a response")
 	if r.Webhook != "" {
 		c.require(c.operation != defaultOperation, "Webhook needs an Operation of its own")
 		c.require(len(slices.Concat(r.Only, r.Ignore, r.FingerprintHeaders, r.KeepHeaders, r.DropHeaders)) == 0,

@@ -43,6 +43,15 @@ func TestInvalidOptions(t *testing.T) {
 		"Operation of its own":       {Webhook(Stripe, RetryOnFailure)},
 		"is not RetryOnFailure":      {Webhook(Stripe, "")},
 		"is not Stripe":              {Webhook("", RetryOnFailure)},
+		"KeyFromAll is empty":        {KeyFromAll()},
+		"KeyFrom: cookie":            {KeyFromAll("json:/id", "header:Cookie")},
+		"Wait is":                    {Wait(10)},
+		"is not a limit":             {RequestBytes(0)},
+		"Verify is nil":              {Verify(nil)},
+		"Refusal is nil":             {Refusal(nil)},
+		"only to a Webhook":          {AnyPath(true)},
+		"KeepBody needs Verify":      {Webhook(Twilio, RetryOnFailure), Operation("hooks"), KeepBody(true)},
+		"excludes a key in the body": {Webhook(Adyen, RetryOnFailure), Operation("hooks"), RequestBytes(2 << 20)},
 		"Webhook cannot be":          {Webhook(Stripe, RetryOnFailure), Operation("hooks"), Only("/a")},
 	} {
 		if _, err := New(client, append([]Option{OneCaller()}, opts...)...); err == nil || !strings.Contains(err.Error(), want) {
@@ -96,7 +105,8 @@ func TestRefusalsEqualTheTable(t *testing.T) {
 	testkit.Is(t, json.Unmarshal(data, &table), nil)
 	got := map[string]document{}
 	for name, refusal := range map[string]*wire.Response{
-		"no_key": noKey("idempotency-key"), "no_caller": noCaller(), "too_large": tooLarge(), "unreadable": unreadable(),
+		"no_key": noKey("idempotency-key"), "no_caller": noCaller(), "unverified": unverified(),
+		"too_large": tooLarge(), "unreadable": unreadable(),
 		"unavailable": notClaimed("unavailable"), "forbidden": notClaimed("forbidden"),
 	} {
 		w := httptest.NewRecorder()

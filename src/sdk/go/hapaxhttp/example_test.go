@@ -1,6 +1,7 @@
 package hapaxhttp_test
 
 import (
+	"fmt"
 	"net/http"
 
 	"hapax"
@@ -12,19 +13,47 @@ var (
 	client                   *hapax.Client
 	mux                      *http.ServeMux
 	merchant                 func(*http.Request) string
-	verifySignature          func(http.Handler) http.Handler
+	isSigned                 func(*http.Request, []byte) bool
+	limiter                  interface{ Allow() bool }
+	tx                       interface{ Commit() error }
+	w                        http.ResponseWriter
+	r                        *http.Request
+	next                     http.Handler
 	charges, refunds, events http.Handler
 )
 
 func ExampleMiddleware() {
-	caller := hapaxhttp.Caller(merchant)
-	mux.Handle("POST /charges", hapaxhttp.Middleware(client, caller)(charges))
-	mux.Handle("POST /refunds/{id}", hapaxhttp.Middleware(client, caller,
+	strict, caller := hapaxhttp.Strict(true), hapaxhttp.Caller(merchant)
+	mux.Handle("POST /charges", hapaxhttp.Middleware(client, strict, caller)(charges))
+	mux.Handle("POST /refunds/{id}", hapaxhttp.Middleware(client, strict, caller,
 		hapaxhttp.Operation("payments.refund"), hapaxhttp.KeyFrom("path:id"))(refunds))
 }
 
 func ExampleWebhook() {
-	once := hapaxhttp.Middleware(client, hapaxhttp.OneCaller(),
+	once := hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.OneCaller(), hapaxhttp.Verify(isSigned),
 		hapaxhttp.Operation("hooks.stripe"), hapaxhttp.Webhook(hapaxhttp.Stripe, hapaxhttp.RetryOnFailure))
-	mux.Handle("POST /hooks/stripe", verifySignature(once(events)))
+	mux.Handle("POST /hooks/stripe", once(events))
+}
+
+func ExampleStrict() {
+	if !limiter.Allow() {
+		w.Header().Set("Hapax-Outcome", "release")
+		http.Error(w, "slow down", http.StatusTooManyRequests)
+		return
+	}
+	next.ServeHTTP(w, r)
+}
+
+func ExampleFail() {
+	next.ServeHTTP(w, r)
+	if err := tx.Commit(); err != nil {
+		hapaxhttp.Fail(r.Context(), err)
+	}
+}
+
+func ExampleRefusal() {
+	format := hapaxhttp.Refusal(func(_ *http.Request, problem hapaxhttp.Problem) *hapaxhttp.Response {
+		return hapaxhttp.JSON(problem.Status, fmt.Appendf(nil, `{"code":%q}`, problem.Reply))
+	})
+	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.Caller(merchant), format)(charges))
 }

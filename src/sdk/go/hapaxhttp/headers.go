@@ -109,6 +109,10 @@ func copyTrailers(dst, src http.Header) {
 	}
 }
 
+func hasHeader(pairs [][2]string, lowered string) bool {
+	return slices.ContainsFunc(pairs, func(pair [2]string) bool { return pair[0] == lowered })
+}
+
 func hasOutcome(header http.Header) bool {
 	return len(headerPairs(header, func(name string) bool { return strings.EqualFold(name, outcomeHeader) })) > 0
 }

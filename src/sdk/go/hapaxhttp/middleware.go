@@ -1,9 +1,9 @@
 // Package hapaxhttp is middleware for net/http. A request with an idempotency key reaches its handler once, and every retry gets
 // the first response.
 //
-//	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Caller(merchant))(charges))
+//	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.Caller(merchant))(charges))
 //
-// Put it inside authentication, CORS, compression, timeouts and recovery from panics.
+// Put it inside authentication, CORS, compression, rate limits, timeouts and recovery from panics, and around the transaction.
 package hapaxhttp
 
 import (
@@ -35,16 +35,19 @@ func New(client *hapax.Client, opts ...Option) (func(http.Handler) http.Handler,
 	if err != nil {
 		return nil, err
 	}
+	c.warnOfRisks()
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !c.protects(r) {
+			applies, needsKey := c.protects(r)
+			if !applies {
 				c.warnOfIgnoredKey(r)
 				pass(next, w, r)
 				return
 			}
-			e := exchange{config: c, next: next, w: w, r: r}
+			e := exchange{config: c, route: c.route, next: next, w: w, r: r}
+			e.route.Required = needsKey
 			if response := e.serve(); response != nil {
-				respond(w, response)
+				respond(w, c.formatted(r, response))
 			}
 		})
 	}, nil
@@ -66,9 +69,15 @@ func RunFrom(ctx context.Context) (*hapax.Run, bool) {
 // Fail reports that the handler of the request with this context has failed. Its response is then sent but not stored, whatever
 // its status. [hapax.NothingHappened] and [Retryable] errors release the key; any other counts as a crash.
 // Only the response header Hapax-Outcome overrides that. Once the response has begun, every error is a crash.
-// Fail does nothing if err is nil or the request is not protected.
+// Fail does nothing if err is nil or the request is not protected, and only logs once the handler has returned.
 func Fail(ctx context.Context, err error) {
-	if rec, ok := ctx.Value(recorderKey{}).(*recorder); ok && err != nil {
+	rec, ok := ctx.Value(recorderKey{}).(*recorder)
+	switch {
+	case !ok || err == nil:
+	case rec.isIn(closed):
+		rec.config.client.Log(rec.held.Grant().Address).ErrorContext(ctx, "hapax: work failed after its handler had returned, "+
+			"which does not change the key's outcome")
+	default:
 		rec.fail(err)
 	}
 }
@@ -80,6 +89,7 @@ func (c *config) log(r *http.Request) *slog.Logger {
 // An exchange is one request to which the middleware applies.
 type exchange struct {
 	*config
+	route   route // the config's, but with an optional key for a method that only Strict protects
 	next    http.Handler
 	w       http.ResponseWriter
 	r       *http.Request
@@ -94,39 +104,60 @@ func (e *exchange) serve() *wire.Response {
 		Fail(e.r.Context(), errNested) // Not a release: the outer one's handler may have had an effect already.
 		return problem(http.StatusInternalServerError, "invalid", "the request cannot be protected", "", "")
 	}
-	var refusal *wire.Response
-	hasKey := true
-	switch {
-	case e.keyHeader != "":
-		hasKey = len(e.r.Header.Values(e.keyHeader)) > 0
-	case e.keyPath != "":
-		e.address.Key = e.r.PathValue(e.keyPath)
-		hasKey = e.address.Key != ""
-	case e.keyFunc != nil:
-		if e.body, refusal = e.readBody(e.r); refusal != nil {
+
+	if e.key.find != nil {
+		if refusal := e.loadBody(); refusal != nil {
 			return refusal
 		}
-		e.address.Key = e.ask(func(r *http.Request) string { return e.keyFunc(r, e.body) })
-		hasKey = e.address.Key != ""
 	}
-	if !hasKey {
-		if e.route.Required {
-			return noKey(cmp.Or(e.keyHeader, "key"))
-		}
-		e.pass()
-		return nil
+	if !e.findKey() {
+		return e.serveWithoutKey()
 	}
+
 	tenant, ok := e.tenantOf(e.r)
 	if !ok {
 		return noCaller()
 	}
 	e.address.Tenant, e.address.Operation = tenant, e.operation
-	if e.body == nil {
-		if e.body, refusal = e.readBody(e.r); refusal != nil {
+
+	// Nothing is decided about a key before its request is authenticated.
+	if refusal := e.loadVerifiedBody(); refusal != nil {
+		return refusal
+	}
+	return e.protect()
+}
+
+func (e *exchange) serveWithoutKey() *wire.Response {
+	if e.route.Required {
+		return noKey(cmp.Or(e.key.header, "key"))
+	}
+	if e.verify != nil { // The handler relies on it.
+		if refusal := e.loadVerifiedBody(); refusal != nil {
 			return refusal
 		}
 	}
-	return e.protect()
+	e.pass()
+	return nil
+}
+
+// loadBody sets e.body unless it is set, or returns the refusal.
+func (e *exchange) loadBody() (refusal *wire.Response) {
+	if e.body == nil {
+		e.body, refusal = e.readBody(e.r)
+	}
+	return refusal
+}
+
+func (e *exchange) loadVerifiedBody() *wire.Response {
+	if refusal := e.loadBody(); refusal != nil || e.verify == nil {
+		return refusal
+	}
+	r := withBody(e.r.Context(), e.r, e.body)
+	defer removeUploads(r, e.r)
+	if !e.verify(r, e.body) {
+		return unverified()
+	}
+	return nil
 }
 
 // ask calls an optional function of the application, which may read the body.

@@ -128,11 +128,17 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"failed retryably":         {fails(500, errBusy), hapax.StateOpen, nil},
 		"nothing happened":         {fails(500, nothing), hapax.StateOpen, nil},
 		"failed in two ways":       {fails(500, errBroken, nothing), hapax.StateInDoubt, nil},
+		"failed commit":            {both(fails(201), fails(500)), hapax.StateInDoubt, nil},
+		"failed commit as 409":     {both(fails(201), fails(409)), hapax.StateInDoubt, nil},
+		"success after a 401":      {both(fails(401), fails(201)), hapax.StateInDoubt, nil},
+		"a second refusal":         {both(fails(401), fails(500)), hapax.StateOpen, nil},
+		"a second success":         {both(fails(201), fails(200)), hapax.StateCompleted, nil},
+		"joined with retryable":    {fails(500, errors.Join(errBroken, errBusy)), hapax.StateInDoubt, nil},
 		"shorter than announced":   {short, hapax.StateInDoubt, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := testkit.Client(t, hapax.Config{})
-			handler := protect(c, test.handler, Retryable(func(err error) bool { return err == errBusy }))
+			handler := protect(c, test.handler, Retryable(func(err error) bool { return errors.Is(err, errBusy) }))
 			testkit.Equal(t, testkit.Escape(func() { post(handler, "/", "") }), test.panic)
 			testkit.Equal(t, state(t, c), test.state)
 		})
@@ -283,9 +289,9 @@ func TestASlowBodyBecomesAStream(t *testing.T) {
 		<-received
 		io.WriteString(w, "second")
 	}, func(c *config) { c.bufferTimeout = 0 }))
-	testkit.Equal(t, state(t, c), hapax.StateCompleted)
 	close(received)
 	testkit.Equal(t, readAll(response.Body), "first second")
+	testkit.Equal(t, state(t, c), hapax.StateCompleted)
 }
 
 func TestAnOverdueHandlerLosesItsLeaseButItsResponseIsStored(t *testing.T) {

@@ -3,6 +3,7 @@ package hapaxhttp
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"reflect"
 	"slices"
@@ -15,13 +16,21 @@ import (
 // An Option configures a middleware. A later option replaces an earlier one of its kind.
 type Option func(*config)
 
+// Strict sets whether a key is released only on proof that nothing happened. With it, 408, 429 and every 5xx leave the key in doubt,
+// a handler's 404 and 409 are replayed, and PUT and DELETE are protected if they bring a key. Not to choose logs a warning, and
+// counts as false.
+func Strict(strict bool) Option {
+	return func(c *config) { c.route.Strict, c.choseStrict = strict, true }
+}
+
 // CallerID is a type that can identify a caller. An array of 16 bytes is a UUID.
 type CallerID interface {
 	~string | ~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64 | ~[16]byte
 }
 
 // Caller names the authenticated client of a request. Each caller has its own keys, in a tenant below the middleware's.
-// A zero value, a blank string or "<nil>" means that the caller is unknown, and the request is refused.
+// A zero value, a blank string or "<nil>" means that the caller is unknown, and the request is refused. So is what fmt
+// prints of an object with a pointer in it.
 func Caller[ID CallerID](identify func(*http.Request) ID) Option {
 	return func(c *config) {
 		c.oneCaller, c.caller = false, nil
@@ -56,8 +65,10 @@ func Tenant(tenant string) Option { return func(c *config) { c.tenant = tenant }
 // Operation sets the operation, by default "http". Routes with the same operation share their keys and their policy.
 func Operation(name string) Option { return func(c *config) { c.operation = name } }
 
-// Methods sets the protected methods, by default POST and PATCH.
-func Methods(methods ...string) Option { return func(c *config) { c.methods = slices.Clone(methods) } }
+// Methods sets the protected methods. The default is POST and PATCH, and with [Strict] every other unsafe method that brings a key.
+func Methods(methods ...string) Option {
+	return func(c *config) { c.methods, c.choseMethods = slices.Clone(methods), true }
+}
 
 // Exempt passes the requests that match on without protection.
 func Exempt(match func(*http.Request) bool) Option { return func(c *config) { c.exempt = match } }
@@ -74,7 +85,15 @@ func PassWhenUnavailable(pass bool) Option { return func(c *config) { c.passUnav
 func KeyFrom(source string) Option {
 	return func(c *config) {
 		c.require(source != "", "KeyFrom is empty")
-		c.route.KeyFrom, c.keyFunc = source, nil
+		c.key = keySource{places: []string{source}}
+	}
+}
+
+// KeyFromAll makes the key of several parts, each named as in [KeyFrom]. A request with only some of them gets 400.
+func KeyFromAll(sources ...string) Option {
+	return func(c *config) {
+		c.require(len(sources) > 0, "KeyFromAll is empty")
+		c.key = keySource{places: slices.Clone(sources)}
 	}
 }
 
@@ -82,7 +101,7 @@ func KeyFrom(source string) Option {
 func KeyFunc(find func(r *http.Request, body []byte) string) Option {
 	return func(c *config) {
 		c.require(find != nil, "KeyFunc is nil")
-		c.route.KeyFrom, c.keyFunc = "", find
+		c.key = keySource{find: find}
 	}
 }
 
@@ -100,38 +119,6 @@ func FirstSent(find func(r *http.Request, body []byte) time.Time) Option {
 	return func(c *config) {
 		c.require(find != nil, "FirstSent is nil")
 		c.firstSent = find
-	}
-}
-
-// A Sender is a source of webhooks.
-type Sender string
-
-// The senders whose event ids the middleware can find.
-const (
-	Stripe   Sender = "stripe"
-	GitHub   Sender = "github"
-	Shopify  Sender = "shopify"
-	Standard Sender = "standard" // any that follows Standard Webhooks
-)
-
-// OnFailure says what follows when a webhook's handler fails.
-type OnFailure string
-
-const (
-	// RetryOnFailure runs the next delivery, so an event is handled at least once.
-	RetryOnFailure OnFailure = "retry"
-	// InDoubtOnFailure leaves the key in doubt, so an event is handled at most once.
-	InDoubtOnFailure OnFailure = "in_doubt"
-)
-
-// Webhook takes the event's id as the key, and remembers only a 2xx. Each endpoint needs a middleware with an [Operation] of its
-// own: of two endpoints that share one, only the first handles an event.
-func Webhook(sender Sender, onFailure OnFailure) Option {
-	return func(c *config) {
-		c.require(eventIDs[sender] != "", "Webhook: %q is not Stripe, GitHub, Shopify or Standard", sender)
-		c.require(onFailure == RetryOnFailure || onFailure == InDoubtOnFailure,
-			"Webhook: %q is not RetryOnFailure or InDoubtOnFailure", onFailure)
-		c.route.Webhook, c.route.OnFailure = sender, onFailure
 	}
 }
 
@@ -178,7 +165,7 @@ func Outcomes(byStatus map[int]Outcome) Option {
 }
 
 // ShedWithin sets how soon a 408 or 503 must come to mean that nothing was done. The default is 500 ms.
-// Set it to 0 if the handler has a shorter timeout.
+// Set it to 0 if the handler has a shorter timeout. It has no effect with [Strict].
 func ShedWithin(d time.Duration) Option {
 	return func(c *config) {
 		c.require(d == 0 || d >= time.Millisecond && d <= time.Minute, "ShedWithin is %v, but must be 0, or 1ms to 1m", d)
@@ -187,10 +174,37 @@ func ShedWithin(d time.Duration) Option {
 	}
 }
 
+// Wait sets how long a duplicate waits for the first request, up to a minute. The default is 10 seconds.
+func Wait(d time.Duration) Option {
+	return func(c *config) {
+		c.require(d == 0 || d >= time.Millisecond && d <= time.Minute, "Wait is %v, but must be 0, or 1ms to 1m", d)
+		c.waitTimeout = d
+	}
+}
+
+// RequestBytes sets the largest body, which is held in memory. The default is 1 MiB. A body over 1 MiB is compared byte by byte,
+// and only [KeyFunc] can find a key in it.
+func RequestBytes(limit int64) Option {
+	return func(c *config) {
+		c.require(limit > 0 && limit < math.MaxInt64, "RequestBytes: %d is not a limit", limit)
+		c.requestBytes, c.tooLarge = limit, exceeds(limit)
+	}
+}
+
+// Refusal gives refusals the application's format. Headers such as Retry-After stay, and so does the status unless the function's
+// is 400 or above. After nil or a panic, the client gets the problem document. The request's body may be used up.
+func Refusal(format func(*http.Request, Problem) *Response) Option {
+	return func(c *config) {
+		c.require(format != nil, "Refusal is nil")
+		c.refusal = format
+	}
+}
+
 // Warn sets whether responses have the header Hapax-Would where a policy in observe mode would have stopped the request.
 func Warn(warn bool) Option { return func(c *config) { c.warn = warn } }
 
 // Retryable names the errors that mean that nothing happened, if a handler passes them to [Fail] or panics with them.
+// Of joined errors, each must match.
 func Retryable(match func(error) bool) Option { return func(c *config) { c.retryable = match } }
 
 // Value states the money at stake in a request, such as "12.34EUR", or "". The function may read the body.

@@ -1,6 +1,8 @@
 package hapaxhttp
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"hapax/internal/ending"
 	"hapax/internal/lease"
 	"hapax/internal/wire"
 )
@@ -17,35 +18,39 @@ import (
 // lateBodyTimeout is the least time that a body gets after its status, so that a slow handler's response is still stored.
 const lateBodyTimeout = time.Second
 
+// sniffedBytes is how much of a body decides its default Content-Type.
+const sniffedBytes = 512
+
 var errClosed = errors.New("hapaxhttp: the response has ended")
 
 type phase int
 
 const (
 	buffering phase = iota
-	sending         // the claim has ended, and writes go to the client
+	sending         // writes go to the client
 	closed          // the handler has ended, or the client got another response
 )
 
-// A recorder is the ResponseWriter of a protected handler. It ends the claim before it sends the first byte.
-// It has neither Unwrap nor Hijack, with which a handler could respond before that.
+// A recorder is the ResponseWriter of a protected handler. It ends the claim when the handler has returned: before the first byte
+// of a buffered response, and after the last of a stream. It has neither Unwrap nor Hijack, with which a handler could evade that.
 type recorder struct {
-	config *config
-	held   *lease.Lease
-	w      http.ResponseWriter
-	method string
-	header http.Header // only the handler's goroutine uses it
-	called time.Time
+	config  *config
+	route   route
+	held    *lease.Lease
+	w       http.ResponseWriter
+	request *http.Request
+	outer   http.Header // what outer middleware has set
+	header  http.Header // only the handler's goroutine uses it
+	called  time.Time
 
 	mu       sync.Mutex // The timer uses what follows, and w.
 	phase    phase
 	response Response // its status is 0 until the handler sets it
 	elapsed  time.Duration
 	timer    *time.Timer
-	late     bool   // the response began after the lease was lost
-	crash    string // if not empty, why the outcome is unknown, whatever the response says
-	failure  string // the same, unless the response has Hapax-Outcome
-	noEffect string // if not empty, why nothing happened, unless the response has Hapax-Outcome
+	written  int64 // the length of the body
+	late     bool  // the response began after the lease was lost
+	findings
 }
 
 func (rec *recorder) Header() http.Header { return rec.header }
@@ -59,8 +64,8 @@ func (rec *recorder) WriteHeader(status int) {
 	}
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	if rec.response.Status != 0 && inPanic() {
-		rec.crash = "the handler panicked during its response"
+	if rec.response.Status != 0 {
+		rec.noteLateStatus(status)
 	}
 	rec.begin(status)
 }
@@ -73,29 +78,34 @@ func (rec *recorder) Write(data []byte) (int, error) {
 		return 0, http.ErrBodyNotAllowed
 	}
 	if rec.phase == buffering && len(rec.response.Body)+len(data) > wire.MaxResult {
-		rec.send(false)
+		rec.send()
 	}
+	rec.written += int64(len(data))
 	switch rec.phase {
 	case buffering:
 		rec.response.Body = append(rec.response.Body, data...)
 		return len(data), nil
 	case sending:
-		return rec.w.Write(data)
+		n, err := rec.w.Write(data)
+		rec.noteWriteError(err)
+		return n, err
 	}
 	return 0, errClosed
 }
 
-func (rec *recorder) Flush() { _ = rec.FlushError() }
+func (rec *recorder) Flush() {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	_ = rec.flush() // The handler's next write reports an error.
+}
 
 // FlushError flushes a stream. A response that is still buffered stays so.
 func (rec *recorder) FlushError() error {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.begin(http.StatusOK)
-	if rec.phase != sending {
-		return nil
-	}
-	return http.NewResponseController(rec.w).Flush()
+	err := rec.flush()
+	rec.noteWriteError(err)
+	return err
 }
 
 func (rec *recorder) SetReadDeadline(t time.Time) error {
@@ -106,27 +116,6 @@ func (rec *recorder) SetWriteDeadline(t time.Time) error {
 	return http.NewResponseController(rec.w).SetWriteDeadline(t)
 }
 
-// fail notes an error of the handler.
-func (rec *recorder) fail(err error) {
-	nothing := ending.Find[*ending.NothingHappened](err)
-	retryable := nothing == nil && rec.config.retryable != nil && rec.config.retryable(err)
-	reason := fmt.Sprintf("the handler failed with %T", err) // Not its text, which may hold secrets.
-	rec.mu.Lock()
-	defer rec.mu.Unlock()
-	switch {
-	case rec.response.Status != 0:
-		rec.crash = reason + " during its response"
-	case errors.Is(err, errNested):
-		rec.crash = errNested.Error()
-	case nothing != nil:
-		rec.noEffect = nothing.Error()
-	case retryable:
-		rec.noEffect = reason + ", which is retryable"
-	default:
-		rec.failure = reason
-	}
-}
-
 // abort ends the claim of a handler that has failed without a response.
 func (rec *recorder) abort() {
 	rec.mu.Lock()
@@ -134,7 +123,7 @@ func (rec *recorder) abort() {
 	rec.endClaim(false)
 }
 
-// finish sends the response of a handler that has returned.
+// finish ends the claim and the response of a handler that has returned.
 func (rec *recorder) finish() {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
@@ -145,12 +134,15 @@ func (rec *recorder) finish() {
 		rec.begin(http.StatusInternalServerError) // A failure without a response must not look like a success.
 	}
 	rec.begin(http.StatusOK)
+	declared, err := strconv.ParseInt(rec.response.Header.Get("Content-Length"), 10, 64)
+	if err == nil && declared != rec.written && allowsBody(rec.response.Status) && rec.request.Method != http.MethodHead {
+		rec.crash = "the response does not have its Content-Length"
+	}
+
 	if rec.phase == buffering {
-		declared, err := strconv.Atoi(rec.response.Header.Get("Content-Length"))
-		if err == nil && declared != len(rec.response.Body) && allowsBody(rec.response.Status) && rec.method != http.MethodHead {
-			rec.crash = "the response does not have its Content-Length"
-		}
-		rec.send(true)
+		rec.sendWhole()
+	} else {
+		rec.endClaim(false) // It is too late for another response.
 	}
 	if rec.phase == sending {
 		copyTrailers(rec.w.Header(), rec.header)
@@ -171,14 +163,44 @@ func (rec *recorder) onBufferTimeout() {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	if rec.phase == buffering {
-		rec.send(false)
-		_ = http.NewResponseController(rec.w).Flush() // The handler's next write reports an error.
+		rec.send()
+		_ = rec.flush() // The handler's next write reports an error.
 	}
+}
+
+// onOverdue gives up the lease of a handler that is not streaming, and from now on lets a hang-up cancel the handler:
+// an endless stream must learn at last that its client has gone.
+func (rec *recorder) onOverdue(client context.Context, cancelHandler func()) {
+	if !rec.isIn(sending) {
+		rec.held.Lose()
+	}
+	context.AfterFunc(client, func() {
+		defer cancelHandler()
+		rec.mu.Lock()
+		defer rec.mu.Unlock()
+		if rec.phase == sending {
+			rec.noteWriteError(client.Err())
+		}
+	})
+}
+
+func (rec *recorder) isIn(p phase) bool {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.phase == p
 }
 
 func (rec *recorder) isLost() bool { return rec.held.Context().Err() != nil }
 
 // The methods below need rec.mu.
+
+func (rec *recorder) flush() error {
+	rec.begin(http.StatusOK)
+	if rec.phase != sending {
+		return nil
+	}
+	return http.NewResponseController(rec.w).Flush()
+}
 
 // begin fixes status and headers, unless they are fixed.
 func (rec *recorder) begin(status int) {
@@ -194,19 +216,24 @@ func (rec *recorder) begin(status int) {
 		rec.failure = "the handler panicked"
 	}
 	if mediaType(rec.header) == "text/event-stream" {
-		rec.send(false)
+		rec.send()
 	} else {
 		rec.timer = time.AfterFunc(max(rec.config.bufferTimeout-rec.elapsed, lateBodyTimeout), rec.onBufferTimeout)
 	}
 }
 
-// send ends the claim, and then sends what is buffered. A response that is not complete goes on as a stream.
-func (rec *recorder) send(complete bool) {
-	if instead := rec.endClaim(complete); instead != nil {
+// sendWhole ends the claim, and then sends the buffered response.
+func (rec *recorder) sendWhole() {
+	if instead := rec.endClaim(true); instead != nil {
 		rec.phase = closed
-		respond(rec.w, instead)
+		respond(rec.w, rec.config.formatted(rec.request, instead))
 		return
 	}
+	rec.send()
+}
+
+// send sends what is buffered. Later writes go to the client.
+func (rec *recorder) send() {
 	rec.phase = sending
 	header := rec.w.Header()
 	clear(header)
@@ -216,35 +243,5 @@ func (rec *recorder) send(complete bool) {
 	if len(rec.response.Body) > 0 {
 		_, _ = rec.w.Write(rec.response.Body) // A client that has gone will retry.
 	}
-	rec.response.Body = nil
-}
-
-// endClaim returns the response that the node wants sent instead of the handler's, or nil.
-func (rec *recorder) endClaim(complete bool) *wire.Response {
-	own := rec.response
-	own.Header = ownHeaders(own.Header, rec.w.Header())
-	switch {
-	case rec.crash != "":
-		rec.held.Fail(rec.crash)
-		return nil
-	case hasOutcome(own.Header):
-	case rec.failure != "":
-		rec.held.Fail(rec.failure)
-		return nil
-	case rec.noEffect != "":
-		rec.held.Release(rec.noEffect)
-		return nil
-	}
-	described := own.describe(complete).Add(wire.Body{"elapsed_ms": rec.elapsed.Milliseconds()})
-	grant := rec.held.Grant()
-	body := wire.Body{"context": grant.Reply.Context, "route": rec.config.route, "http": described}
-	// Complete logs its error, and the client gets the response all the same.
-	reply, _ := rec.held.Complete("http/end", body)
-	if reply == nil {
-		return nil
-	}
-	if Outcome(reply.Outcome) == OutcomeInDoubt {
-		rec.config.client.Log(grant.Address).Error("hapax: the key is left in doubt", "status", own.Status)
-	}
-	return reply.HTTP
+	rec.response.Body = bytes.Clone(rec.response.Body[:min(len(rec.response.Body), sniffedBytes)])
 }

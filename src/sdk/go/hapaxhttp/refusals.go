@@ -2,6 +2,7 @@ package hapaxhttp
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 
 	"hapax/internal/wire"
@@ -17,8 +18,18 @@ func noCaller() *wire.Response {
 	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "caller", "caller is unknown")
 }
 
-func tooLarge() *wire.Response {
-	return problem(http.StatusRequestEntityTooLarge, "too_large", "the request body exceeds 1 MiB and cannot be protected", "", "")
+func unverified() *wire.Response {
+	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "signature", "signature is not valid")
+}
+
+func tooLarge() *wire.Response { return exceeds(maxBody) }
+
+func exceeds(limit int64) *wire.Response {
+	size := fmt.Sprintf("%d bytes", limit)
+	if limit%(1<<20) == 0 {
+		size = fmt.Sprintf("%d MiB", limit>>20)
+	}
+	return problem(http.StatusRequestEntityTooLarge, "too_large", "the request body exceeds "+size+" and cannot be protected", "", "")
 }
 
 func unreadable() *wire.Response {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,27 +16,33 @@ import (
 )
 
 const (
-	maxBody    = 1 << 20
+	maxBody    = 1 << 20 // that a node takes
 	maxDiscard = 16 << 20
-	maxCaller  = 63 // A longer name could equal the hash of another.
 )
 
-// protects reports whether the middleware applies to r.
-func (c *config) protects(r *http.Request) bool {
+var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}
+
+// protects reports whether the middleware applies to r, and whether r must then have a key.
+func (c *config) protects(r *http.Request) (applies, needsKey bool) {
 	if r.ProtoMajor == 2 {
 		if t := mediaType(r.Header); t == "application/grpc" || strings.HasPrefix(t, "application/grpc+") {
-			return false
+			return false, false
 		}
 	}
-	isProtected := func(method string) bool {
-		return slices.Contains(c.methods, strings.ToUpper(strings.TrimSpace(method)))
+
+	var isListed, isUnsafe bool
+	for _, method := range append(methodOverrides(r), r.Method) {
+		method = strings.ToUpper(strings.TrimSpace(method))
+		isListed = isListed || slices.Contains(c.methods, method)
+		isUnsafe = isUnsafe || method != "" && !slices.Contains(safeMethods, method)
 	}
-	return (isProtected(r.Method) || slices.ContainsFunc(methodOverrides(r), isProtected)) && (c.exempt == nil || !c.exempt(r))
+	applies = isListed || isUnsafe && c.route.Strict && !c.choseMethods
+	return applies && (c.exempt == nil || !c.exempt(r)), isListed && c.route.Required
 }
 
 // warnOfIgnoredKey logs, once for each method, that a request with a key passes because of Methods.
 func (c *config) warnOfIgnoredKey(r *http.Request) {
-	if !slices.Contains(unsafeMethods, r.Method) || slices.Contains(c.methods, r.Method) || r.Header.Get(c.keyHeader) == "" {
+	if !slices.Contains(unsafeMethods, r.Method) || slices.Contains(c.methods, r.Method) || r.Header.Get(c.key.header) == "" {
 		return
 	}
 	if _, protected := RunFrom(r.Context()); protected || c.exempt != nil && c.exempt(r) {
@@ -64,30 +71,37 @@ func methodOverrides(r *http.Request) []string {
 	return methods
 }
 
-func (c *config) tenantOf(r *http.Request) (tenant string, ok bool) {
-	if c.oneCaller {
-		return c.tenant, true
-	}
-	caller := c.caller(r)
-	if strings.TrimSpace(caller) == "" || caller == "<nil>" { // fmt makes that of a missing id.
-		return "", false
-	}
-	if !wire.IsName(caller, maxCaller) {
-		caller = wire.Digest([]byte(caller))
-	}
-	return c.tenant + "/" + caller, true
-}
-
 // describe returns what a node needs to compare r with other requests.
 func (c *config) describe(r *http.Request, body []byte) wire.Body {
 	headers := headerPairs(r.Header, func(name string) bool {
-		return name == "content-type" || name == "content-encoding" || name == c.keyHeader || name == c.firstSentHeader ||
-			isOverride(name) || slices.Contains(c.route.FingerprintHeaders, name)
+		return name == "content-type" || name == "content-encoding" || name == c.firstSentHeader || isOverride(name) ||
+			slices.Contains(c.key.headers, name) || slices.Contains(c.route.FingerprintHeaders, name)
 	})
 	if slices.Contains(c.route.FingerprintHeaders, "host") { // net/http moves it out of the header.
 		headers = append(headers, [2]string{"host", r.Host})
 	}
-	return wire.Body{"method": r.Method, "host": r.Host, "target": target(r), "headers": headers, "body": wire.Bytes(body)}
+	described := wire.Body{"method": r.Method, "host": r.Host, "target": target(r), "headers": headers, "body": []byte{}}
+	if len(c.key.parameters) > 0 {
+		described["parameters"] = c.key.pathValues(r)
+	}
+
+	switch {
+	case c.route.Webhook != "" && !c.key.inBody: // Deliveries are not compared.
+	case len(body) > maxBody:
+		described["body_sha256"] = wire.Digest(withoutBoundary(r.Header, body))
+	default:
+		described["body"] = wire.Bytes(body)
+	}
+	return described
+}
+
+// withoutBoundary removes the boundary from a multipart body, since a retry has another one.
+func withoutBoundary(header http.Header, body []byte) []byte {
+	essence, parameters, _ := mime.ParseMediaType(header.Get("Content-Type"))
+	if !strings.HasPrefix(essence, "multipart/") || parameters["boundary"] == "" {
+		return body
+	}
+	return bytes.ReplaceAll(body, []byte("--"+parameters["boundary"]), []byte("--"))
 }
 
 // target returns the path and query as they were sent, in ASCII. Unlike URL, RequestURI is not changed by http.StripPrefix.
@@ -117,11 +131,14 @@ func (c *config) readBody(r *http.Request) ([]byte, *wire.Response) {
 		return nil, nil
 	}
 	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), maxBody)+bytes.MinRead))
-	_, err := body.ReadFrom(io.LimitReader(r.Body, maxBody+1))
+	_, err := body.ReadFrom(io.LimitReader(r.Body, c.requestBytes+1))
+	var outerLimit *http.MaxBytesError
 	switch {
-	case body.Len() > maxBody, errors.As(err, new(*http.MaxBytesError)):
+	case errors.As(err, &outerLimit):
+		return nil, exceeds(outerLimit.Limit)
+	case int64(body.Len()) > c.requestBytes:
 		_, _ = io.CopyN(io.Discard, r.Body, maxDiscard) // A client that is still sending might not get the refusal.
-		return nil, tooLarge()
+		return nil, c.tooLarge
 	case err != nil:
 		return nil, unreadable()
 	case body.Len() == 0 && (r.ContentLength != 0 || len(r.PostForm) > 0 || r.MultipartForm != nil),

@@ -9,7 +9,7 @@ import (
 	"hapax/internal/wire"
 )
 
-// A Response is what a lookup has found: the response that the handler would have sent.
+// A Response is a whole response: the one that a lookup has found, or a refusal in the application's format.
 type Response struct {
 	Status int
 	Header http.Header
@@ -24,14 +24,20 @@ func JSON(status int, data []byte) *Response {
 	return &Response{Status: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: data}
 }
 
-// describe returns the response for a node. The body is left out if it is incomplete or too large.
-func (r *Response) describe(complete bool) wire.Body {
-	headers := headerPairs(r.Header, func(name string) bool { return !slices.Contains(credentials, name) })
+// headers returns the wanted headers, with the Content-Type that net/http would add.
+func (r *Response) headers(wanted func(lowered string) bool) [][2]string {
+	headers := headerPairs(r.Header, wanted)
 	_, isSet := r.Header["Content-Type"]
 	stopsSniffing := func(pair [2]string) bool { return pair[0] == "content-type" || pair[0] == "content-encoding" }
 	if !isSet && len(r.Body) > 0 && !slices.ContainsFunc(headers, stopsSniffing) {
-		headers = append(headers, [2]string{"content-type", http.DetectContentType(r.Body)}) // As net/http does.
+		headers = append(headers, [2]string{"content-type", http.DetectContentType(r.Body)})
 	}
+	return headers
+}
+
+// describe returns the response for a node. The body is left out if it is incomplete or too large.
+func (r *Response) describe(complete bool) wire.Body {
+	headers := r.headers(func(name string) bool { return !slices.Contains(credentials, name) })
 	described := wire.Body{"status": r.Status, "headers": headers}
 	if complete && len(r.Body) <= wire.MaxResult {
 		described["body"] = wire.Bytes(r.Body)

@@ -14,7 +14,11 @@ func (e *exchange) run(held *lease.Lease) {
 
 	ctx, cancel := context.WithCancel(held.Context())
 	defer cancel()
-	rec := &recorder{config: e.config, held: held, w: e.w, method: e.r.Method, header: e.w.Header().Clone(), called: time.Now()}
+	rec := &recorder{
+		config: e.config, route: e.route, held: held, w: e.w, request: e.r,
+		outer: e.w.Header().Clone(), header: e.w.Header().Clone(), called: time.Now(),
+	}
+	rec.unrouted = e.route.Strict && isUnrouted(e.next, e.r)
 	defer rec.close()
 	r := withBody(context.WithValue(ctx, recorderKey{}, rec), e.r, e.body)
 	defer removeUploads(r, e.r)
@@ -27,10 +31,7 @@ func (e *exchange) run(held *lease.Lease) {
 	r.Header.Del("Accept-Encoding") // Other clients get this response too.
 
 	clientCtx := e.r.Context() // A stopped timer may keep its function for a while, so that must not refer to the body.
-	overdue := time.AfterFunc(e.handlerTimeout, func() {
-		held.Lose()
-		context.AfterFunc(clientCtx, cancel) // An endless stream must learn at last that its client has gone.
-	})
+	overdue := time.AfterFunc(e.handlerTimeout, func() { rec.onOverdue(clientCtx, cancel) })
 	defer overdue.Stop()
 	defer func() {
 		if p := recover(); p != nil {

@@ -44,7 +44,7 @@ func charge(w http.ResponseWriter, r *http.Request) {
 	}
 	receipt, err := readReceipt(bank.Post(bankURL+"/charges", "application/json", bytes.NewReader(body)))
 	if err != nil {
-		http.Error(w, "no answer from the bank", http.StatusBadGateway) // 502 leaves the key in doubt.
+		http.Error(w, "no answer from the bank", http.StatusBadGateway) // A 5xx leaves the key in doubt.
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

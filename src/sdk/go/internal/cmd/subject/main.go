@@ -42,7 +42,26 @@ func option(route map[string]json.RawMessage, name string) hapaxhttp.Option {
 	case "unavailable":
 		return hapaxhttp.PassWhenUnavailable(as[string](value) == "pass")
 	case "key_from":
+		if value[0] == '[' {
+			return hapaxhttp.KeyFromAll(as[[]string](value)...)
+		}
 		return hapaxhttp.KeyFrom(as[string](value))
+	case "strict":
+		return hapaxhttp.Strict(as[bool](value))
+	case "wait_ms":
+		return hapaxhttp.Wait(as[time.Duration](value) * time.Millisecond)
+	case "request_bytes":
+		return hapaxhttp.RequestBytes(as[int64](value))
+	case "any_path":
+		return hapaxhttp.AnyPath(as[bool](value))
+	case "keep_body":
+		return hapaxhttp.KeepBody(as[bool](value))
+	case "verify":
+		return hapaxhttp.Verify(func(r *http.Request, _ []byte) bool { return r.Header.Get("X-Signature") == "good" })
+	case "refusal":
+		return hapaxhttp.Refusal(func(_ *http.Request, problem hapaxhttp.Problem) *hapaxhttp.Response {
+			return hapaxhttp.JSON(problem.Status, must(json.Marshal(map[string]string{"code": problem.Reply})))
+		})
 	case "first_sent_from":
 		return hapaxhttp.FirstSentFrom(as[string](value))
 	case "webhook", "on_failure":

@@ -23,6 +23,8 @@ type instruction struct {
 	Headers [][2]string
 	Body    []byte
 	More    bool
+
+	Mark, Checkpoint bool
 }
 
 func (i instruction) err() error {
@@ -48,10 +50,17 @@ func (i instruction) addHeaders(header http.Header) {
 
 func handle(w http.ResponseWriter, r *http.Request) {
 	seen := map[string]any{"body_sha256": hashBody(r), "token": nil, "accept_encoding": headerOrNil(r, "Accept-Encoding")}
-	if run, ok := hapaxhttp.RunFrom(r.Context()); ok {
+	run, isProtected := hapaxhttp.RunFrom(r.Context())
+	if isProtected {
 		seen["token"] = strconv.FormatUint(run.Token(), 10)
 	}
 	next := ask(r, "/handle", seen)
+	if next.Mark {
+		check(run.Mark(r.Context()))
+	}
+	if next.Checkpoint {
+		check(run.Checkpoint(r.Context(), 1))
+	}
 	check(next.err())
 	next.addHeaders(w.Header())
 	w.WriteHeader(next.Status)

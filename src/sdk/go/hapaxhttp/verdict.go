@@ -1,0 +1,106 @@
+package hapaxhttp
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"hapax/internal/ending"
+	"hapax/internal/wire"
+)
+
+// findings are what the middleware knows of a handler beside its response. Each text is a reason for operators, or empty.
+type findings struct {
+	crash    string // the outcome is unknown, whatever the response says
+	failure  string // the same, unless the response has Hapax-Outcome
+	noEffect string // nothing happened, unless the response has Hapax-Outcome
+	wentOn   bool   // the handler set a second status, so the first did not end its work
+	unrouted bool   // the router has no handler for the request
+}
+
+// fail notes an error of the handler.
+func (rec *recorder) fail(err error) {
+	nothing := ending.Find[*ending.NothingHappened](err)
+	retryable := nothing == nil && ending.Matches[*ending.NothingHappened](err, rec.config.retryable)
+	reason := fmt.Sprintf("the handler failed with %T", err) // Not its text, which may hold secrets.
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	switch {
+	case rec.response.Status != 0:
+		rec.crash = reason + " during its response"
+	case errors.Is(err, errNested):
+		rec.crash = errNested.Error()
+	case nothing != nil:
+		rec.noEffect = nothing.Error()
+	case retryable:
+		rec.noEffect = reason + ", which is retryable"
+	default:
+		rec.failure = reason
+	}
+}
+
+// isUnrouted reports whether handler is a ServeMux that has no route for r, also in a ServeMux directly below it.
+func isUnrouted(handler http.Handler, r *http.Request) bool {
+	mux, ok := handler.(*http.ServeMux)
+	if !ok {
+		return false
+	}
+	inner, pattern := mux.Handler(r)
+	return pattern == "" || isUnrouted(inner, r)
+}
+
+// The methods below need rec.mu.
+
+// noteLateStatus notes a status that comes after the first. As in net/http, the client does not get it.
+func (rec *recorder) noteLateStatus(status int) {
+	switch first := rec.response.Status; {
+	case inPanic():
+		rec.crash = "the handler panicked during its response"
+	case first < http.StatusBadRequest && status >= http.StatusBadRequest: // As when a commit fails after the handler.
+		rec.crash = fmt.Sprintf("the status %d was followed by %d", first, status)
+	case status < http.StatusBadRequest && status != first: // As when a return is missing after http.Error.
+		rec.wentOn = true
+	}
+}
+
+// noteWriteError notes an error that a stream's handler gets. The handler may stop at it before its work is over.
+func (rec *recorder) noteWriteError(err error) {
+	if err != nil && !errors.Is(err, http.ErrNotSupported) && rec.config.route.Strict {
+		rec.crash = "the response broke off"
+	}
+}
+
+// endClaim returns the response that the node wants sent instead of the handler's, or nil.
+func (rec *recorder) endClaim(complete bool) *wire.Response {
+	own := rec.response
+	own.Header = ownHeaders(own.Header, rec.outer)
+	begun := rec.wentOn || rec.held.HasBegun()
+	switch {
+	case rec.crash != "":
+		rec.held.Fail(rec.crash)
+		return nil
+	case hasOutcome(own.Header):
+	case rec.failure != "":
+		rec.held.Fail(rec.failure)
+		return nil
+	case rec.noEffect != "":
+		rec.held.Release(rec.noEffect)
+		return nil
+	case rec.unrouted && own.Status == http.StatusNotFound:
+		rec.held.Release("no route matched")
+		return nil
+	}
+
+	described := own.describe(complete).Add(wire.Body{"elapsed_ms": rec.elapsed.Milliseconds(), "begun": wire.Optional(begun)})
+	grant := rec.held.Grant()
+	body := wire.Body{"context": grant.Reply.Context, "route": rec.route, "http": described}
+	// Complete logs its error, and the client gets the response all the same.
+	reply, _ := rec.held.Complete("http/end", body)
+	if reply == nil {
+		return nil
+	}
+	if Outcome(reply.Outcome) == OutcomeInDoubt {
+		rec.config.client.Log(grant.Address).Error("hapax: the key is left in doubt", "status", own.Status)
+	}
+	return reply.HTTP
+}
