@@ -67,6 +67,13 @@ print_reasons() {
         left > 0 { print substr($0, 1, 300); left-- }' "$1"
 }
 
+# The tests of a log that ran for long and have no result, each after `; `.
+unfinished_tests() {
+    awk '/^test [^ ]+ has been running for over/ { open[$2] }
+        /^test [^ ]+ \.\.\. / { delete open[$2] }
+        END { for (name in open) printf "; %s", name }' "$1"
+}
+
 # `N passed, M failed, K skipped`, over these logs. A test that one phase ignores and another runs is not skipped.
 print_count() {
     awk '/^test result:/ { for (i = 2; i <= NF; i++) count[$i] += $(i-1) }

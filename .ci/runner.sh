@@ -81,7 +81,7 @@ run_phase() {
     local verdict=ok remark
     remark=$(sed -nE 's/^(not checked|shortened): //p' "$log" | sort -u | tr '\t' ' ' | paste -sd ';')
     if [ "$status" != 0 ] && grep -q 'timeout: sending signal TERM' "$log"; then
-        verdict=FAILED remark="no end within $PHASE_TIMEOUT"
+        verdict=FAILED remark="no end within $PHASE_TIMEOUT$(unfinished_tests "$log")"
     elif [ "$status" != 0 ]; then
         verdict=FAILED remark="see ${log#"$PWD/"}"
     elif grep -q '^not checked: ' "$log"; then

@@ -107,8 +107,9 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.ran("full", "last"), {"last"})
 
     def test_a_hung_phase_ends_with_its_children(self):
-        self.ran("full", "last", last=HANGS, PHASE_TIMEOUT="2s", status=1)
-        self.assertRegex(self.output, r"last +FAILED .* no end within 2s")
+        tests = "printf 'test %s has been running for over 60 seconds\\n' a::slow b::hung; echo 'test a::slow ... ok'"
+        self.ran("full", "last", last=f"{tests}; {HANGS}", PHASE_TIMEOUT="2s", status=1)
+        self.assertRegex(self.output, r"last +FAILED .* no end within 2s; b::hung\n")
         (self.top / "target/lock").touch()
         self.assert_nothing_hangs()
 

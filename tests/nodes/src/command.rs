@@ -2,9 +2,14 @@
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::timeout;
+
+/// Enough for the backup of a large benchmark, and less than a phase of the checks may take.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The `hapax` program with a cluster to talk to.
 #[derive(Clone, Debug)]
@@ -85,13 +90,12 @@ impl Hapax {
         command
     }
 
-    /// Runs a command to its end, off the async threads.
+    /// Runs a command to its end.
     ///
     /// # Errors
     /// When it cannot be run.
     pub async fn run(&self, arguments: &[&str]) -> Result<Ran> {
-        let mut command = self.command(arguments);
-        Ok(ran(tokio::task::spawn_blocking(move || command.output()).await??))
+        run_to_end(self.command(arguments), None).await
     }
 
     /// Runs a command that must succeed.
@@ -124,15 +128,32 @@ impl Hapax {
     /// # Errors
     /// When it cannot be run.
     pub async fn run_with(&self, input: &[u8], arguments: &[&str]) -> Result<Ran> {
-        let (mut command, input) = (self.command(arguments), input.to_vec());
-        let output = tokio::task::spawn_blocking(move || -> Result<Output> {
-            let mut child = command.stdin(Stdio::piped()).spawn()?;
-            // A command that refuses its arguments does not read.
-            let _unread = child.stdin.take().context("no standard input")?.write_all(&input);
-            Ok(child.wait_with_output()?)
-        });
-        Ok(ran(output.await??))
+        run_to_end(self.command(arguments), Some(input)).await
     }
+}
+
+/// Runs any command to its end, perhaps with a standard input.
+///
+/// # Errors
+/// When it cannot be run, or is killed because it does not end.
+pub async fn run_to_end(mut command: Command, input: Option<&[u8]>) -> Result<Ran> {
+    let line = format!("{command:?}");
+    command
+        .stdin(input.map_or_else(Stdio::null, |_| Stdio::piped()))
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let spawned = tokio::process::Command::from(command).kill_on_drop(true).spawn();
+    let mut child = spawned.with_context(|| format!("cannot run {line}"))?;
+
+    let stdin = child.stdin.take();
+    let writing = async {
+        if let Some((mut stdin, input)) = stdin.zip(input) {
+            // A command that refuses its arguments does not read.
+            let _unread = stdin.write_all(input).await;
+        }
+    };
+    let ending = timeout(COMMAND_TIMEOUT, async { tokio::join!(writing, child.wait_with_output()).1 });
+    Ok(ran(ending.await.with_context(|| format!("no end within {COMMAND_TIMEOUT:?}: {line}"))??))
 }
 
 fn ran(output: Output) -> Ran {

@@ -32,7 +32,7 @@ async fn status_over(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> Resu
     stream.flush().await?;
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
-        head.push(stream.read_u8().await?);
+        head.push(tokio::time::timeout(IN_FORCE, stream.read_u8()).await.context("no response")??);
     }
     Ok(String::from_utf8(head)?.split(' ').nth(1).context("not HTTP")?.to_owned())
 }

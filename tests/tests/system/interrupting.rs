@@ -40,8 +40,15 @@ async fn is_gone(process: Pid) -> Result<()> {
 }
 
 async fn end(run: Child) -> Result<Output> {
-    Ok(tokio::time::timeout(PATIENCE, tokio::task::spawn_blocking(move || run.wait_with_output()))
-        .await???)
+    // A thread of its own: the runtime would wait for one of its blocking threads, also after the timeout.
+    let (sender, ended) = tokio::sync::oneshot::channel();
+    let pid = Pid::from_child(&run);
+    std::thread::spawn(move || sender.send(run.wait_with_output()));
+    let Ok(ended) = tokio::time::timeout(PATIENCE, ended).await else {
+        kill_process(pid, Signal::KILL)?;
+        anyhow::bail!("the run does not end");
+    };
+    Ok(ended??)
 }
 
 /// Runs a line that `hapax` printed, as a person does who pastes it.
@@ -53,9 +60,7 @@ async fn paste(hapax: &Hapax, said: &str, after: &str) -> Result<Ran> {
     let command = hapax.command(&[]);
     shell.args(["-c", &format!("\"$0\" {arguments}")]).arg(command.get_program());
     shell.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    let output = tokio::task::spawn_blocking(move || shell.output()).await??;
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    Ok(Ran { status: output.status.code().unwrap_or(-1), stdout: output.stdout, stderr })
+    hapax_tests::command::run_to_end(shell, None).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,12 +5,13 @@ use hapax_client::{Client, ClientConfig, ErrorCode};
 use hapax_core::request::{Ask, GetAsk};
 use hapax_core::{Answer, Basis, Blob, Reply, StateKind};
 use hapax_tests::certificates::{ALL, tls};
+use hapax_tests::command::run_to_end;
 use hapax_tests::raw::Raw;
 use hapax_tests::{Hapax, Ran, Spec, TestCluster, note, program, until};
 use hapax_wire::client::{Hello, ToClient};
 use hapax_wire::{Message as _, Versions};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -22,25 +23,26 @@ const IN_FORCE: Duration = Duration::from_secs(12);
 /// Runs a program of the machine to its end, with this on its standard input.
 async fn tool(name: &str, arguments: &[&str], input: &str) -> Result<Ran> {
     let mut command = Command::new(name);
-    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let input = input.as_bytes().to_vec();
-    let ran = tokio::task::spawn_blocking(move || {
-        use std::io::Write as _;
-        let mut child = command.spawn()?;
-        // It may have ended before it read.
-        let _unread = child.stdin.take().map(|mut stdin| stdin.write_all(&input));
-        child.wait_with_output()
-    });
-    let output = ran.await?.with_context(|| format!("{name} is needed"))?;
-    Ok(Ran {
-        status: output.status.code().unwrap_or(-1),
-        stdout: output.stdout,
-        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
-    })
+    command.args(arguments);
+    run_to_end(command, Some(input.as_bytes())).await
 }
 
 fn text(path: &Path) -> Result<&str> {
     path.to_str().context("a path is no text")
+}
+
+/// What `hapax audit show` prints once that `is_whole`: a refusal or an answer may reach its client before its line is written.
+async fn audit_log(
+    cluster: &TestCluster,
+    arguments: &[&str],
+    is_whole: impl Fn(&str) -> bool,
+) -> Result<String> {
+    let arguments = [&["audit", "show"], arguments].concat();
+    until("lines in the audit log", WITHIN, async || {
+        let lines = cluster.command().run(&arguments).await.map_err(|error| error.to_string())?.text();
+        if is_whole(&lines) { Ok(lines) } else { Err(lines) }
+    })
+    .await
 }
 
 /// The command line with another certificate.
@@ -201,15 +203,10 @@ async fn scopes(cluster: &TestCluster) -> Result<()> {
     // What a person did stands in the log of the node that he asked, before it was done.
     let dir = cluster.data_dir(0).join("audit");
     let all = [0, 1, 2].map(|i| cluster.data_dir(i).join("audit"));
-    let shown = cluster
-        .command()
-        .run(&["audit", "show", text(&all[0])?, text(&all[1])?, text(&all[2])?, "--client", "anna"])
-        .await?;
-    let lines = shown.text();
-    ensure!(
-        lines.contains("asked anna") && lines.contains("answered anna") && lines.contains("verb=\"list\""),
-        "{shown:?}"
-    );
+    let of_anna = [text(&all[0])?, text(&all[1])?, text(&all[2])?, "--client", "anna"];
+    let is_whole =
+        |lines: &str| ["asked anna", "answered anna", "verb=\"list\""].iter().all(|it| lines.contains(it));
+    let lines = audit_log(cluster, &of_anna, is_whole).await?;
     ensure!(!lines.contains("the receipt"), "{lines}");
     let whole = cluster.command().run(&["audit", "verify", text(&dir)?]).await?;
     ensure!(whole.status == 0 && whole.text().contains("are intact"), "{whole:?}");
@@ -408,14 +405,10 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
             "{own} as {name}: {error:?}"
         );
     }
-    let log = cluster
-        .command()
-        .run(&["audit", "show", text(&cluster.data_dir(2).join("audit"))?, "--event", "denied"])
-        .await?
-        .text();
-    ensure!(log.contains("denied node-1"), "{log}");
-    let at_peer_port = log.lines().filter(|line| line.contains("port=\"peer\"")).count();
-    ensure!(at_peer_port == 3, "{log}");
+    let dir = cluster.data_dir(2).join("audit");
+    let at_peer_port = |log: &str| log.lines().filter(|line| line.contains("port=\"peer\"")).count();
+    let log = audit_log(cluster, &[text(&dir)?, "--event", "denied"], |log| at_peer_port(log) >= 3).await?;
+    ensure!(log.contains("denied node-1") && at_peer_port(&log) == 3, "{log}");
     Ok(())
 }
 

@@ -70,7 +70,9 @@ async fn forwarded_principals(cluster: &TestCluster) -> Result<()> {
         let mut out = bytes::BytesMut::new();
         PeerFrame { rpc: 1, body: Forward { hops: 0, calls, malformed: Vec::new() }.into() }.put(&mut out)?;
         write_out(&mut stream, &out).await?;
-        let frame = next_frame(&mut stream, &mut decoder).await?.context("no reply")?;
+        let frame = tokio::time::timeout(WITHIN, next_frame(&mut stream, &mut decoder))
+            .await??
+            .context("no reply")?;
         let PeerBody::ForwardReplies(replies) = PeerFrame::take(&frame)?.body else { bail!("another reply") };
         let reply = &replies.answers[0].answer.reply;
         let is_refused = matches!(reply, Reply::Error(it) if it.code == expected && it.definite);
