@@ -6,6 +6,7 @@
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use hapax_client::layer::{IdempotencyLayer, caller};
 use hapax_client::{Client, ClientConfig};
@@ -22,10 +23,12 @@ pub(crate) fn service(client: Client, bank: Arc<Bank>) -> Router {
     Router::new().route("/charges", post(charge)).route_layer(once).with_state(bank)
 }
 
-async fn charge(State(bank): State<Arc<Bank>>, order: String) -> (StatusCode, String) {
+async fn charge(State(bank): State<Arc<Bank>>, order: String) -> Response {
     match bank.charge(&order).await {
-        Some(payment) => (StatusCode::CREATED, format!("payment {payment} for {order}\n")),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "the bank is closed\n".to_owned()),
+        Some(payment) => (StatusCode::CREATED, format!("payment {payment} for {order}\n")).into_response(),
+        // Nothing was charged, so the retry may run.
+        None => (StatusCode::SERVICE_UNAVAILABLE, [("hapax-outcome", "release")], "the bank is closed\n")
+            .into_response(),
     }
 }
 

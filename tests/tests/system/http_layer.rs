@@ -75,7 +75,7 @@ async fn after_hanging_up(at: &str, bank: &Bank) -> Result<()> {
     Ok(())
 }
 
-/// A 503 says that nothing was done: the retry runs.
+/// The handler says that nothing was done: the retry runs.
 async fn after_a_refusal(at: &str, bank: &Bank) -> Result<()> {
     bank.is_closed.store(true, Ordering::Relaxed);
     let refused = charge(at, "k4", "tea").await?;

@@ -30,7 +30,7 @@ pub use calls::Calls;
 pub use fingerprint::BodyDigest;
 pub use key::KeyPresence;
 pub use key_from::PathParameters;
-pub use options::{DEFAULT_OPERATION, Faults, Options};
+pub use options::{DEFAULT_OPERATION, Faults, KeyPlaces, Options};
 pub use outcome::Outcome;
 pub use places::{Place, SeenPlaces};
 pub use problem::Problem;

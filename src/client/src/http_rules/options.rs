@@ -10,6 +10,7 @@ use super::outcome::Outcome;
 use super::route::Route;
 use super::webhook::{self, OnFailure, Webhook};
 use http::{HeaderName, StatusCode};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub struct Options<'a> {
     pub operation: &'a str,
     /// The pattern of the path; empty if it is not known.
     pub path: &'a str,
-    pub key_from: Option<&'a [String]>,
+    pub key_from: Option<&'a KeyPlaces>,
     pub first_sent_from: Option<&'a str>,
     pub required: bool,
     pub webhook: Option<&'a str>,
@@ -40,6 +41,25 @@ pub struct Options<'a> {
     pub strict: Option<bool>,
 }
 
+/// The option `key_from`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "is not header:NAME, json:/POINTER, form:NAME, path:NAME, or a list of them")]
+pub enum KeyPlaces {
+    /// The place of the whole key.
+    One(String),
+    /// The places of its parts.
+    List(Vec<String>),
+}
+
+impl KeyPlaces {
+    fn as_slice(&self) -> &[String] {
+        match self {
+            Self::One(place) => std::slice::from_ref(place),
+            Self::List(places) => places,
+        }
+    }
+}
+
 /// Invalid options: the name of each, and a phrase that follows it.
 pub type Faults = Vec<(&'static str, String)>;
 
@@ -51,7 +71,7 @@ impl Options<'_> {
     pub fn route(&self) -> Result<Route, Faults> {
         let (mut route, mut faults) = (Route::default(), Faults::new());
         route.key_required = self.required;
-        match self.key_from.map(|texts| KeyFrom::parse_all(texts, self.path)).transpose() {
+        match self.key_from.map(|places| KeyFrom::parse_all(places.as_slice(), self.path)).transpose() {
             Ok(source) => route.key_from = source,
             Err(why) => faults.push(("key_from", why.into())),
         }

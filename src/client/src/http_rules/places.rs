@@ -6,7 +6,7 @@
 use parking_lot::RwLock;
 use std::collections::HashMap;
 use std::fmt;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 /// How many places a process watches.
 const PLACES_MAX: usize = 16_384;
@@ -23,7 +23,7 @@ pub struct Place {
 /// The places that requests have had.
 #[derive(Debug, Default)]
 pub struct SeenPlaces {
-    hasher: RandomState,
+    hasher: BuildHasherDefault<DefaultHasher>,
     is_seen: RwLock<HashMap<u64, bool>>,
 }
 

@@ -19,8 +19,8 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, Response, StatusCode};
 use std::time::Duration;
 
-/// What a retention adds to the time in which a sender can resend an event.
-const RESEND_MARGIN: Duration = Duration::from_hours(24);
+/// How long a key is kept after the last moment at which its sender can resend it.
+const RETENTION_MARGIN_MIN: Duration = Duration::from_hours(24);
 
 /// The rules of a route.
 #[derive(Clone, Debug)]
@@ -176,7 +176,7 @@ impl Route {
 
     /// The retention to ask for, if the policy's may be too short for the sender.
     pub(crate) fn retention(&self) -> Option<Duration> {
-        Some(self.webhook?.0.resend_span()? + RESEND_MARGIN)
+        Some(self.webhook?.0.resend_span()? + RETENTION_MARGIN_MIN)
     }
 
     /// The warning after a completion whose policy has cut that retention.

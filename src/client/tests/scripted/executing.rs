@@ -237,6 +237,29 @@ async fn what_ran_before_is_replayed_and_nothing_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_result_is_not_replayed_into_a_type_whose_optional_member_was_renamed() {
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Receipt {
+        #[serde(alias = "total")]
+        cents: Option<u64>,
+    }
+
+    for (stored, expected) in
+        [(r#"{"amount":1234}"#, None), (r#"{"total":1234}"#, Some(Some(1234))), ("{}", Some(None))]
+    {
+        let world = World::new(1, 1, move |_| Act::Reply(replayed(stored)));
+        let work = |_| async { unreachable!("it ran before") };
+        let cents = match execute(&world.default_client().await).run::<Receipt, Infallible, _, _>(work).await
+        {
+            Ok(executed) => Some(executed.outcome().expect("a replay").1.cents),
+            Err(ExecuteError::Undecoded { .. }) => None,
+            Err(other) => unreachable!("{other}"),
+        };
+        assert_eq!(cents, expected, "{stored}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_result_that_was_not_kept_is_replayed_as_such() {
     let world = World::new(1, 1, |_| {
         let Reply::Replayed(replayed) = replayed("") else { unreachable!("it is a replay") };

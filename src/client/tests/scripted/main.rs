@@ -12,6 +12,8 @@ mod layer;
 mod layer_losses;
 #[cfg(feature = "tower")]
 mod layer_requests;
+#[cfg(feature = "tower")]
+mod layer_streams;
 mod leaving;
 mod losing;
 mod marking;

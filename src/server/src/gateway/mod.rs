@@ -24,7 +24,7 @@ mod tests;
 
 pub use caller::CallerConfig;
 pub use config::{GatewayConfig, GatewayLimits, Unmatched, load};
-pub use route_config::{KeyPlaces, KeyRule, RouteConfig, Unavailable};
+pub use route_config::{KeyRule, RouteConfig, Unavailable};
 
 use crate::ingress::monitor::{self, HttpLimits};
 use crate::process::file_budget::affordable;

@@ -5,7 +5,7 @@ use super::config::{GatewayConfig, SHED_WITHIN_MAX_MS};
 use super::route_match::Target;
 use crate::config::Errors;
 use hapax_client::Operation;
-use hapax_client::http_rules::{DEFAULT_OPERATION, Faults, Options, Route};
+use hapax_client::http_rules::{DEFAULT_OPERATION, Faults, KeyPlaces, Options, Route};
 use hapax_client::limits::WAIT_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -87,25 +87,6 @@ pub struct RouteConfig {
     pub outcomes: BTreeMap<String, String>,
 }
 
-/// The field `key_from`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "is not header:NAME, json:/POINTER, form:NAME, path:NAME, or a list of them")]
-pub enum KeyPlaces {
-    /// The place of the whole key.
-    One(String),
-    /// The places of its parts.
-    List(Vec<String>),
-}
-
-impl KeyPlaces {
-    fn as_slice(&self) -> &[String] {
-        match self {
-            Self::One(place) => std::slice::from_ref(place),
-            Self::List(places) => places,
-        }
-    }
-}
-
 /// Whether a request needs a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -138,7 +119,7 @@ impl RouteConfig {
         Options {
             operation: &self.operation,
             path: self.target.split_once(' ').map_or("", |(_, path)| path.trim_start()),
-            key_from: self.key_from.as_ref().map(KeyPlaces::as_slice),
+            key_from: self.key_from.as_ref(),
             first_sent_from: self.first_sent_from.as_deref(),
             required: self.key == KeyRule::Required,
             webhook: self.webhook.as_deref(),

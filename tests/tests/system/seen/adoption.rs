@@ -13,10 +13,10 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
-const PAIR: [&str; 2] = ["tenant=\"acme\"", "operation=\"sync\""];
+pub(super) const PAIR: [&str; 2] = ["tenant=\"acme\"", "operation=\"sync\""];
 
 /// A node that has been scraped, so that `acme:sync` counts under its label.
-async fn node() -> Result<TestCluster> {
+pub(super) async fn node() -> Result<TestCluster> {
     let spec = Spec::nodes(1).shards(1).extra("[metrics]\nnamed = [\"acme:sync\"]");
     let cluster = TestCluster::start(program!(), spec).await?;
     cluster.metrics(0).await?;
@@ -24,7 +24,7 @@ async fn node() -> Result<TestCluster> {
 }
 
 /// Makes a call of `acme:sync`, which must get this reply.
-async fn call(cluster: &TestCluster, verb: &str, mut body: Value, reply: &str) -> Result<Value> {
+pub(super) async fn call(cluster: &TestCluster, verb: &str, mut body: Value, reply: &str) -> Result<Value> {
     (body["tenant"], body["operation"]) = (json!("acme"), json!("sync"));
     let answer =
         post(&cluster.api_addr(0), &format!("/v1/{verb}"), &body.to_string(), ANSWER_TIMEOUT).await?;
@@ -33,7 +33,7 @@ async fn call(cluster: &TestCluster, verb: &str, mut body: Value, reply: &str) -
 }
 
 /// Waits until the series of a family that have the labels `among` show these counts, by a further label.
-async fn counted(
+pub(super) async fn counted(
     scrape: impl AsyncFn() -> Result<String>,
     (family, among): (&str, &[&str]),
     label: &str,

@@ -5,6 +5,7 @@ mod alerts;
 mod anomalies;
 mod commands;
 mod explain;
+mod http_warnings;
 mod inspect;
 mod labels;
 mod list_all;

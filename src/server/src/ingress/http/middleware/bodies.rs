@@ -8,7 +8,7 @@ use crate::ingress::http::encoding::Encoding;
 use crate::ingress::http::shared_fields::ClaimTerms;
 use crate::ingress::http::strict_json::{Given, Member, Members, invalid};
 use crate::text::values;
-use hapax_client::http_rules::{Options, Route};
+use hapax_client::http_rules::{KeyPlaces, Options, Route};
 use hapax_core::Refusal;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -162,7 +162,7 @@ objects! {
         /// Whether a key is released only on proof that nothing happened; default: false.
         strict: Option<bool>,
         /// `header:NAME`, `json:/POINTER` or `form:NAME`; or a list of several of these and `path:NAME`.
-        #[cfg_attr(test, schema(inline))]
+        #[cfg_attr(test, schema(inline, value_type = Option<OneOrList>))]
         key_from: Option<KeyPlaces>,
         /// Where a request says when it was first sent: `key`, `header` or `header:NAME`.
         first_sent_from: Option<String>,
@@ -194,21 +194,13 @@ objects! {
 }
 
 /// The place of a key, or those of its parts.
-#[derive(serde::Deserialize)]
-#[cfg_attr(test, derive(ToSchema))]
+#[cfg(test)]
+#[derive(ToSchema)]
 #[serde(untagged)]
-pub(in crate::ingress::http) enum KeyPlaces {
+#[expect(dead_code, reason = "it only describes `KeyPlaces`")]
+enum OneOrList {
     One(String),
     List(Vec<String>),
-}
-
-impl KeyPlaces {
-    fn as_slice(&self) -> &[String] {
-        match self {
-            Self::One(place) => std::slice::from_ref(place),
-            Self::List(places) => places,
-        }
-    }
 }
 
 impl Member for KeyPlaces {
@@ -246,7 +238,7 @@ pub(super) fn route(options: Option<HttpRoute>, operation: &str) -> Result<Route
     let options = Options {
         operation,
         path: "",
-        key_from: it.key_from.as_ref().map(KeyPlaces::as_slice),
+        key_from: it.key_from.as_ref(),
         first_sent_from: it.first_sent_from.as_deref(),
         required: it.required.unwrap_or(true),
         webhook: it.webhook.as_deref(),
