@@ -16,6 +16,28 @@ phase_middleware() {
     src/sdk/check-frameworks cases "$program"
 }
 
+# The faulty shop of each framework in a few cells of the matrix of failures.
+phase_matrix_sample() {
+    need_languages
+    build_debug
+    src/sdk/check-frameworks matrix-sample "$program"
+}
+
+# The same in all cells.
+phase_matrix() {
+    need_languages
+    build_debug
+    src/sdk/check-frameworks matrix "$program"
+}
+
+# The servlet filter under Spring Boot 3 and 4, with Spring Security.
+phase_spring() {
+    need_languages
+    build_debug
+    mkdir -p "$HAPAX_SDK_WORK/java"
+    HAPAX_PROGRAM=$program src/sdk/java/tasks "$HAPAX_SDK_WORK/java" test-slow
+}
+
 # The example of each framework under kills; Stripe's clients; Jest and Vitest with the packed SDK.
 phase_shops() {
     local status=0
