@@ -9,10 +9,12 @@ import hapax.internal.Core;
 import hapax.internal.Failures;
 import hapax.internal.Lazy;
 import hapax.internal.Lease;
+import hapax.internal.Log;
 import hapax.internal.Replies;
 import hapax.internal.Resolver;
 import hapax.internal.Result;
 import hapax.internal.Text;
+import hapax.internal.Transactions;
 import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.Map;
@@ -27,7 +29,7 @@ final class Attempt<T> {
 
     /** {@code retentionMs} and {@code resolver} may be null. */
     record Options(Type type, long waitMs, boolean marks, Long retentionMs, Predicate<Exception> rejected,
-            Predicate<Exception> retryable, Resolver resolver) {}
+            Predicate<Exception> retryable, boolean isStrict, Resolver resolver) {}
 
     private final Core core;
     private final Address address;
@@ -43,6 +45,16 @@ final class Attempt<T> {
     }
 
     <E extends Exception> Executed<T> execute(Work<? extends T, E> work) throws E {
+        Transactions.warnIfOpen("execute of " + address.operation(), "commit inside the work");
+        core.marks().exitHook().enter(this, address, enclosing != null);
+        try {
+            return claimAndRun(work);
+        } finally {
+            core.marks().exitHook().remove(this);
+        }
+    }
+
+    private <E extends Exception> Executed<T> claimAndRun(Work<? extends T, E> work) throws E {
         boolean isNested = enclosing != null && enclosing.holds(address);
         long until = Clock.now() + (isNested ? 0 : options.waitMs);
         boolean mayRecover = options.resolver != null;
@@ -128,13 +140,29 @@ final class Attempt<T> {
             try {
                 value = finished(work.run(lease));
             } catch (Throwable thrown) {
-                endFailed(lease, Failures.unwrap(thrown));
+                endFailed(lease, thrown);
                 throw thrown;
             }
-            return new Executed<>(value, false, complete(lease, encode(lease, "success", value), value, null));
+            Result result = encode(lease, "success", value, options.type);
+            Reply reply = complete(lease, result, value, null);
+            readBack(result);
+            return new Executed<>(value, false, reply);
         } finally {
             WORKING.set(outer);
             lease.stop();
+        }
+    }
+
+    /** Otherwise only the first retry would show that the codec cannot read what it wrote. */
+    private void readBack(Result result) {
+        try {
+            if (result.isJson()) {
+                new Stored(result.bytes(), true, core.codec()).decode(options.type);
+            }
+        } catch (IllegalArgumentException | LinkageError | StackOverflowError e) {
+            Throwable cause = requireNonNullElse(e.getCause(), e); // Not its message, which may hold the result.
+            Log.errorOnce("a result of " + address.operation() + " is stored, but cannot be read back as "
+                    + options.type.getTypeName() + " (" + cause.getClass().getName() + "): its retries get SpentException");
         }
     }
 
@@ -144,9 +172,13 @@ final class Attempt<T> {
     }
 
     /** Ends the claim. Returns if the caller is to get the work's own exception. */
-    private void endFailed(Lease lease, Throwable thrown) {
+    private void endFailed(Lease lease, Throwable wrapped) {
+        Throwable thrown = Failures.unwrap(wrapped);
         String threw = "the work threw " + thrown.getClass().getName(); // Not its message, which may hold secrets.
-        if (thrown instanceof RejectException rejection) {
+        Predicate<Throwable> isOfKind = isRefusal(thrown) ? it -> isRefusal(it) || hadNoEffect(it) : this::hadNoEffect;
+        if (!Failures.speaksForAll(wrapped, Failures::unwrapOnce, isOfKind, options.isStrict)) {
+            threw += isOfKind.test(thrown) ? ", but another of its steps may have had an effect" : "";
+        } else if (thrown instanceof RejectException rejection) {
             throw reject(lease, rejection.result(), thrown);
         } else if (thrown instanceof NothingHappenedException) {
             String why = requireNonNullElse(thrown.getMessage(), threw);
@@ -165,15 +197,24 @@ final class Attempt<T> {
         }
     }
 
+    private boolean isRefusal(Throwable thrown) {
+        return thrown instanceof RejectException
+                || (!(thrown instanceof NothingHappenedException) && Failures.matches(options.rejected, thrown));
+    }
+
+    private boolean hadNoEffect(Throwable thrown) {
+        return thrown instanceof NothingHappenedException || Failures.matches(options.retryable, thrown);
+    }
+
     private RejectedException reject(Lease lease, Object why, Throwable cause) {
-        Result result = encode(lease, "rejected", why);
+        Result result = encode(lease, "rejected", why, Object.class);
         Stored stored = result.bytes() == null ? null : new Stored(result.bytes(), result.isJson(), core.codec());
         return new RejectedException(complete(lease, result, null, cause), stored, cause);
     }
 
-    private Result encode(Lease lease, String outcome, Object value) {
+    private Result encode(Lease lease, String outcome, Object value, Type type) {
         try {
-            return Result.encode(core, address, outcome, value, options.retentionMs);
+            return Result.encode(core, address, outcome, value, type, options.retentionMs);
         } catch (Lazy.UnfinishedException e) {
             lease.abandon("the work did not finish");
             throw e;

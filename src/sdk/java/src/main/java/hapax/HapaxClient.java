@@ -9,6 +9,7 @@ import hapax.internal.Check;
 import hapax.internal.Clock;
 import hapax.internal.Core;
 import hapax.internal.Encoder;
+import hapax.internal.ExitHook;
 import hapax.internal.Json;
 import hapax.internal.Lease;
 import hapax.internal.Replies;
@@ -36,7 +37,7 @@ import java.util.stream.Stream;
  * }</pre>
  */
 public final class HapaxClient implements AutoCloseable {
-    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration CLOSE_TIMEOUT = Duration.ofMillis(ExitHook.WORK_TIMEOUT_MS);
 
     private final Core core;
     private final String tenant;
@@ -151,7 +152,7 @@ public final class HapaxClient implements AutoCloseable {
      * @throws HapaxException if the listing fails or the thread is interrupted; the failure of one key is logged and counted
      */
     public Reconciled reconcile(String operation, Duration after, Recovery<?> recovery) {
-        var resolver = new Resolver(core, requireNonNull(recovery, "recovery"), Check.millis("after", after), null, null);
+        var resolver = new Resolver(core, requireNonNull(recovery, "recovery"), Check.millis("after", after), null, null, null);
         var counts = new HashMap<Resolver.Verdict, Long>();
         records(Map.of("operation", Check.operation(operation), "state", "in_doubt")).forEach(row -> {
             if (Thread.currentThread().isInterrupted()) {
@@ -182,6 +183,7 @@ public final class HapaxClient implements AutoCloseable {
         long timeoutMs = Check.millis("timeout", timeout);
         long began = Clock.now();
         boolean areRecorded = core.obligations().close(timeoutMs);
+        core.marks().exitHook().forgetWork();
         long leftMs = timeoutMs - (Clock.now() - began);
         boolean areReleased = core.marks().unreleased().close(Math.min(leftMs, core.timeoutMs()));
         return areRecorded && areReleased;

@@ -8,7 +8,9 @@ import hapax.internal.Check;
 import hapax.internal.Core;
 import hapax.internal.Decoder;
 import hapax.internal.Failures;
+import hapax.internal.Json;
 import hapax.internal.Lazy;
+import hapax.internal.Log;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
 import java.lang.reflect.Type;
@@ -29,6 +31,7 @@ public final class Once<T> {
     private Address address;
     private long waitMs = 30_000;
     private boolean marks = true;
+    private boolean isStrict;
     private Long retentionMs;
     private Predicate<Exception> rejected = exception -> false;
     private Predicate<Exception> retryable = exception -> false;
@@ -91,6 +94,15 @@ public final class Once<T> {
     }
 
     /**
+     * With true, an exception that comes out of a future neither releases the key nor is a final refusal, since it does not show
+     * how other futures ended. That holds for the lookup of {@link #recover} too. Default: false.
+     */
+    public Once<T> strict(boolean distrustsFutures) {
+        isStrict = distrustsFutures;
+        return this;
+    }
+
+    /**
      * Resolves the key if it is in doubt, and with a {@link #revision} only a doubt of that one.
      * It needs the role {@code resolver}.
      *
@@ -145,6 +157,8 @@ public final class Once<T> {
 
     /** Compares only these parts of the request: names, each with a JSON pointer. */
     public Once<T> fields(Map<String, String> pointers) {
+        pointers.values().forEach(pointer -> Log.warningUnlessSeen(Json.has(claim.get("request"), pointer),
+                "fields of " + address.operation() + " names " + pointer + ", which no request has had yet: check its spelling"));
         return with("fields", new TreeMap<>(pointers));
     }
 
@@ -179,8 +193,9 @@ public final class Once<T> {
     private Attempt<T> attempt() {
         core.obligations().requireOpen();
         RevisionMembers.checkExpect(claim);
-        Resolver resolver = recovery == null ? null : new Resolver(core, recovery, recoverAfterMs, retentionMs, null);
-        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, resolver);
+        Resolver resolver = recovery == null ? null
+                : new Resolver(core, Failures.strictly(recovery, isStrict), recoverAfterMs, retentionMs, null, type);
+        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, isStrict, resolver);
         return new Attempt<>(core, address, new HashMap<>(claim), options);
     }
 

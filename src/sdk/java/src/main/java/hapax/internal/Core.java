@@ -3,6 +3,7 @@ package hapax.internal;
 import hapax.Codec;
 import hapax.Reply;
 import java.io.IOException;
+import java.lang.reflect.Type;
 import java.util.Collections;
 import java.util.Map;
 import java.util.function.Supplier;
@@ -42,9 +43,13 @@ public record Core(Cluster cluster, Obligations obligations, Marks marks, Codec 
 
     /** The JSON tree of a result or a checkpoint. */
     public Object tree(Object value) {
+        return tree(value, Object.class);
+    }
+
+    Object tree(Object value, Type declared) {
         Lazy.requireFinished(value);
         try {
-            return Json.parse(codec.encode(value));
+            return Json.parse(codec instanceof StandardCodec standard ? standard.encode(value, declared) : codec.encode(value));
         } catch (IOException e) {
             throw new IllegalArgumentException(e.getMessage(), e);
         }

@@ -6,7 +6,6 @@ import java.lang.reflect.Constructor;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
-import java.lang.reflect.WildcardType;
 import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -17,12 +16,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Rebuilds the results of {@link Encoder}. A tree that does not fit its type is an exception. */
 public final class Decoder {
     private static final Set<Class<?>> OTHERS = Set.of(Object.class, Void.class, Boolean.class, byte[].class);
     private static final Set<Class<?>> CONTAINERS = Set.of(Optional.class, List.class, Collection.class, Set.class);
+    private static final int TYPES_MAX = 1000;
 
     private Decoder() {}
 
@@ -42,17 +43,23 @@ public final class Decoder {
             return;
         }
         if (CONTAINERS.contains(raw)) {
-            check(argument(type, 0), seen);
+            check(Types.argument(type, 0), seen);
         } else if (raw == Map.class) {
-            Class<?> key = erase(argument(type, 0));
+            Class<?> key = erase(Types.argument(type, 0));
             Check.that(key == Object.class || Scalars.includes(key), "the keys of " + type + " have no text form");
-            check(argument(type, 1), seen);
+            check(Types.argument(type, 1), seen);
         } else if (raw.isArray()) {
             check(raw.getComponentType(), seen);
+        } else if (Types.isSealed(raw)) {
+            List<Type> variants = Types.variants(type);
+            Check.that(variants.stream().map(Decoder::erase).filter(Class::isRecord).map(Class::getSimpleName).distinct().count()
+                    == variants.size(), "the standard codec can rebuild " + raw.getName() + " only from distinct records");
+            variants.forEach(variant -> check(variant, seen));
         } else {
+            Check.that(seen.size() < TYPES_MAX, raw.getName() + " is nested without end");
             Check.that(raw.isRecord(), "the standard codec cannot rebuild " + raw.getName() + ": use a record, or JacksonCodec");
             for (RecordComponent component : raw.getRecordComponents()) {
-                check(component.getGenericType(), seen);
+                check(Types.within(type, component.getGenericType()), seen);
             }
         }
     }
@@ -60,7 +67,7 @@ public final class Decoder {
     static Object value(Object tree, Type type) {
         Class<?> raw = erase(type);
         if (raw == Optional.class) {
-            return Optional.ofNullable(value(tree, argument(type, 0)));
+            return Optional.ofNullable(value(tree, Types.argument(type, 0)));
         } else if (tree == null || raw == Void.class) {
             return null;
         } else if (Scalars.TEXTS.containsKey(raw)) {
@@ -75,14 +82,17 @@ public final class Decoder {
             return array((List<?>) tree, raw.getComponentType());
         } else if (CONTAINERS.contains(raw)) {
             Collection<Object> items = raw == Set.class ? new LinkedHashSet<>() : new ArrayList<>();
-            ((List<?>) tree).forEach(item -> items.add(value(item, argument(type, 0))));
+            ((List<?>) tree).forEach(item -> items.add(value(item, Types.argument(type, 0))));
             return items;
         } else if (raw == Map.class) {
             var map = new LinkedHashMap<Object, Object>();
-            Json.object(tree).forEach((name, item) -> map.put(value(name, argument(type, 0)), value(item, argument(type, 1))));
+            Json.object(tree).forEach((name, item) ->
+                    map.put(value(name, Types.argument(type, 0)), value(item, Types.argument(type, 1))));
             return map;
+        } else if (Types.isSealed(raw)) {
+            return value(tree, variant(Json.object(tree), type));
         }
-        return raw.isRecord() ? construct(Json.object(tree), raw) : raw.cast(tree);
+        return raw.isRecord() ? construct(Json.object(tree), type) : raw.cast(tree);
     }
 
     private static Object array(List<?> items, Class<?> component) {
@@ -93,9 +103,28 @@ public final class Decoder {
         return array;
     }
 
-    private static Object construct(Map<String, Object> members, Class<?> type) {
+    /** The record that the members name. Without a name, it is the only one that has these components. */
+    private static Type variant(Map<String, Object> members, Type sealed) {
+        List<Type> matching = Types.variants(sealed).stream().filter(it -> members.containsKey(Types.TAG)
+                ? erase(it).getSimpleName().equals(members.get(Types.TAG)) : names(erase(it)).equals(members.keySet())).toList();
+        Check.that(matching.size() == 1, "it is not one of the records of " + erase(sealed).getName());
+        return matching.get(0);
+    }
+
+    private static Set<String> names(Class<?> type) {
+        return Stream.of(type.getRecordComponents()).map(RecordComponent::getName).collect(Collectors.toSet());
+    }
+
+    private static Object construct(Map<String, Object> members, Type declared) {
+        Class<?> type = erase(declared);
+        Set<String> names = names(type);
+        boolean isLost = members.keySet().stream().anyMatch(name -> !names.contains(name) && !name.equals(Types.TAG));
+        Check.that(!isLost || members.keySet().containsAll(names), "a component of " + type.getName() + " was renamed");
+
         List<RecordComponent> components = List.of(type.getRecordComponents());
-        Object[] arguments = components.stream().map(it -> value(members.get(it.getName()), it.getGenericType())).toArray();
+        Object[] arguments = components.stream().map(it -> !members.containsKey(it.getName()) && it.getType().isPrimitive()
+                ? Array.get(Array.newInstance(it.getType(), 1), 0)
+                : value(members.get(it.getName()), Types.within(declared, it.getGenericType()))).toArray();
         try {
             Class<?>[] parameters = components.stream().map(RecordComponent::getType).toArray(Class<?>[]::new);
             Constructor<?> canonical = type.getDeclaredConstructor(parameters);
@@ -104,10 +133,5 @@ public final class Decoder {
         } catch (ReflectiveOperationException e) {
             throw new IllegalArgumentException("cannot construct " + type.getName(), e);
         }
-    }
-
-    private static Type argument(Type type, int index) {
-        Type argument = type instanceof ParameterizedType generic ? generic.getActualTypeArguments()[index] : Object.class;
-        return argument instanceof WildcardType wildcard ? wildcard.getUpperBounds()[0] : argument;
     }
 }

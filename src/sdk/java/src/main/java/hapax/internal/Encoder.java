@@ -3,16 +3,20 @@ package hapax.internal;
 import java.lang.reflect.Array;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
+import java.lang.reflect.RecordComponent;
+import java.lang.reflect.Type;
 import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
@@ -31,17 +35,25 @@ public final class Encoder {
     }
 
     public static Object result(Object value) {
-        return new Encoder(false, UnaryOperator.identity()).tree(value, 0);
+        return result(value, Object.class);
+    }
+
+    static Object result(Object value, Type declared) {
+        return new Encoder(false, UnaryOperator.identity()).tree(value, declared, 0);
     }
 
     /** {@code substitute} sees each part first, and may replace it. */
     public static Object request(Object value, UnaryOperator<Object> substitute) {
-        return new Encoder(true, substitute).tree(value, 0);
+        return new Encoder(true, part -> Scalars.ofRequest(substitute.apply(part))).tree(value, Object.class, 0);
     }
 
-    private Object tree(Object given, int depth) {
+    private Object tree(Object given, Type declared, int depth) {
         Check.that(depth <= Json.DEPTH_MAX, "the value contains itself, or is nested too deeply");
         Object value = substitute.apply(given);
+        if (isRequest && (value instanceof Map || value instanceof Collection)) {
+            Lookalikes.checkContainer(value.getClass());
+        }
+
         if (value == null || value instanceof Boolean) {
             return value;
         } else if (Scalars.includes(value.getClass())) {
@@ -49,18 +61,37 @@ public final class Encoder {
         } else if (value instanceof byte[] bytes) {
             return isRequest ? Map.of("$bytes", Text.base64(bytes)) : Text.base64(bytes);
         } else if (value instanceof Optional<?> optional) {
-            return tree(optional.orElse(null), depth + 1);
+            return tree(optional.orElse(null), Types.argument(declared, 0), depth + 1);
         } else if (value instanceof Map<?, ?> map) {
-            return members(map, depth);
+            return members(map, name -> Types.argument(declared, 1), depth);
         } else if (value instanceof Collection<?> collection) {
-            List<Object> items = items(collection.toArray(), depth);
+            List<Object> items = items(collection.toArray(), Types.argument(declared, 0), depth);
             if (isRequest && value instanceof Set) { // Its order differs between processes.
                 items.sort(Comparator.comparing(Json::write));
                 return Map.of("$set", items);
             }
             return items;
+        } else if (value.getClass().isArray()) {
+            return items(value, declared instanceof Class<?> it && it.isArray() ? it.componentType() : Object.class, depth);
         }
-        return value.getClass().isArray() ? items(value, depth) : members(fields(value), depth);
+        return declared == Object.class ? members(fields(value), name -> Object.class, depth) : typed(value, declared, depth);
+    }
+
+    /** A record of a result, with its name if a reader needs that. */
+    private Object typed(Object value, Type declared, int depth) {
+        Map<String, Object> fields = fields(value);
+        Type own = Types.variants(declared).stream().filter(it -> Decoder.erase(it) == value.getClass()).findAny()
+                .orElse(value.getClass());
+        var types = new HashMap<Object, Type>();
+        for (RecordComponent component : value.getClass().getRecordComponents()) {
+            types.put(component.getName(), Types.within(own, component.getGenericType()));
+        }
+
+        Map<String, Object> members = members(fields, types::get, depth);
+        if (Types.isSealed(Decoder.erase(declared))) {
+            members.put(Types.TAG, value.getClass().getSimpleName());
+        }
+        return members;
     }
 
     private Object scalar(Object value) {
@@ -74,19 +105,20 @@ public final class Encoder {
         return isRequest ? Check.wellFormed("a string", text) : text;
     }
 
-    private List<Object> items(Object array, int depth) {
+    private List<Object> items(Object array, Type declared, int depth) {
         var items = new ArrayList<Object>();
         for (int i = 0; i < Array.getLength(array); i++) {
-            items.add(tree(Array.get(array, i), depth + 1));
+            items.add(tree(Array.get(array, i), declared, depth + 1));
         }
         return items;
     }
 
-    private Map<String, Object> members(Map<?, ?> map, int depth) {
+    private Map<String, Object> members(Map<?, ?> map, Function<Object, Type> declared, int depth) {
         Map<String, Object> members = isRequest ? new TreeMap<>() : new LinkedHashMap<>();
         for (var entry : map.entrySet()) {
-            Check.that(entry.getKey() != null && Scalars.includes(entry.getKey().getClass()), "a key of a map has no text form");
-            members.put(scalar(entry.getKey()).toString(), tree(entry.getValue(), depth + 1));
+            Object key = isRequest ? Scalars.ofRequest(entry.getKey()) : entry.getKey();
+            Check.that(key != null && Scalars.includes(key.getClass()), "a key of a map has no text form");
+            members.put(scalar(key).toString(), tree(entry.getValue(), declared.apply(key), depth + 1));
         }
         Check.that(members.size() == map.size(), "two keys of a map have the same text");
         return members;
@@ -104,14 +136,22 @@ public final class Encoder {
                     Check.that(!Modifier.isTransient(field.getModifiers()) && !fields.containsKey(field.getName()),
                             noForm + ": its field " + field.getName() + " is transient or hidden");
                     fields.put(field.getName(), read(field, value));
+                    if (isRequest) {
+                        Lookalikes.checkField(field, fields.get(field.getName()));
+                    }
                 }
             }
         }
-        // Credit(10) and Debit(10) of one interface are different requests.
-        if (isRequest && !(isOfPlatform(type.getSuperclass()) && Stream.of(type.getInterfaces()).allMatch(Encoder::isOfPlatform))) {
-            fields.put("$type", type.getSimpleName());
+        if (isRequest && isTagged(type)) {
+            Lookalikes.checkTag(type);
+            fields.put(Types.TAG, type.getSimpleName());
         }
         return fields;
+    }
+
+    /** Credit(10) and Debit(10) of one interface are different requests. */
+    static boolean isTagged(Class<?> type) {
+        return !(isOfPlatform(type.getSuperclass()) && Stream.of(type.getInterfaces()).allMatch(Encoder::isOfPlatform));
     }
 
     static Object read(Field field, Object owner) {
@@ -123,7 +163,7 @@ public final class Encoder {
         }
     }
 
-    private static boolean isOfPlatform(Class<?> type) {
+    static boolean isOfPlatform(Class<?> type) {
         return type.getName().startsWith("java.");
     }
 }

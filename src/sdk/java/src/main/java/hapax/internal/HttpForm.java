@@ -32,6 +32,11 @@ public final class HttpForm {
         return http;
     }
 
+    /** Logs what a node has to say to the application. */
+    public static void logWarnings(Reply reply) {
+        reply.list("warnings").forEach(text -> Log.warningOnce(String.valueOf(text)));
+    }
+
     /** The answer for the end client, if the reply has one. */
     public static Optional<Answer> answer(Reply reply) {
         return reply.object("http").map(http -> {

@@ -28,6 +28,23 @@ public final class Json {
         return (Map<String, Object>) tree;
     }
 
+    /** Whether the tree has a value at this JSON pointer. */
+    public static boolean has(Object tree, String pointer) {
+        Object at = tree;
+        String[] steps = pointer.split("/", -1);
+        for (int i = 1; i < steps.length; i++) {
+            String name = steps[i].replace("~1", "/").replace("~0", "~");
+            if (at instanceof Map<?, ?> members && members.containsKey(name)) {
+                at = members.get(name);
+            } else if (at instanceof List<?> items && name.matches("[0-9]{1,9}") && Integer.parseInt(name) < items.size()) {
+                at = items.get(Integer.parseInt(name));
+            } else {
+                return false;
+            }
+        }
+        return true;
+    }
+
     private static void write(Object tree, StringBuilder out) {
         String separator = "";
         if (tree instanceof String text) {

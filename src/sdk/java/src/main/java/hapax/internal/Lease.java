@@ -49,6 +49,7 @@ public final class Lease implements Execution {
     private volatile long renewAt;
     private volatile long giveUpAt = Long.MAX_VALUE;
     private volatile Future<?> timer;
+    private volatile boolean hasOwnProgress;
 
     public Lease(Core core, Address address, Map<String, Object> claim, Reply grant, long sentAt) {
         this.core = core;
@@ -68,10 +69,11 @@ public final class Lease implements Execution {
     public void begin(boolean withMark) {
         try {
             core.obligations().admit(this, address);
+            core.marks().exitHook().addWork(this, address);
             if (mark.get() == Mark.SET && Thread.currentThread().isInterrupted()) {
                 throw Replies.interrupted(null); // Work that begins interrupted would end in doubt.
             } else if (withMark && mark.get() != Mark.SET) {
-                mark();
+                setMark();
             } else if (Clock.now() >= renewAt) {
                 renew(Map.of("seq", 0), core.timeoutMs());
             }
@@ -84,6 +86,15 @@ public final class Lease implements Execution {
 
     public void stopRenewingAfter(long delayMs) {
         giveUpAt = Clock.now() + delayMs;
+    }
+
+    public void renewWithoutLimit() {
+        giveUpAt = Long.MAX_VALUE;
+    }
+
+    /** Whether the work has called {@link #mark} or {@link #checkpoint} itself. */
+    public boolean hasOwnProgress() {
+        return hasOwnProgress;
     }
 
     @Override
@@ -128,11 +139,17 @@ public final class Lease implements Execution {
 
     @Override
     public void checkpoint(Object point) {
+        hasOwnProgress = true;
         renewInOrder(Map.of("checkpoint", Json.write(core.tree(point)), "checkpoint_encoding", "utf-8"));
     }
 
     @Override
     public void mark() {
+        hasOwnProgress = true;
+        setMark();
+    }
+
+    private void setMark() {
         mark.compareAndSet(Mark.UNSET, Mark.ASKED);
         renewInOrder(Map.of("mark", true));
         mark.set(Mark.SET);
@@ -223,6 +240,7 @@ public final class Lease implements Execution {
             timer.cancel(false);
         }
         core.obligations().remove(this);
+        core.marks().exitHook().remove(this);
     }
 
     /** Ends the claim of work that certainly had no effect. */
@@ -254,6 +272,7 @@ public final class Lease implements Execution {
         } catch (UnavailableException e) {
             Log.warning("the outcome of " + this + " is not recorded yet, and is sent again for an hour: " + e.getMessage());
             core.obligations().add(ending, address);
+            core.marks().exitHook().addOutcome(ending, address);
             Background.run(() -> deliverLate(verb, ending));
             return e.reply();
         } finally {
@@ -268,6 +287,7 @@ public final class Lease implements Execution {
             Log.error("the outcome of " + this + " is lost", e);
         } finally {
             core.obligations().remove(ending);
+            core.marks().exitHook().remove(ending);
         }
     }
 

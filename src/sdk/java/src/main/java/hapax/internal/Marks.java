@@ -29,7 +29,7 @@ public final class Marks {
         return unreleased;
     }
 
-    ExitHook exitHook() {
+    public ExitHook exitHook() {
         return exitHook;
     }
 

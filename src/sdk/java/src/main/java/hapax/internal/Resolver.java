@@ -9,6 +9,7 @@ import hapax.Recovery;
 import hapax.RejectException;
 import hapax.Reply;
 import hapax.UnavailableException;
+import java.lang.reflect.Type;
 import java.net.http.HttpResponse;
 import java.time.Instant;
 import java.util.HashMap;
@@ -22,8 +23,9 @@ import java.util.OptionalLong;
  *
  * @param retentionMs null for the policy's
  * @param route the options of a filter's route; null outside a filter
+ * @param type the declared type of a result; null if it is not known
  */
-public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long retentionMs, Map<String, Object> route) {
+public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long retentionMs, Map<String, Object> route, Type type) {
     private static final List<String> FOREIGN_RESPONSES =
             List.of("org.springframework.http.ResponseEntity", "jakarta.ws.rs.core.Response", "okhttp3.Response");
 
@@ -80,7 +82,9 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
             found = recovery.lookUp(doubt);
         } catch (Exception e) {
             Throwable cause = Failures.unwrap(e);
-            if (cause instanceof NothingHappenedException) {
+            if (!Failures.speaksForAll(e, Failures::unwrapOnce, Resolver::isVerdict, false)) {
+                throw e;
+            } else if (cause instanceof NothingHappenedException) {
                 return new Decision(Verdict.RELEASED, "resolve", Ending.of(Map.of()));
             } else if (cause instanceof RejectException rejection) {
                 Object why = rejection.result();
@@ -96,21 +100,26 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         if (found == null || (found instanceof HttpResponse<?> response && response.statusCode() / 100 != 2)) {
             return unknown;
         }
-        for (String type : FOREIGN_RESPONSES) {
-            Check.that(!Lazy.inherits(found.getClass(), type), "check the status of the " + type + ", and return its content");
+        for (String name : FOREIGN_RESPONSES) {
+            Check.that(!Lazy.inherits(found.getClass(), name), "check the status of the " + name + ", and return its content");
         }
         Decision decision = completion(address, "success", found);
         return decision.ending instanceof Result result && result.isEmpty() && !(found instanceof Record) ? unknown : decision;
     }
 
+    private static boolean isVerdict(Throwable thrown) {
+        return thrown instanceof NothingHappenedException || thrown instanceof RejectException;
+    }
+
     private Decision completion(Address address, String outcome, Object value) {
         if (value instanceof Answer answer) {
             var http = HttpForm.response(answer.status(), answer.headers(), answer.body());
-            Ending ending = Ending.of(Map.of("http", http, "route", requireNonNullElse(route, Map.of())));
+            Ending ending = new HttpEnding(Map.of("http", http, "route", requireNonNullElse(route, Map.of())));
             return new Decision(Verdict.COMPLETED, "http/resolve", ending);
         }
         Check.that(route == null, "a filter can replay only an Answer: return one with a 4xx status to reject");
-        return new Decision(Verdict.COMPLETED, "resolve", Result.encode(core, address, outcome, value, retentionMs));
+        Type declared = type != null && outcome.equals("success") ? type : Types.widest(value);
+        return new Decision(Verdict.COMPLETED, "resolve", Result.encode(core, address, outcome, value, declared, retentionMs));
     }
 
     private Verdict send(Address address, Reply doubt, Decision decision, String reason) {

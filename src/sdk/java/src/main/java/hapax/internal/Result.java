@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNullElse;
 
 import hapax.Reply;
+import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
@@ -19,12 +20,12 @@ public record Result(String outcome, byte[] bytes, boolean isJson, Long retentio
     private static final Set<String> EMPTY_JSON = Set.of("null", "false", "\"\"", "[]", "{}");
 
     /** Throws only if the value is lazy. */
-    public static Result encode(Core core, Address address, String outcome, Object value, Long retentionMs) {
+    public static Result encode(Core core, Address address, String outcome, Object value, Type type, Long retentionMs) {
         if (value instanceof byte[] raw) {
             return new Result(outcome, raw.clone(), false, retentionMs);
         }
         try {
-            return new Result(outcome, Json.write(core.tree(value)).getBytes(UTF_8), true, retentionMs);
+            return new Result(outcome, Json.write(core.tree(value, type)).getBytes(UTF_8), true, retentionMs);
         } catch (Lazy.UnfinishedException e) {
             throw e;
         } catch (RuntimeException | StackOverflowError e) {

@@ -8,7 +8,12 @@ import java.util.HashSet;
 public final class StandardCodec implements Codec {
     @Override
     public String encode(Object value) {
-        return Json.write(Encoder.result(value));
+        return encode(value, Object.class);
+    }
+
+    /** A record is named where its declared type is a sealed interface. */
+    String encode(Object value, Type declared) {
+        return Json.write(Encoder.result(value, declared));
     }
 
     @Override

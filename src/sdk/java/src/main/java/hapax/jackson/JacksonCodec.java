@@ -13,6 +13,7 @@ import com.fasterxml.jackson.databind.SerializationFeature;
 import com.fasterxml.jackson.databind.SerializerProvider;
 import com.fasterxml.jackson.databind.ser.Serializers;
 import hapax.Codec;
+import hapax.internal.Check;
 import hapax.internal.Encoder;
 import hapax.internal.Json;
 import hapax.internal.Lazy;
@@ -22,12 +23,14 @@ import java.lang.reflect.Type;
 /** Stores results and checkpoints with Jackson 2. Requests still count by all of their fields, and may hold a {@link JsonNode}. */
 public final class JacksonCodec implements Codec {
     private final ObjectMapper mapper;
+    private final Renames renames;
 
     /** Uses a copy of the mapper that keeps decimals exact, and refuses empty beans, futures and streams. */
     public JacksonCodec(ObjectMapper mapper) {
         this.mapper = mapper.copy()
                 .enable(SerializationFeature.FAIL_ON_EMPTY_BEANS).enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS);
         this.mapper.setSerializerFactory(this.mapper.getSerializerFactory().withAdditionalSerializers(new LazyValues()));
+        renames = new Renames(this.mapper);
     }
 
     @Override
@@ -44,7 +47,9 @@ public final class JacksonCodec implements Codec {
 
     @Override
     public Object decode(String json, Type type) throws IOException {
-        return mapper.readValue(json, mapper.constructType(type));
+        Object value = mapper.readValue(json, mapper.constructType(type));
+        Check.that(!renames.areIn(json, value), "a property of " + type.getTypeName() + " was renamed");
+        return value;
     }
 
     @Override

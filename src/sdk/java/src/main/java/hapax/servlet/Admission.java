@@ -1,8 +1,5 @@
 package hapax.servlet;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.Objects.requireNonNullElse;
-
 import hapax.Answer;
 import hapax.HapaxException;
 import hapax.Key;
@@ -13,33 +10,30 @@ import hapax.internal.Address;
 import hapax.internal.Clock;
 import hapax.internal.Cluster;
 import hapax.internal.Core;
+import hapax.internal.Failures;
 import hapax.internal.HttpForm;
 import hapax.internal.Lease;
 import hapax.internal.Log;
+import hapax.internal.OlderNodes;
 import hapax.internal.Replies;
 import hapax.internal.Resolver;
 import hapax.internal.Text;
+import hapax.internal.Transactions;
 import jakarta.servlet.http.HttpServletRequest;
 import java.io.IOException;
-import java.net.URLEncoder;
-import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.regex.Pattern;
 
 /** Decides whether one request runs: steps 2 to 6 of the middleware protocol. Its copy of the body ends with it. */
 final class Admission {
     private static final long CALL_TIMEOUT_MS = 2000;
     private static final long LEASE_MS = 10_000;
-    private static final long WAIT_MAX_MS = 10_000;
     private static final int LAPSED_GRANTS_MAX = 3;
     private static final int LABEL_BYTES_MAX = 256;
-    private static final Pattern NOT_ASCII = Pattern.compile("[^!-~]+");
 
     sealed interface Decision {}
 
@@ -54,7 +48,7 @@ final class Admission {
 
     private final Route route;
     private final KeySource source;
-    private final Map<String, String> variables;
+    private final Routes.Match match;
     private final Core core;
     private final HttpServletRequest request;
     private RequestBody body;
@@ -62,23 +56,34 @@ final class Admission {
     Admission(Routes.Match match, HttpServletRequest request) {
         route = match.route();
         source = route.keySource();
-        variables = match.variables();
+        this.match = match;
         core = route.client.core().withTimeout(CALL_TIMEOUT_MS);
         this.request = request;
     }
 
     Decision decide() {
-        if (source instanceof KeySource.Header header && request.getHeader(header.name()) == null) {
-            return withoutKey(header.name(), request);
+        boolean lacksHeader = false;
+        if (source instanceof KeySource.Header header) {
+            lacksHeader = request.getHeader(header.name()) == null;
+            route.noteKeyHeader(header, !lacksHeader);
+            if (lacksHeader && (route.needsKey() || route.verifier == null)) {
+                return withoutKey(header.name(), request);
+            }
         }
+
         try {
-            body = RequestBody.read(request); // Before the application's functions, which could consume a form.
+            body = RequestBody.read(request, route.requestBytes); // Before the application's functions can consume a form.
         } catch (IOException e) {
             return new Respond(Refusals.UNREADABLE);
         }
-        if (body.isTooLarge()) {
-            return new Respond(Refusals.TOO_LARGE);
+        if (body.bytes().length > route.requestBytes) {
+            return new Respond(Refusals.tooLarge(route.requestBytes));
+        } else if (!isSigned()) {
+            return new Respond(Refusals.UNVERIFIED);
+        } else if (lacksHeader) {
+            return new Pass(view());
         }
+
         Key key = null;
         if (source instanceof KeySource.Variable || source instanceof KeySource.Computed) {
             String found = findKey();
@@ -91,7 +96,24 @@ final class Admission {
         if (tenant.isEmpty()) {
             return new Respond(Refusals.NO_CALLER);
         }
-        return claim(new Address(tenant.get(), route.operation, key, traceparent()), claimMembers());
+
+        var address = new Address(tenant.get(), route.operation, key, traceparent());
+        Transactions.warnIfOpen("IdempotencyFilter", "put it before the filter that opens the transaction");
+        core.marks().exitHook().enter(this, address, false);
+        try {
+            return claim(address, claimMembers());
+        } finally {
+            core.marks().exitHook().remove(this);
+        }
+    }
+
+    private boolean isSigned() {
+        try {
+            return route.verifier == null || route.verifier.isSigned(view(), body.bytes().clone());
+        } catch (Exception e) {
+            Log.warningOnce("verify of " + route.operation + " threw " + e.getClass().getName() + ", which refuses the request");
+            return false;
+        }
     }
 
     /** The request, with its body still to be read. */
@@ -101,11 +123,11 @@ final class Admission {
 
     private String findKey() {
         return source instanceof KeySource.Computed computed
-                ? computed.finder().apply(view(), body.bytes()) : variables.get(((KeySource.Variable) source).name());
+                ? computed.finder().apply(view(), body.bytes()) : match.variables().get(((KeySource.Variable) source).name());
     }
 
     private Decision withoutKey(String field, HttpServletRequest passed) {
-        return route.isRequired ? new Respond(Refusals.noKey(field)) : new Pass(passed);
+        return route.needsKey() ? new Respond(Refusals.noKey(field)) : new Pass(passed);
     }
 
     private String traceparent() {
@@ -115,20 +137,7 @@ final class Admission {
     }
 
     private Map<String, Object> claimMembers() {
-        var names = new LinkedHashSet<>(List.of("content-type", "content-encoding"));
-        names.addAll(Routes.OVERRIDE_HEADERS);
-        names.addAll(route.fingerprintHeaders);
-        route.firstSentHeader().ifPresent(names::add);
-        if (source instanceof KeySource.Header header) {
-            names.add(header.name());
-        }
-        var headers = new ArrayList<List<String>>();
-        names.forEach(name -> Collections.list(request.getHeaders(name)).forEach(value -> headers.add(List.of(name, value))));
-        String target = request.getRequestURI() + (request.getQueryString() == null ? "" : "?" + request.getQueryString());
-        var http = Map.of("method", request.getMethod(),
-                "host", requireNonNullElse(request.getHeader("host"), request.getServerName()),
-                "target", NOT_ASCII.matcher(target).replaceAll(it -> URLEncoder.encode(it.group(), UTF_8).replace("+", "%20")),
-                "headers", headers, "body", Text.base64(body.bytes()));
+        Map<String, Object> http = ClaimMembers.http(match, request, body.bytes());
         var members = new HashMap<String, Object>(Map.of("route", route.members(), "http", http, "lease_ms", LEASE_MS));
         members.put("value", route.value.apply(view()));
         Optional.ofNullable(route.label.apply(view())).ifPresent(label -> members.put("label", Text.clip(label, LABEL_BYTES_MAX)));
@@ -137,7 +146,7 @@ final class Admission {
     }
 
     private Decision claim(Address address, Map<String, Object> members) {
-        long until = Clock.now() + WAIT_MAX_MS;
+        long until = Clock.now() + route.waitMs;
         boolean mayRecover = route.recovery != null;
         int lapsed = 0;
         Reply reply = null;
@@ -151,13 +160,16 @@ final class Admission {
             } catch (UnavailableException e) {
                 return waits ? respond(address, reply) : unavailable(address, e, reply == null && e.isOutage());
             }
-            if (reply.is("granted")) {
+            HttpForm.logWarnings(reply);
+            if (OlderNodes.hasRefused(reply, members)) {
+                return new Respond(Refusals.notClaimed("version"));
+            } else if (reply.is("granted")) {
                 return begin(new Lease(core, address.withKey(Replies.key(reply)), members, reply, sentAt), reply);
             } else if (reply.is("without_key")) {
                 return new Pass(view());
             }
             boolean claimsAgain = switch (reply.name()) {
-                case "in_flight" -> until - sentAt > Cluster.HOLD_MAX_MS;
+                case "in_flight" -> until - sentAt > (waits ? Cluster.HOLD_MAX_MS : 0);
                 case "ended" -> ++lapsed < LAPSED_GRANTS_MAX;
                 case "in_doubt" -> mayRecover && recover(address.withKey(Replies.key(reply)), reply);
                 default -> false;
@@ -170,8 +182,8 @@ final class Admission {
     }
 
     private boolean recover(Address address, Reply reply) {
-        Recovery<Answer> recovery = doubt -> route.recovery.lookUp(view(), doubt);
-        return new Resolver(core, recovery, route.recoverAfterMs, null, route.members()).recover(address, reply);
+        Recovery<Answer> recovery = Failures.strictly(doubt -> route.recovery.lookUp(view(), doubt), route.isStrict());
+        return new Resolver(core, recovery, route.recoverAfterMs, null, route.members(), null).recover(address, reply);
     }
 
     private Decision begin(Lease lease, Reply grant) {

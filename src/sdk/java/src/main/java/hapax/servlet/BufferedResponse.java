@@ -3,62 +3,83 @@ package hapax.servlet;
 import hapax.Answer;
 import hapax.internal.HttpForm;
 import jakarta.servlet.ServletOutputStream;
+import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.UnsupportedEncodingException;
+import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 
-/** The response that a protected handler sees. Status and headers go to the container, but nothing commits them before it opens. */
-final class BufferedResponse extends OutcomeResponse {
+/**
+ * The response that a protected handler sees. Status and headers go to the container, but nothing commits them before it opens.
+ * To the handler it is committed whenever the container's own would be.
+ */
+final class BufferedResponse extends CommittingResponse {
+    private static final List<String> FORWARDS = List.of("doForward", "forward"); // In Tomcat 10 and 11.
+
     private record ErrorPage(int status, String message) {}
 
     private final HttpServletResponse target;
+    private final Exchange exchange;
     private final List<Answer.Header> earlierHeaders;
     private final ResponseBody body;
     private PrintWriter writer;
     private String writerCharset;
-    private Locale language;
     private ErrorPage errorPage;
-    private long declaredLength = -1; // Not every container lists it among the headers.
+    private int ownStatus;
     private boolean hasStatus;
     private boolean wasRestarted;
+    private boolean isOfForward;
+    private volatile List<Answer.Header> streamHeaders; // Null unless it is a stream.
 
     BufferedResponse(HttpServletResponse target, Exchange exchange) {
         super(target);
         this.target = target;
+        this.exchange = exchange;
         earlierHeaders = Responses.headers(target);
         body = new ResponseBody(target, exchange);
+        ownStatus = target.getStatus();
     }
 
-    /** The member {@code http} of the call that ends the claim. Earlier filters set their headers again for each replay. */
-    Map<String, Object> describe(boolean isComplete) {
-        if (writerCharset != null) {
-            target.setCharacterEncoding(writerCharset); // The container does not know that a later change came too late.
-        }
+    /** The member {@code http} of the call that ends the claim. */
+    Map<String, Object> describe() {
+        var headers = new ArrayList<>(isStream() ? streamHeaders : ownHeaders());
+        outcomes().forEach(outcome -> headers.add(new Answer.Header(HttpForm.OUTCOME_HEADER, outcome)));
+        boolean hasBody = !isStream() && !target.isCommitted(); // Otherwise something has written past this wrapper.
+        Map<String, Object> http = HttpForm.response(getStatus(), headers, hasBody ? body.bytes() : null);
+        http.put("elapsed_ms", body.elapsedMs());
+        return http;
+    }
+
+    /** Earlier filters set their headers again for each replay. */
+    private List<Answer.Header> ownHeaders() {
+        keepWriterCharset();
         var headers = new ArrayList<>(Responses.headers(target));
         earlierHeaders.forEach(headers::remove);
         if (getContentType() != null && errorPage == null) {
             headers.add(new Answer.Header("content-type", getContentType()));
         }
-        if (language != null && !containsHeader("content-language")) {
-            headers.add(new Answer.Header("content-language", language.toLanguageTag()));
+        if (language() != null && !containsHeader("content-language")) {
+            headers.add(new Answer.Header("content-language", language().toLanguageTag()));
         }
-        outcomes().forEach(outcome -> headers.add(new Answer.Header(HttpForm.OUTCOME_HEADER, outcome)));
-        boolean hasBody = isComplete && !target.isCommitted(); // Otherwise something has written past this wrapper.
-        Map<String, Object> http = HttpForm.response(getStatus(), headers, hasBody ? body.bytes() : null);
-        http.put("elapsed_ms", body.elapsedMs());
-        return http;
+        return headers;
+    }
+
+    /** The container does not know that a later change came too late. */
+    private void keepWriterCharset() {
+        if (writerCharset != null) {
+            target.setCharacterEncoding(writerCharset);
+        }
     }
 
     boolean hasBegun() {
         return wasRestarted || body.hasBegun();
     }
 
-    /** Whether a body had begun, and was then dropped or given another status, as an error handler does. */
+    /** Whether a body had begun, and something then tried to drop it or to give it another status, as an error handler does. */
     boolean wasRestarted() {
         return wasRestarted;
     }
@@ -67,25 +88,71 @@ final class BufferedResponse extends OutcomeResponse {
         return !hasStatus && !hasBegun();
     }
 
+    /** Whether the status was set past this wrapper, as by an earlier filter while the handler ran. */
+    boolean hasForeignStatus() {
+        return getStatus() != ownStatus;
+    }
+
     boolean hasWrongLength() {
         boolean hasBody = errorPage == null && getStatus() != SC_NO_CONTENT && getStatus() != SC_NOT_MODIFIED;
-        return hasBody && !target.isCommitted() && declaredLength >= 0 && declaredLength != body.size();
+        return hasBody && (isStream() || !target.isCommitted()) && declaredLength() >= 0 && declaredLength() != body.size();
+    }
+
+    boolean isStream() {
+        return streamHeaders != null;
+    }
+
+    boolean hasHungUp() {
+        return body.hasHungUp();
+    }
+
+    /** Whether a hang-up has stopped the handler of a stream. */
+    boolean isCancelled() {
+        return isStream() && body.isCancelled();
+    }
+
+    void cancel() {
+        body.cancel();
+    }
+
+    /** Sends what the handler has written, and lets the rest pass. */
+    void stream() throws IOException {
+        streamHeaders = ownHeaders();
+        body.open();
     }
 
     /** Sends the handler's response. */
     void open() throws IOException {
+        if (isOfForward && target.isCommitted() && body.size() > 0) { // The client would wait for the body for ever.
+            throw new IllegalStateException("the container ended the response of a forward while the filter held its body: "
+                    + "in Tomcat, turn off the context's suspendWrappedResponseAfterForward");
+        }
+        keepWriterCharset();
         body.open();
         if (errorPage != null) {
             target.sendError(errorPage.status, errorPage.message);
         }
     }
 
+    /** An error handler cannot change a committed status. The client has no byte yet, and must not get that success. */
+    void withdrawSuccess() {
+        if (!isStream() && getStatus() < 400 && isCommitted() && !target.isCommitted()) {
+            restart();
+            errorPage = new ErrorPage(SC_INTERNAL_SERVER_ERROR, null);
+        }
+    }
+
     /** Sends another response, and ignores what the handler still writes. */
     void replace(Answer answer) throws IOException {
+        restart();
+        Responses.send(answer, target);
+    }
+
+    private void restart() {
         body.discard(true);
+        writerCharset = null;
         target.reset();
         earlierHeaders.forEach(header -> target.addHeader(header.name(), header.value()));
-        Responses.send(answer, target);
     }
 
     /** Leaves the response to whatever handles the failure. */
@@ -93,25 +160,33 @@ final class BufferedResponse extends OutcomeResponse {
         body.discard(false);
     }
 
+    /** After a forward, Tomcat suspends its own response if it finds it below the wrappers. Otherwise it closes this one. */
+    @Override
+    public ServletResponse getResponse() {
+        ServletResponse wrapped = super.getResponse();
+        boolean isEndOfForward = body.isHeld() && StackWalker.getInstance().walk(frames -> frames.skip(1).limit(1)
+                .anyMatch(it -> it.getClassName().startsWith("org.apache.catalina.") && FORWARDS.contains(it.getMethodName())));
+        return !isEndOfForward ? wrapped : (ServletResponse) Proxy.newProxyInstance(HttpServletResponse.class.getClassLoader(),
+                new Class<?>[] {HttpServletResponse.class}, (proxy, method, arguments) -> method.invoke(wrapped, arguments));
+    }
+
     @Override
     public ServletOutputStream getOutputStream() {
+        isOfForward |= exchange.isInForward();
         return body;
     }
 
     @Override
     public PrintWriter getWriter() throws UnsupportedEncodingException {
+        isOfForward |= exchange.isInForward();
         if (writer == null) {
             writer = body.writer(getCharacterEncoding());
-            writerCharset = getCharacterEncoding();
-            setCharacterEncoding(writerCharset);
+            if (body.size() == 0) { // A container asks for the writer to close it after a forward, whatever wrote the body.
+                writerCharset = getCharacterEncoding();
+                setCharacterEncoding(writerCharset);
+            }
         }
         return writer;
-    }
-
-    @Override
-    public void setLocale(Locale locale) {
-        super.setLocale(locale);
-        language = locale;
     }
 
     @Override
@@ -120,46 +195,17 @@ final class BufferedResponse extends OutcomeResponse {
         wasRestarted |= body.hasBegun() && status != getStatus();
         if (!isCommitted()) {
             super.setStatus(status);
+            ownStatus = getStatus();
+            exchange.noteDispatch();
         }
     }
 
     @Override
-    public void setContentLength(int length) {
-        setContentLengthLong(length);
-    }
-
-    @Override
-    public void setContentLengthLong(long length) {
-        super.setContentLengthLong(length);
-        declaredLength = length;
-    }
-
-    @Override
-    public void setHeader(String name, String value) {
-        super.setHeader(name, value);
-        noteLength(name, value);
-    }
-
-    @Override
-    public void setIntHeader(String name, int value) {
-        setHeader(name, Integer.toString(value));
-    }
-
-    @Override
-    public void addHeader(String name, String value) {
-        super.addHeader(name, value);
-        noteLength(name, value);
-    }
-
-    @Override
-    public void addIntHeader(String name, int value) {
-        addHeader(name, Integer.toString(value));
-    }
-
-    private void noteLength(String name, String value) {
-        if ("content-length".equalsIgnoreCase(name)) {
-            declaredLength = value != null && value.matches("[0-9]{1,18}") ? Long.parseLong(value) : -1;
+    public void setBufferSize(int size) {
+        if (body.isHeld() && (body.size() > 0 || isCommitted())) {
+            throw new IllegalStateException("the response has content");
         }
+        super.setBufferSize(size);
     }
 
     @Override
@@ -169,16 +215,18 @@ final class BufferedResponse extends OutcomeResponse {
 
     @Override
     public boolean isCommitted() {
-        return body.isClosed() || super.isCommitted();
+        long size = body.size();
+        boolean isFull = size > 0 && (size > getBufferSize() || (declaredLength() > 0 && size >= declaredLength()));
+        return body.isClosed() || body.isFlushed() || isFull || super.isCommitted();
     }
 
     @Override
     public void resetBuffer() {
+        wasRestarted |= body.hasBegun();
         if (isCommitted()) {
             throw new IllegalStateException("the response is committed");
         }
         super.resetBuffer();
-        wasRestarted |= body.hasBegun();
         body.clear();
     }
 
@@ -188,8 +236,7 @@ final class BufferedResponse extends OutcomeResponse {
         super.reset();
         writer = null;
         writerCharset = null;
-        language = null;
-        declaredLength = -1;
+        ownStatus = getStatus();
     }
 
     @Override
@@ -200,14 +247,14 @@ final class BufferedResponse extends OutcomeResponse {
     /** The container renders the page after all filters have returned, so only status and headers can be stored. */
     @Override
     public void sendError(int status, String message) throws IOException {
-        if (!body.isHeld()) {
-            super.sendError(status, message);
-            return;
-        }
         resetBuffer();
         setStatus(status);
-        errorPage = new ErrorPage(status, message);
-        body.close();
+        if (body.isHeld()) {
+            errorPage = new ErrorPage(status, message);
+            body.close();
+        } else {
+            super.sendError(status, message);
+        }
     }
 
     @Override
@@ -226,7 +273,7 @@ final class BufferedResponse extends OutcomeResponse {
     }
 
     public void sendRedirect(String location, int status, boolean clearsBuffer) throws IOException {
-        if (clearsBuffer) {
+        if (clearsBuffer || isCommitted()) {
             resetBuffer();
             setContentLengthLong(-1);
         }

@@ -2,16 +2,14 @@ package hapax.servlet;
 
 import hapax.Answer;
 import hapax.Execution;
-import hapax.NothingHappenedException;
 import hapax.Reply;
 import hapax.internal.Ending;
-import hapax.internal.Failures;
-import hapax.internal.HttpForm;
 import hapax.internal.Lease;
 import hapax.internal.Log;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
+import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.RequestDispatcher;
@@ -20,7 +18,6 @@ import jakarta.servlet.ServletRequest;
 import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -28,11 +25,15 @@ import java.util.concurrent.atomic.AtomicInteger;
 /**
  * A request that runs under a claim, through all of its dispatches: steps 7 to 9 of the middleware protocol.
  *
- * <p>The handler's threads and the container's may race to end it. The first one ends the claim, and then opens the response.
+ * <p>The handler's threads and the container's may race to end it. The first one ends the claim, and then opens the response. A
+ * stream is opened when it begins, and keeps the claim until it ends.
  */
 final class Exchange implements AsyncListener {
     static final String ATTRIBUTE = Exchange.class.getName();
     static final long HANDLER_TIMEOUT_MS = 600_000;
+
+    /** A webhook's 2xx that was sent while the task in this thread goes on. */
+    private record EarlyAnswer(Thread thread, Ending described, int status) {}
 
     private final Filter owner;
     private final Route route;
@@ -40,9 +41,15 @@ final class Exchange implements AsyncListener {
     private final Reply grant;
     private final ProtectedRequest request;
     private final BufferedResponse response;
+    private final Conclusion conclusion;
+    private final DispatcherType firstDispatch;
     private final AtomicBoolean ended = new AtomicBoolean();
     private final AtomicInteger asyncStarts = new AtomicInteger();
     private volatile Throwable handled;
+    private volatile boolean isOutside;
+    private volatile boolean isForwarded;
+    private volatile Thread taskThread;
+    private volatile EarlyAnswer earlyAnswer;
 
     Exchange(Filter owner, Route route, Admission.Run run, HttpServletResponse original) {
         this.owner = owner;
@@ -52,6 +59,8 @@ final class Exchange implements AsyncListener {
         lease.stopRenewingAfter(HANDLER_TIMEOUT_MS);
         response = new BufferedResponse(original, this);
         request = new ProtectedRequest(run.request(), response, this);
+        conclusion = new Conclusion(route, run, response);
+        firstDispatch = request.getDispatcherType();
     }
 
     static Optional<Exchange> of(ServletRequest request) {
@@ -79,6 +88,7 @@ final class Exchange implements AsyncListener {
 
     void dispatch(ServletRequest in, ServletResponse out, FilterChain chain) throws IOException, ServletException {
         int startsBefore = asyncStarts.get();
+        isOutside = false;
         try {
             chain.doFilter(in, out);
         } catch (Throwable thrown) {
@@ -97,68 +107,117 @@ final class Exchange implements AsyncListener {
 
     void watch(AsyncContext context) {
         asyncStarts.incrementAndGet();
+        isOutside = false;
         context.addListener(this);
+    }
+
+    /** The request goes back to the container, and passes the earlier filters again. */
+    void leave() {
+        isOutside = true;
+    }
+
+    /** Runs a task of {@link AsyncContext#start}. */
+    void runTask(Runnable task) {
+        taskThread = Thread.currentThread();
+        try {
+            task.run();
+        } catch (RuntimeException | Error e) {
+            if (ownEarlyAnswer().isEmpty()) {
+                threw(e);
+                throw e;
+            }
+            // Tomcat would give the error to the next request of the connection.
+            Log.error("the handler of " + lease + " failed after its answer", e);
+            conclusion.endFailed(e, true);
+        } finally {
+            taskThread = null;
+        }
+        ownEarlyAnswer().ifPresent(answer -> conclusion.end(answer.described, answer.status));
+    }
+
+    private Optional<EarlyAnswer> ownEarlyAnswer() {
+        Optional<EarlyAnswer> own = Optional.ofNullable(earlyAnswer).filter(answer -> answer.thread == Thread.currentThread());
+        own.ifPresent(answer -> earlyAnswer = null);
+        return own;
     }
 
     /** The framework is making a response of this exception. */
     void handled(Throwable thrown) {
         handled = thrown;
+        noteDispatch();
+    }
+
+    /** Called when the response gets a status. */
+    void noteDispatch() {
+        isForwarded |= isInForward();
+    }
+
+    /** Whether the request is in a forward or an include of its handler. */
+    boolean isInForward() {
+        if (ended.get()) {
+            return false; // The container may have recycled the request.
+        }
+        DispatcherType dispatch = request.getDispatcherType();
+        return dispatch != firstDispatch && (dispatch == DispatcherType.FORWARD || dispatch == DispatcherType.INCLUDE);
+    }
+
+    /** The response turns out to be a stream. */
+    void stream() throws IOException {
+        if (!ended.get()) {
+            lease.renewWithoutLimit();
+            response.stream();
+        }
     }
 
     /** The response is complete. */
     void finish() {
+        if (!ended.compareAndSet(false, true)) {
+            return;
+        }
         try {
-            respond(true);
+            Optional<Answer> replacement = endClaim();
+            if (response.isStream()) {
+                return;
+            }
+            if (replacement.isPresent()) {
+                response.replace(replacement.get());
+            } else {
+                response.open();
+            }
         } catch (IOException e) {
             Log.warning("the response of " + lease + " did not reach its client: " + e);
         }
     }
 
-    /** Records the response, with its body if that is complete, and starts to send it. */
-    void respond(boolean isComplete) throws IOException {
-        if (!ended.compareAndSet(false, true)) {
-            return;
-        }
-        Optional<Answer> replacement;
+    private Optional<Answer> endClaim() {
         try {
-            replacement = endClaim(isComplete);
-        } finally {
-            lease.stop();
-        }
-        if (replacement.isPresent()) {
-            response.replace(replacement.get());
-        } else {
-            response.open();
-        }
-    }
+            // A container also reports a hang-up as an exception.
+            Object reported = response.hasHungUp() ? null : request.getAttribute(RequestDispatcher.ERROR_EXCEPTION);
+            Throwable thrown = reported instanceof Throwable it ? it : handled;
+            var origin = new Conclusion.Origin(thrown, isOutside, asyncStarts.get() > 0, isForwarded);
+            if (conclusion.endWithoutNode(origin)) {
+                return Optional.empty();
+            }
 
-    private Optional<Answer> endClaim(boolean isComplete) {
-        Map<String, Object> http = response.describe(isComplete);
-        Throwable thrown = request.getAttribute(RequestDispatcher.ERROR_EXCEPTION) instanceof Throwable it ? it : handled;
-        boolean hasOutcome = !response.outcomes().isEmpty();
-        if (thrown != null && (response.wasRestarted() || (!hasOutcome && isFailure(thrown)))) {
-            endFailed(thrown, response.wasRestarted());
-            return Optional.empty();
-        } else if (isComplete && response.hasWrongLength()) {
-            lease.abandon("the response does not have its Content-Length");
-            return Optional.empty();
-        } else if (lease.isLost() && !hasOutcome && response.isUntouched()) {
-            lease.abandon("the handler returned without a response after its lease was lost");
-            response.setStatus(HttpServletResponse.SC_INTERNAL_SERVER_ERROR);
-            return Optional.empty();
+            int status = response.getStatus();
+            if (route.webhook != null && status < 300 && taskThread == Thread.currentThread()) {
+                earlyAnswer = new EarlyAnswer(Thread.currentThread(), conclusion.describe(origin), status);
+                return Optional.empty();
+            }
+            return conclusion.end(conclusion.describe(origin), status);
+        } finally {
+            if (earlyAnswer == null) {
+                lease.stop();
+            }
         }
-        var members = Map.of("context", grant.text("context").orElse(""), "route", route.members(), "http", http);
-        Reply reply = lease.end("http/end", Ending.of(members));
-        if (reply.text("outcome").orElse("").equals("in_doubt")) {
-            Log.warning(lease + " is in doubt after status " + http.get("status"));
-        }
-        return HttpForm.answer(reply);
     }
 
     /** The exception is on its way to the container. */
     void threw(Throwable thrown) {
-        if (ended.compareAndSet(false, true)) {
-            endFailed(thrown, response.hasBegun());
+        if (response.isCancelled()) {
+            finish();
+        } else if (ended.compareAndSet(false, true)) {
+            conclusion.endFailed(thrown, response.hasBegun());
             response.discard();
         }
     }
@@ -170,26 +229,6 @@ final class Exchange implements AsyncListener {
         }
     }
 
-    private boolean isFailure(Throwable thrown) {
-        return isRetryable(thrown) || !HandledExceptions.followsStatus(thrown, response.getStatus());
-    }
-
-    private void endFailed(Throwable thrown, boolean isDuringResponse) {
-        Throwable cause = HandledExceptions.unwrap(thrown);
-        String threw = "the handler threw " + cause.getClass().getName(); // Not its message, which may hold secrets.
-        if (isDuringResponse) {
-            lease.abandon(threw + " during its response");
-        } else if (isRetryable(thrown)) {
-            lease.release(cause instanceof NothingHappenedException ? cause.getMessage() : threw + ", which is retryable");
-        } else {
-            lease.abandon(threw);
-        }
-    }
-
-    private boolean isRetryable(Throwable thrown) {
-        return Failures.matches(route.retryable, HandledExceptions.unwrap(thrown));
-    }
-
     /** The handler may still be running, whatever status the timeout gets. */
     @Override
     public void onTimeout(AsyncEvent event) {
@@ -199,12 +238,18 @@ final class Exchange implements AsyncListener {
     /** The error may be the connection's and not the handler's, so it is never retryable. */
     @Override
     public void onError(AsyncEvent event) {
-        crash("the async request failed");
+        if (response.isStream() && response.hasHungUp()) {
+            response.cancel();
+            finish();
+        } else {
+            crash("the async request failed");
+        }
     }
 
-    /** The last chance, for a dispatch that the filter is not registered for. */
+    /** The last chance, for a dispatch that an earlier filter has answered, or that the filter is not registered for. */
     @Override
     public void onComplete(AsyncEvent event) {
+        leave();
         finish();
     }
 

@@ -3,7 +3,9 @@ package hapax.servlet;
 import static java.util.Objects.requireNonNull;
 import static java.util.Objects.requireNonNullElse;
 
+import hapax.Answer;
 import hapax.HapaxClient;
+import hapax.Reply;
 import hapax.internal.Check;
 import jakarta.servlet.http.HttpServletRequest;
 import java.time.Duration;
@@ -67,7 +69,39 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** The methods to protect. Default: POST and PATCH. */
+    /**
+     * With true, a key is released only on proof that nothing happened, and every unsafe method that brings a key is protected
+     * unless {@link #methods} is set. If it is not chosen, it is false and the filter warns.
+     */
+    public FilterBuilder strict(boolean needsProof) {
+        route.strict = needsProof;
+        return this;
+    }
+
+    /** How long a duplicate waits for the first request, up to a minute. Default: 10 seconds. */
+    public FilterBuilder waitUpTo(Duration time) {
+        route.waitMs = Check.millis("waitUpTo", time);
+        Check.that(time.compareTo(Duration.ofMinutes(1)) <= 0, "waitUpTo is over a minute");
+        return this;
+    }
+
+    /** The largest body, up to 1 GiB. One over 1 MiB is compared byte by byte. Default: 1 MiB. */
+    public FilterBuilder requestBytes(int limit) {
+        Check.that(limit > 0 && limit <= 1 << 30, "requestBytes is not from 1 to 1 GiB");
+        route.requestBytes = limit;
+        return this;
+    }
+
+    /**
+     * Turns the problem document of a refusal into a response in the API's own format. The refusal keeps its other headers, and
+     * its status unless the new one is 400 or above.
+     */
+    public FilterBuilder refusal(Function<Reply, Answer> format) {
+        route.refusal = requireNonNull(format, "refusal");
+        return this;
+    }
+
+    /** The methods to protect. Default: POST and PATCH, and see {@link #strict}. */
     public FilterBuilder methods(String... names) {
         route.methods = Stream.of(names).map(name -> name.toUpperCase(Locale.ROOT)).toList();
         Check.that(names.length > 0 && Set.of("POST", "PATCH", "PUT", "DELETE").containsAll(route.methods),
@@ -90,6 +124,12 @@ public final class FilterBuilder {
     /** {@code header:NAME}, {@code json:/pointer}, {@code form:NAME} or {@code path:NAME}. Default: Idempotency-Key. */
     public FilterBuilder keyFrom(String source) {
         route.keyFrom = KeySource.parse(source);
+        return this;
+    }
+
+    /** A key of several parts, each from such a source. A request has all of them or none. */
+    public FilterBuilder keyFrom(List<String> sources) {
+        route.keyFrom = KeySource.parse(sources);
         return this;
     }
 
@@ -123,6 +163,24 @@ public final class FilterBuilder {
     public FilterBuilder webhook(Webhook sender, OnFailure onFailure) {
         route.webhook = requireNonNull(sender, "webhook");
         route.onFailure = requireNonNull(onFailure, "onFailure");
+        return this;
+    }
+
+    /** Checks the signature of each request before its key is claimed. */
+    public FilterBuilder verify(Verifier check) {
+        route.verifier = requireNonNull(check, "verify");
+        return this;
+    }
+
+    /** With true, a webhook replays its whole response, and not only the status. It needs {@link #verify}. */
+    public FilterBuilder keepBody(boolean keeps) {
+        route.keepsBody = keeps;
+        return this;
+    }
+
+    /** With true, a webhook takes an id at another path for the same event, as an endpoint that moves must. */
+    public FilterBuilder anyPath(boolean allows) {
+        route.allowsAnyPath = allows;
         return this;
     }
 
@@ -163,7 +221,7 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** A 408 or 503 within this time releases the key. Default: 500 ms. Set zero if the service has a shorter timeout. */
+    /** Without {@link #strict}, a 408 or 503 within this time releases the key. Default: 500 ms. */
     public FilterBuilder shedWithin(Duration time) {
         route.shedWithinMs = Check.millis("shedWithin", time);
         Check.that(time.compareTo(Duration.ofMinutes(1)) <= 0, "shedWithin is over a minute");

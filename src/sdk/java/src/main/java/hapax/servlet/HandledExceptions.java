@@ -14,7 +14,8 @@ final class HandledExceptions {
     static final Set<String> ATTRIBUTES = Set.of(
             RequestDispatcher.ERROR_EXCEPTION,
             "org.springframework.web.servlet.DispatcherServlet.EXCEPTION",
-            "org.springframework.boot.web.servlet.error.DefaultErrorAttributes.ERROR");
+            "org.springframework.boot.web.servlet.error.DefaultErrorAttributes.ERROR",
+            "org.springframework.boot.webmvc.error.DefaultErrorAttributes.ERROR");
 
     private static final String ERROR_RESPONSE = "org.springframework.web.ErrorResponse";
     private static final String RESPONSE_STATUS = "org.springframework.web.bind.annotation.ResponseStatus";
@@ -26,7 +27,17 @@ final class HandledExceptions {
             "com.stripe.exception.StripeException");
     private static final Set<Integer> FINAL_REFUSALS = Set.of(400, 402, 422);
 
+    private static final Set<String> OF_ROUTING = Set.of(
+            "org.springframework.web.servlet.NoHandlerFoundException",
+            "org.springframework.web.servlet.resource.NoResourceFoundException");
+
     private HandledExceptions() {}
+
+    /** Whether Spring has found no handler. A handler that throws the same may have had its effect. */
+    static boolean isNoRoute(Throwable thrown) {
+        return OF_ROUTING.contains(thrown.getClass().getName()) && Stream.of(thrown.getStackTrace()).limit(1)
+                .anyMatch(frame -> frame.getClassName().startsWith("org.springframework.web.servlet."));
+    }
 
     /** Whether the status that was made of the exception says what happened. Otherwise the exception is a crash. */
     static boolean followsStatus(Throwable thrown, int status) {
@@ -46,7 +57,11 @@ final class HandledExceptions {
 
     /** The application's exception, without the wrappers of servlets and futures. */
     static Throwable unwrap(Throwable thrown) {
-        Throwable inner = Failures.unwrap(thrown);
-        return inner instanceof ServletException && inner.getCause() != null ? unwrap(inner.getCause()) : inner;
+        Throwable inner = unwrapOnce(thrown);
+        return inner == thrown ? thrown : unwrap(inner);
+    }
+
+    static Throwable unwrapOnce(Throwable thrown) {
+        return thrown instanceof ServletException && thrown.getCause() != null ? thrown.getCause() : Failures.unwrapOnce(thrown);
     }
 }

@@ -18,7 +18,7 @@ import java.util.Optional;
  * for the dispatcher types REQUEST and ASYNC.
  *
  * <pre>{@code
- * Filter filter = IdempotencyFilter.builder().caller(HttpServletRequest::getRemoteUser).build();
+ * Filter filter = IdempotencyFilter.builder().strict(true).caller(HttpServletRequest::getRemoteUser).build();
  * }</pre>
  */
 public final class IdempotencyFilter implements Filter {
@@ -60,7 +60,7 @@ public final class IdempotencyFilter implements Filter {
             throws IOException, ServletException {
         Admission.Decision decision = new Admission(match, request).decide();
         if (decision instanceof Admission.Respond respond) {
-            Responses.send(respond.answer(), response);
+            Responses.send(Refusals.formatted(respond.answer(), match.route().refusal), response);
         } else if (decision instanceof Admission.Pass pass) {
             var filtered = new OutcomeResponse(response);
             chain.doFilter(new PairedRequest(pass.request(), filtered), filtered);

@@ -20,14 +20,7 @@ record ProtectedAsyncContext(AsyncContext context, Exchange exchange) implements
 
     @Override
     public void start(Runnable task) {
-        context.start(() -> {
-            try {
-                task.run();
-            } catch (RuntimeException | Error e) {
-                exchange.threw(e);
-                throw e;
-            }
-        });
+        context.start(() -> exchange.runTask(task));
     }
 
     @Override
@@ -47,16 +40,19 @@ record ProtectedAsyncContext(AsyncContext context, Exchange exchange) implements
 
     @Override
     public void dispatch() {
+        exchange.leave();
         context.dispatch();
     }
 
     @Override
     public void dispatch(String path) {
+        exchange.leave();
         context.dispatch(path);
     }
 
     @Override
     public void dispatch(ServletContext other, String path) {
+        exchange.leave();
         context.dispatch(other, path);
     }
 

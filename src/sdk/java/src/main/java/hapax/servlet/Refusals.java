@@ -3,14 +3,19 @@ package hapax.servlet;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import hapax.Answer;
+import hapax.Reply;
 import hapax.internal.Json;
+import hapax.internal.Log;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.Function;
+import java.util.stream.Stream;
 
-/** The problem documents that the filter sends without asking a node. */
+/** The problem documents that the filter sends without asking a node, and the application's format of any refusal. */
 final class Refusals {
     static final Answer NO_CALLER = invalid("caller", "caller is unknown");
-    static final Answer TOO_LARGE = problem(413, "too_large", "the request body exceeds 1 MiB and cannot be protected", Map.of());
+    static final Answer TOO_LARGE = tooLarge(RequestBody.SENT_BYTES_MAX);
+    static final Answer UNVERIFIED = invalid("signature", "signature is not valid");
     static final Answer UNREADABLE = problem(400, "invalid", "the request body could not be read completely", Map.of());
     static final Answer UNAVAILABLE = notClaimed("unavailable").withHeader("retry-after", "1");
 
@@ -18,6 +23,35 @@ final class Refusals {
 
     static Answer noKey(String field) {
         return invalid(field, field + " is missing");
+    }
+
+    static Answer tooLarge(int limit) {
+        String size = limit % (1 << 20) == 0 ? (limit >> 20) + " MiB" : limit + " bytes";
+        return problem(413, "too_large", "the request body exceeds " + size + " and cannot be protected", Map.of());
+    }
+
+    /** A refusal as {@code format}, which may be null, wants it. A replay stays as it is. */
+    static Answer formatted(Answer answer, Function<Reply, Answer> format) {
+        if (format == null || answer.status() < 400 || has(answer, "idempotent-replayed")) {
+            return answer;
+        }
+        try {
+            Answer own = format.apply(new Reply(Json.object(Json.parse(new String(answer.body(), UTF_8)))));
+            var kept = answer.headers().stream().filter(it -> !it.name().equals("content-type") && !has(own, it.name()));
+            // A client must not take a refusal for a success.
+            Answer merged = Answer.of(own.status() >= 400 ? own.status() : answer.status(), own.body());
+            for (Answer.Header header : Stream.concat(kept, own.headers().stream()).toList()) {
+                merged = merged.withHeader(header.name(), header.value());
+            }
+            return merged;
+        } catch (RuntimeException e) {
+            Log.error("the function refusal failed, and the client gets the problem document", e);
+            return answer;
+        }
+    }
+
+    private static boolean has(Answer answer, String header) {
+        return answer.headers().stream().anyMatch(it -> it.name().equals(header));
     }
 
     static Answer notClaimed(String reply) {

@@ -12,7 +12,7 @@ import java.io.PrintWriter;
 import java.io.UnsupportedEncodingException;
 import java.io.Writer;
 
-/** The handler's output. It is held until the claim has ended, which happens early if the response turns out to be a stream. */
+/** The handler's output. It is held until the claim has ended, or until the response turns out to be a stream. */
 final class ResponseBody extends ServletOutputStream {
     private static final long HOLD_MAX_MS = 54_000;
     private static final long STREAM_PAUSE_MIN_MS = 1000; // A late response that comes at once is no stream.
@@ -27,7 +27,11 @@ final class ResponseBody extends ServletOutputStream {
     private volatile ByteArrayOutputStream held = new ByteArrayOutputStream(); // Null once output passes through.
     private volatile Long begunAt;
     private volatile boolean isClosed;
+    private volatile boolean isFlushed;
+    private volatile long size;
     private volatile IOException hangUp;
+    private volatile boolean isSending;
+    private volatile boolean isCancelled;
 
     ResponseBody(HttpServletResponse target, Exchange exchange) {
         this.target = target;
@@ -46,8 +50,26 @@ final class ResponseBody extends ServletOutputStream {
         return begunAt != null || isClosed;
     }
 
-    int size() {
-        return held.size();
+    boolean isFlushed() {
+        return isFlushed;
+    }
+
+    /** A container may report the hang-up in another thread before the write that met it has returned. */
+    boolean hasHungUp() {
+        return isSending || hangUp != null;
+    }
+
+    boolean isCancelled() {
+        return isCancelled;
+    }
+
+    void cancel() {
+        isCancelled = true;
+    }
+
+    /** The bytes that the handler has written, whether they are held or sent. */
+    long size() {
+        return size;
     }
 
     byte[] bytes() {
@@ -62,7 +84,7 @@ final class ResponseBody extends ServletOutputStream {
     void open() throws IOException {
         ByteArrayOutputStream bytes = held;
         held = null;
-        if (bytes.size() > 0) {
+        if (bytes != null && bytes.size() > 0) {
             toClient(() -> bytes.writeTo(target.getOutputStream()));
         }
     }
@@ -70,6 +92,8 @@ final class ResponseBody extends ServletOutputStream {
     /** Drops what is held. Further output passes, or is dropped too. */
     void discard(boolean closes) {
         isClosed = closes;
+        isFlushed = false;
+        size = 0;
         held = null;
     }
 
@@ -79,6 +103,7 @@ final class ResponseBody extends ServletOutputStream {
             bytes.reset();
         }
         begunAt = null;
+        size = 0;
     }
 
     @Override
@@ -93,6 +118,7 @@ final class ResponseBody extends ServletOutputStream {
         if (isClosed) {
             return;
         }
+        size += length;
         if (buffer == null) {
             toClient(() -> target.getOutputStream().write(bytes, offset, length));
         } else {
@@ -103,6 +129,7 @@ final class ResponseBody extends ServletOutputStream {
     @Override
     public void flush() throws IOException {
         openIfStream(0);
+        isFlushed = true;
         if (!isClosed && !isHeld()) {
             toClient(target::flushBuffer);
         }
@@ -116,16 +143,20 @@ final class ResponseBody extends ServletOutputStream {
         isClosed = true;
     }
 
-    /** The outcome is recorded, so a hang-up must not cut the handler short. An endless stream learns of it in the end. */
+    /** A hang-up must not cut the handler short. An endless stream learns of it in the end. */
     private void toClient(Output output) throws IOException {
         if (hangUp == null) {
             try {
+                isSending = true;
                 output.run();
             } catch (IOException e) {
                 hangUp = e;
+            } finally {
+                isSending = false;
             }
         }
         if (hangUp != null && elapsedMs() >= Exchange.HANDLER_TIMEOUT_MS) {
+            cancel();
             throw new IOException("the client has gone", hangUp);
         }
     }
@@ -143,7 +174,7 @@ final class ResponseBody extends ServletOutputStream {
         boolean isStream = begun == null ? HeaderValues.hasType(target.getContentType(), "text/event-stream")
                 : now - calledAt >= HOLD_MAX_MS && now - begun >= STREAM_PAUSE_MIN_MS;
         if (isStream || coming > Ending.RESULT_BYTES_MAX - buffer.size()) {
-            exchange.respond(false);
+            exchange.stream();
         }
     }
 

@@ -3,12 +3,14 @@ package hapax.servlet;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNullElse;
 
+import hapax.Answer;
 import hapax.HapaxClient;
 import hapax.NothingHappenedException;
+import hapax.Reply;
 import hapax.internal.Check;
+import hapax.internal.Log;
 import hapax.internal.Text;
 import jakarta.servlet.http.HttpServletRequest;
-import java.math.BigInteger;
 import java.time.Instant;
 import java.util.Collections;
 import java.util.HashMap;
@@ -16,7 +18,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.UUID;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -29,20 +31,29 @@ final class Route implements Cloneable {
 
     private static final KeySource DEFAULT_KEY = new KeySource.Header("idempotency-key");
     private static final Pattern PLAIN_CALLER = Pattern.compile("[a-z0-9._-]{1,63}");
-    private static final List<String> NO_CALLERS = List.of("null", "anonymousUser"); // From String.valueOf and Spring Security.
+    private static final List<String> DEFAULT_METHODS = List.of("POST", "PATCH");
+    private static final List<String> SAFE_METHODS = List.of("GET", "HEAD", "OPTIONS", "TRACE", "");
 
     Function<HttpServletRequest, ?> caller;
     HapaxClient client;
     String tenant;
     String operation = "http";
-    List<String> methods = List.of("POST", "PATCH");
+    Boolean strict;
+    List<String> methods;
     boolean isRequired = true;
+    boolean isOptionalMethod;
+    long waitMs = 10_000;
+    int requestBytes = RequestBody.SENT_BYTES_MAX;
+    Function<Reply, Answer> refusal;
     WhenUnavailable unavailable = WhenUnavailable.REFUSE;
     KeySource keyFrom;
     String firstSentFrom;
     Function<HttpServletRequest, Instant> firstSent;
     Webhook webhook;
     OnFailure onFailure;
+    Verifier verifier;
+    boolean keepsBody;
+    boolean allowsAnyPath;
     List<String> only = List.of();
     List<String> ignore = List.of();
     List<String> fingerprintHeaders = List.of();
@@ -67,15 +78,56 @@ final class Route implements Cloneable {
         Check.that(Collections.disjoint(keepHeaders, dropHeaders), "a header of dropHeaders is also in keepHeaders");
         Check.that(firstSentHeader().filter(fingerprintHeaders::contains).isEmpty(),
                 "the header of firstSentFrom is also in fingerprintHeaders");
-        if (keyFrom instanceof KeySource.Variable variable) {
-            Check.that(path.has(variable.name()), "keyFrom needs a route with {" + variable.name() + "} in its path");
-        }
+        keySource().variables().forEach(it -> Check.that(path.has(it), "keyFrom needs a route with {" + it + "} in its path"));
+        Check.that(requestBytes <= RequestBody.SENT_BYTES_MAX || !keySource().isInBody(),
+                "requestBytes over 1 MiB needs a key that is not in the body, or a function in keyFrom");
+        Check.that(webhook != null || !(keepsBody || allowsAnyPath), "keepBody and anyPath need webhook");
+        Check.that(verifier != null || !keepsBody, "keepBody needs verify: otherwise an event's id is enough to get the body");
         if (webhook != null) {
             Check.that(!operation.equals("http"), "a webhook needs an operation of its own");
             Check.that(Stream.of(only, ignore, fingerprintHeaders, keepHeaders, dropHeaders).allMatch(List::isEmpty),
                     "a webhook cannot have only, ignore, fingerprintHeaders, keepHeaders or dropHeaders");
             outcomes.forEach((status, it) -> Check.that(status < 300 || it == Outcome.RELEASE || it == Outcome.IN_DOUBT,
                     "outcomes: " + status + " must be RELEASE or IN_DOUBT, since a webhook remembers only a 2xx"));
+        }
+    }
+
+    /** Logs the options that are allowed, but not safe. */
+    void warn() {
+        if (strict == null) {
+            Log.warningOnce("strict is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs again. "
+                    + "Set strict(true), or strict(false) to keep this");
+        }
+        if (webhook != null && recovery != null && verifier == null) {
+            Log.warningOnce("the webhook " + operation + " has recover without verify: a forged delivery can release a key");
+        }
+    }
+
+    boolean isStrict() {
+        return Boolean.TRUE.equals(strict);
+    }
+
+    /** The options for a request with these methods, as sent and as overridden. Empty if none of them is protected. */
+    Optional<Route> forMethods(Set<String> sent) {
+        if (!Collections.disjoint(requireNonNullElse(methods, DEFAULT_METHODS), sent)) {
+            return Optional.of(this);
+        } else if (methods != null || !isStrict() || SAFE_METHODS.containsAll(sent)) {
+            return Optional.empty();
+        }
+        Route optional = clone();
+        optional.isOptionalMethod = true;
+        return Optional.of(optional);
+    }
+
+    boolean needsKey() {
+        return isRequired && !isOptionalMethod;
+    }
+
+    /** An optional key in a misspelt header would protect nothing. */
+    void noteKeyHeader(KeySource.Header header, boolean isPresent) {
+        if (!isRequired && !header.equals(DEFAULT_KEY)) {
+            Log.warningUnlessSeen(isPresent, "keyFrom of " + operation + " names header:" + header.name()
+                    + ", which no request has had yet: check its spelling");
         }
     }
 
@@ -96,18 +148,9 @@ final class Route implements Cloneable {
         if (caller == ONE_CALLER) {
             return Optional.of(baseTenant());
         }
-        return Optional.ofNullable(caller.apply(request)).map(Route::callerName)
-                .filter(name -> !name.isBlank() && !NO_CALLERS.contains(name))
+        return Callers.name(caller.apply(request), request)
                 .map(name -> PLAIN_CALLER.matcher(name).matches() ? name : Text.sha256(name.getBytes(UTF_8)))
                 .map(segment -> baseTenant() + "/" + segment);
-    }
-
-    /** The text of another object may be the same for all callers, or differ for each request. */
-    private static String callerName(Object id) {
-        Check.that(Stream.of(String.class, UUID.class, Integer.class, Long.class, BigInteger.class)
-                        .anyMatch(it -> it.isInstance(id)),
-                "caller must return a String, a UUID or an integer, not a " + id.getClass().getName());
-        return Check.wellFormed("the caller", id.toString());
     }
 
     private String baseTenant() {
@@ -119,12 +162,10 @@ final class Route implements Cloneable {
         var members = new HashMap<String, Object>(Map.of("only", only, "ignore", ignore,
                 "fingerprint_headers", fingerprintHeaders, "keep_headers", keepHeaders, "drop_headers", dropHeaders));
         members.values().removeIf(List.of()::equals);
-        members.put("required", isRequired);
-        if (keyFrom instanceof KeySource.Header header) {
-            members.put("key_from", "header:" + header.name());
-        } else if (keyFrom instanceof KeySource.Body body) {
-            members.put("key_from", body.source());
-        }
+        members.putAll(Map.of("strict", isStrict(), "keep_body", keepsBody, "any_path", allowsAnyPath));
+        members.values().removeIf(Boolean.FALSE::equals); // An older node does not know these.
+        members.put("required", needsKey());
+        Optional.ofNullable(keyFrom).map(KeySource::member).ifPresent(source -> members.put("key_from", source));
         if (firstSentFrom != null) {
             members.put("first_sent_from", firstSentFrom);
         }

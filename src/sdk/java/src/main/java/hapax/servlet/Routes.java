@@ -49,6 +49,7 @@ final class Routes {
             Check.that(route.webhook == null || all.stream().filter(it -> it.operation.equals(route.operation)).count() == 1,
                     "a webhook needs an operation of its own, but another route also has " + route.operation);
         }
+        all.forEach(Route::warn);
     }
 
     /** Empty if the request is not to be protected. */
@@ -62,20 +63,23 @@ final class Routes {
         Route own = null;
         for (Entry entry : entries) {
             boolean isExact = paths.stream().allMatch(entry.path::matchesExactly);
+            Optional<Route> protecting = Optional.ofNullable(entry.route).flatMap(route -> route.forMethods(methods));
             if (entry.route == null && isExact) {
                 return own == null ? Optional.empty() : passByMethod(own, request);
-            } else if (entry.route != null && !Collections.disjoint(entry.route.methods, methods)) {
+            } else if (protecting.isPresent()) {
                 var variables = paths.stream().flatMap(path -> entry.path.matchLeniently(path).stream()).findFirst();
                 if (variables.isPresent()) {
-                    return Optional.of(new Match(entry.route, variables.get()));
+                    return Optional.of(new Match(protecting.get(), variables.get()));
                 }
             }
             if (own == null && isExact) {
                 own = entry.route;
             }
         }
-        boolean passes = own != null || Collections.disjoint(fallback.methods, methods);
-        return passes ? passByMethod(requireNonNullElse(own, fallback), request) : Optional.of(new Match(fallback, Map.of()));
+        if (own != null) {
+            return passByMethod(own, request);
+        }
+        return fallback.forMethods(methods).map(route -> new Match(route, Map.of())).or(() -> passByMethod(fallback, request));
     }
 
     /** Warns, once for each method, if the client expects protection. */

@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.util.EnumSet;
 import java.util.logging.Level;
 import java.util.logging.Logger;
+import org.apache.catalina.Context;
 import org.apache.catalina.LifecycleException;
 import org.apache.catalina.startup.ExpandWar;
 import org.apache.catalina.startup.Tomcat;
@@ -71,7 +72,12 @@ public final class App implements AutoCloseable {
         return HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + tomcat.getConnector().getLocalPort() + target));
     }
 
-    void await() {
+    /** As Tomcat 11 does by default. */
+    public void suspendAfterForward() {
+        ((Context) tomcat.getHost().findChild("")).setSuspendWrappedResponseAfterForward(true);
+    }
+
+    public void await() {
         tomcat.getServer().await();
     }
 

@@ -24,6 +24,7 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -59,7 +60,14 @@ public final class Subject {
                                 it -> Outcome.valueOf(upper(it.getValue())))));
                 case "shed_within_ms" -> route.shedWithin(Duration.ofMillis((Long) value));
                 case "warn" -> route.warn((Boolean) value);
-                case "key_from" -> route.keyFrom((String) value);
+                case "key_from" -> route.keyFrom(value instanceof String one ? List.of(one) : List.of(list));
+                case "strict" -> route.strict((Boolean) value);
+                case "wait_ms" -> route.waitUpTo(Duration.ofMillis((Long) value));
+                case "request_bytes" -> route.requestBytes(((Long) value).intValue());
+                case "refusal" -> route.refusal(document -> Answer.json(200, Json.write(Map.of("code", document.name()))));
+                case "verify" -> route.verify((request, body) -> "good".equals(request.getHeader("X-Signature")));
+                case "keep_body" -> route.keepBody((Boolean) value);
+                case "any_path" -> route.anyPath((Boolean) value);
                 case "first_sent_from" -> route.firstSentFrom((String) value);
                 case "webhook", "on_failure" -> route.webhook(Webhook.valueOf(upper(options.members().get("webhook"))),
                         OnFailure.valueOf(upper(options.members().get("on_failure"))));
@@ -81,6 +89,12 @@ public final class Subject {
         seen.put("token", IdempotencyFilter.execution(request).map(it -> Long.toString(it.token())).orElse(null));
         seen.put("accept_encoding", request.getHeader("Accept-Encoding"));
         Reply instruction = ask("/handle", seen);
+        if (instruction.flag("mark")) {
+            IdempotencyFilter.execution(request).orElseThrow().mark();
+        } else if (instruction.flag("checkpoint")) {
+            IdempotencyFilter.execution(request).orElseThrow().checkpoint(1);
+        }
+
         Answer answer = answer(instruction);
         response.setStatus(answer.status());
         answer.headers().forEach(header -> response.addHeader(header.name(), header.value()));

@@ -72,6 +72,6 @@ abstract class InTomcat {
 
     /** The record's state, once it is no longer claimed. */
     String state(String key) {
-        return client.call(Verb.GET, "http", Key.of(key), Map.of("wait_ms", 5000)).text("state").orElseThrow();
+        return client.call(Verb.GET, "http", Key.of(key), Map.of("wait_ms", 30_000)).text("state").orElseThrow();
     }
 }

@@ -31,7 +31,7 @@ class OptionsTest extends InTomcat {
         var ours = new HashMap<String, Object>();
         Map.of("no_key", Refusals.noKey("idempotency-key"), "no_caller", Refusals.NO_CALLER, "too_large", Refusals.TOO_LARGE,
                 "unreadable", Refusals.UNREADABLE, "unavailable", Refusals.UNAVAILABLE,
-                "forbidden", Refusals.notClaimed("forbidden")
+                "forbidden", Refusals.notClaimed("forbidden"), "unverified", Refusals.UNVERIFIED
         ).forEach((name, answer) -> ours.put(name, Map.of("status", (long) answer.status(),
                 "headers", answer.headers().stream().collect(Collectors.toMap(Answer.Header::name, Answer.Header::value)),
                 "body", Json.parse(new String(answer.body(), UTF_8)))));
@@ -56,6 +56,13 @@ class OptionsTest extends InTomcat {
         assertRefused("of its own", it -> it.webhook(Webhook.GITHUB, OnFailure.RETRY));
         assertRefused("of its own", it -> it.route("/a", hook).route("/b", hook));
         assertRefused("only a 2xx", hook.andThen(it -> it.outcomes(Map.of(400, Outcome.REJECTED))));
+        assertRefused("needs verify", hook.andThen(it -> it.keepBody(true)));
+        assertRefused("need webhook", it -> it.anyPath(true));
+        assertRefused("not in the body", hook.andThen(it -> it.requestBytes(2 << 20)));
+        assertRefused("not in the body", it -> it.keyFrom(List.of("header:A", "form:b")).requestBytes(2 << 20));
+        assertRefused("{id}", it -> it.keyFrom(List.of("header:A", "path:id")));
+        assertRefused("empty", it -> it.keyFrom(List.of()));
+        assertRefused("over a minute", it -> it.waitUpTo(Duration.ofSeconds(61)));
         assertRefused("cannot have", it -> it.ignore("/a").route("/a", hook));
     }
 
