@@ -11,6 +11,7 @@ const { bodyOf } = require("./bodies.cjs");
 const { notFromNode } = require("./diagnosis.cjs");
 const { Failover } = require("./failover.cjs");
 const { parse } = require("./json.cjs");
+const { warnOnce } = require("./log.cjs");
 const { checkDuration, demand } = require("./options.cjs");
 const { check, secure } = require("./secure.cjs");
 const { chooseTrace } = require("./trace.cjs");
@@ -28,6 +29,7 @@ const HOLD_MS = 5_000;
 const BATCH_TIMEOUT_MS = 5_000;
 /** A status for a refusal after which no other node is asked. */
 const FINAL = 409;
+const OPTIONS = ["nodes", "tenant", "timeout_ms", "security", "open", "traceparent"];
 
 /** Milliseconds on a clock that never jumps. */
 const now = () => performance.now();
@@ -72,7 +74,10 @@ class Calls {
    *   traceparent?: import("./trace.cjs").Source
    * }} [options]
    */
-  constructor({ nodes, tenant = process.env.HAPAX_TENANT || "default", timeout_ms = 10_000, security, open = false, traceparent } = {}) {
+  constructor(options = {}) {
+    reportIgnored(options);
+    let { nodes, security } = options;
+    const { tenant = process.env.HAPAX_TENANT || "default", timeout_ms = 10_000, open = false, traceparent } = options;
     security ??= process.env.HAPAX_SECURITY_DIR;
     this.#send = security ? secure(security) : plain;
     nodes ??= process.env.HAPAX_NODES || "http://127.0.0.1:7431";
@@ -186,6 +191,16 @@ class Calls {
     const { status, text, leader } = await this.#send(this._nodes[node] + path, body, signal, headersOf(traceparent));
     const named = leader ? this.#addresses.indexOf(leader.toLowerCase()) : -1;
     return { status, answer: text.startsWith("{") ? parse(text) : {}, leader: named < 0 ? undefined : named };
+  }
+}
+
+/** Such a client would use the default cluster or tenant. Released programs must not throw. @param {unknown} options @returns {void} */
+function reportIgnored(options) {
+  if (typeof options !== "object" || Array.isArray(options) || options instanceof URL) {
+    return warnOnce("new Client ignores an argument that is not an object of options: write new Client({ nodes })");
+  }
+  for (const name of Object.keys(options ?? {})) {
+    if (!OPTIONS.includes(name)) warnOnce(`new Client ignores ${name}: its options are ${OPTIONS.join(", ")}`);
   }
 }
 

@@ -4,6 +4,7 @@ const { Calls, now } = require("./calls.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Spent, TryAgain, Unrecorded } = require("./errors.cjs");
 const { NothingHappened, Reject } = require("./errors.cjs");
 const { firstSentMembers } = require("./first-sent.cjs");
+const { ofEveryStep } = require("./joined.cjs");
 const { Unfinished, finish } = require("./lazy.cjs");
 const { Claimant, Marks } = require("./marking.cjs");
 const { addressOf, asHolder, isHeldByCaller } = require("./nesting.cjs");
@@ -51,10 +52,14 @@ const { Run } = require("./run.cjs");
  */
 
 const PER_CALL = ["tenant", "value", "trace", "label", "first_sent_ms"];
+/** A longer timer would fire at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Runs work once per key. */
 class Client extends Calls {
   #marks = new Marks();
+  /** The work that runs, until its outcome is recorded, with its address. @type {Map<Promise<unknown>, string>} */
+  #running = new Map();
 
   /**
    * Runs `work`, or returns what it returned before. `request` counts by its content: another one with the same key is a
@@ -66,7 +71,7 @@ class Client extends Calls {
   async execute(operation, key, request, work, options = {}) {
     demand(typeof work === "function", "work", "a function");
     const checked = checkOptions(options);
-    const { mark, retention_ms, hooks } = checked;
+    const { mark, hooks } = checked;
     // The work may change what it was given, and the calls that follow must still name the same record.
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
     Object.assign(claim, revisionMembers(claim), firstSentMembers(claim));
@@ -75,17 +80,9 @@ class Client extends Calls {
     const address = addressOf(claim, this._tenant);
     const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark) : this.#acquireOrRecover(claim, checked));
     if (!(run instanceof Run)) return hooks.decode ? { ...run, value: await hooks.decode(run.value) } : run;
-    try {
-      let value;
-      try {
-        value = await asHolder(address, async () => finish(await work(run)));
-      } catch (error) {
-        throw await endFailed(run, error, checked);
-      }
-      return await run._complete("success", value, retention_ms, true, hooks);
-    } finally {
-      run._over();
-    }
+    const running = perform(run, () => asHolder(address, async () => finish(await work(run))), checked);
+    this.#running.set(running, address);
+    return running.finally(() => this.#running.delete(running));
   }
 
   /**
@@ -99,11 +96,16 @@ class Client extends Calls {
   }
 
   /**
-   * Waits at most `timeout_ms` for the first release of each claim that was given up. Call it before `process.exit`.
+   * Waits at most `timeout_ms` for running work, and for the first release of each claim that was given up. Call it before
+   * `process.exit`.
    * @returns {Promise<void>}
    */
-  close() {
-    return this.#marks.giveUps.drain(this._timeout);
+  async close() {
+    const others = [...this.#running].filter(([, address]) => !isHeldByCaller(address)).map(([running]) => running);
+    let timer;
+    const late = new Promise((resolve) => (timer = setTimeout(resolve, Math.min(this._timeout, TIMER_MS_MAX))));
+    await Promise.all([Promise.race([Promise.allSettled(others), late]), this.#marks.giveUps.drain(this._timeout)]);
+    clearTimeout(timer);
   }
 
   /** @param {Answer} claim @param {Checked} options @returns {Promise<any>} */
@@ -155,6 +157,24 @@ class Client extends Calls {
 }
 
 /**
+ * Runs the work, and ends its claim.
+ * @param {Run} run @param {() => Promise<unknown>} work @param {Checked} options @returns {Promise<Executed<any>>}
+ */
+async function perform(run, work, options) {
+  try {
+    let value;
+    try {
+      value = await work();
+    } catch (error) {
+      throw await endFailed(run, error, options);
+    }
+    return await run._complete("success", value, options.retention_ms, true, options.hooks);
+  } finally {
+    run._over();
+  }
+}
+
+/**
  * Ends the claim of work that threw, and returns what `execute` throws.
  * @param {Run} run @param {any} error @param {Checked} options @returns {Promise<unknown>}
  */
@@ -168,7 +188,7 @@ async function endFailed(run, error, { isRejected, isRetryable, retention_ms }) 
     const why = error instanceof Reject ? error.result : { error: error?.constructor?.name, message: error?.message };
     const done = await run._complete("rejected", why, retention_ms);
     return new Rejected({ ...done.answer, reply: "rejected" }, done.value, error);
-  } else if (await isRetryable(error)) {
+  } else if (await ofEveryStep(isRetryable)(error)) {
     await run._release("the work threw a retryable error", true);
     return error;
   }

@@ -40,6 +40,8 @@ function unwrap(value, name) {
 class Forms {
   /** Whether any form so far has a tag. */
   hasTags = false;
+  /** Those in a request. @type {import("./lookalikes.cjs").Instance[]} */
+  instances = [];
   /** @type {(() => Promise<void>)[]} */ #reads = [];
   /** @type {Set<object>} */ #ancestors = new Set();
   /** @type {string[]} */ #path = [];
@@ -114,6 +116,9 @@ class Forms {
     }
     const isEmptied = members.length === 0 && hasMethods;
     if (isEmptied || this.hides(object, names.length === 0)) throw this.#noForm(describe(object));
+    if (this.#isRequest && !isPlain(object)) {
+      this.instances.push({ path: this.#path.join("."), className: object.constructor?.name, members: names });
+    }
     return Object.fromEntries(members);
   }
 

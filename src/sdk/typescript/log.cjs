@@ -5,10 +5,22 @@ const { textOf } = require("./options.cjs");
 /** @param {string} what @param {unknown} cause @returns {void} */
 const warn = (what, cause) => process.emitWarning(`${what}: ${textOf(cause)}`, "HapaxWarning");
 
+const WARNED_MAX = 1000;
+/** @type {Set<string>} */
+const warned = new Set();
+
+/** Reports a text unless it is among the last thousand. @param {string} text @returns {void} */
+function warnOnce(text) {
+  if (warned.has(text)) return;
+  if (warned.size === WARNED_MAX) warned.delete([...warned][0]);
+  warned.add(text);
+  process.emitWarning(text, "HapaxWarning");
+}
+
 /** A record, with what `hapax get` needs to find it. @param {import("./errors.cjs").Answer} address @returns {string} */
 function nameOf({ tenant, operation, key, key_encoding }) {
   const isText = typeof key === "string" && key_encoding !== "base64";
   return `${operation} ${isText ? JSON.stringify(key) : `0x${Buffer.from(key, "base64").toString("hex")}`} of ${tenant}`;
 }
 
-module.exports = { nameOf, warn };
+module.exports = { nameOf, warn, warnOnce };

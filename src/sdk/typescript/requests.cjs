@@ -10,6 +10,7 @@ const { types } = require("./builtins.cjs").util;
 const { brandOf } = require("./classes.cjs");
 const { Forms, PAIR_LISTS, unwrap } = require("./forms.cjs");
 const { Raw, write } = require("./json.cjs");
+const { reportLookalikes } = require("./lookalikes.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @typedef {import("./json.cjs").Form} Form */
@@ -22,7 +23,7 @@ const digestOf = (form) => createHash("sha256").update("hapax-js-1:").update(wri
  * later changes to it do not count.
  * @param {Answer} members @returns {Promise<Answer>}
  */
-async function requestMembers({ request, fields, fingerprint }) {
+async function requestMembers({ operation, request, fields, fingerprint }) {
   if (request instanceof Uint8Array) return { fields, fingerprint: createHash("sha256").update(request).digest("hex") };
   const hasFields = fields !== undefined && fields !== null;
   const forms = new Forms("request");
@@ -34,6 +35,7 @@ async function requestMembers({ request, fields, fingerprint }) {
     return { fingerprint, ...(await chosenMembers(request, fields)) };
   }
   if (form === undefined) return { fields, fingerprint };
+  if (!hasFields) reportLookalikes(operation, forms.instances);
   if (!forms.hasTags) return { request: new Raw(write(form, "plain")), fields, fingerprint };
   if (hasFields) return { fingerprint, ...(await chosenMembers(request, fields)) };
   if (fingerprint !== undefined && fingerprint !== null) throw new TypeError("fingerprint must not be combined with a request");

@@ -32,6 +32,7 @@ class Run {
   /** @type {NodeJS.Timeout[]} */ #timers = [];
   #timeout;
   #isOver = false;
+  #hasBegun = false;
   #lost = new AbortController();
   #seq = 0;
   /** @type {Promise<void>} */ #written = Promise.resolve();
@@ -78,11 +79,22 @@ class Run {
    * @param {unknown} point
    */
   async checkpoint(point) {
+    this.#hasBegun = true;
     await this.#write({ checkpoint: Buffer.from(packCheckpoint(point)) }); // The API takes null for absent.
   }
 
   /** From here on the effect may have happened; for `execute` with `mark: false`. Throws LostLease. */
   async mark() {
+    this.#hasBegun = true;
+    await this.#mark();
+  }
+
+  /** Whether the work itself has asked for a mark or a checkpoint. @internal */
+  get _hasBegun() {
+    return this.#hasBegun;
+  }
+
+  async #mark() {
     if (this.#marked === "no") this.#marked = "asked";
     await this.#write({ mark: true });
     this.#marked = "yes";
@@ -126,7 +138,7 @@ class Run {
 
   /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
   async _begin(mark) {
-    if (mark && this.#marked !== "yes") await this.mark();
+    if (mark && this.#marked !== "yes") await this.#mark();
     else if (this.#beatAt.left <= 0) await this.#renew(this.#timeout, KEEP_LEASE);
     if (this.token !== "0") {
       this.#watch();

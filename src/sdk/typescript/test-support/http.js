@@ -6,6 +6,10 @@ import { buffer } from "node:stream/consumers";
 import { client } from "./node.js";
 
 export const ONE = { caller: "one" };
+export const STRICT = { ...ONE, strict: true };
+/** A webhook whose events an Order can send. */
+export const HOOK = { ...ONE, webhook: "standard", key_from: "header:idempotency-key", operation: "hooks", on_failure: "retry" };
+export const EVENTS = { "content-type": "text/event-stream" };
 
 /** What an HTTP client throws for a response of another service. */
 export const foreignError = (status) => Object.assign(new Error("the bank said so"), { status });
@@ -24,6 +28,13 @@ export async function serve(context, listener) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
+/** The texts of the warnings from now until the test ends. */
+export function warningsOf(context) {
+  const texts = [];
+  context.mock.method(process, "emitWarning", (text) => void texts.push(text));
+  return texts;
+}
+
 /** Requests with one key of their own. */
 export class Order {
   key = randomUUID();
@@ -33,8 +44,8 @@ export class Order {
     this.url = url;
   }
 
-  start({ url = this.url, body = '{"amount":1}', headers } = {}) {
-    return request(url, { method: "POST", headers: { ...this.headers, ...headers } }).end(body);
+  start({ url = this.url, method = "POST", body = '{"amount":1}', headers } = {}) {
+    return request(url, { method, headers: { ...this.headers, ...headers } }).end(body);
   }
 
   async post(options) {
@@ -51,4 +62,14 @@ export class Order {
   /** The record, once no handler runs. */
   record = (members) => client.call("get", "http", this.key, { wait_ms: 30_000, ...members });
   state = async (members) => (await this.record(members)).state;
+  /** The state of a delivery to `HOOK`. */
+  event = async () => (await client.call("get", HOOK.operation, this.key, { wait_ms: 30_000 })).state;
+
+  /** The state, once a claim has come and ended. */
+  async firstState() {
+    for (;;) {
+      const state = await this.state();
+      if (state !== "absent") return state;
+    }
+  }
 }

@@ -23,7 +23,7 @@ export class Calls {
      *   traceparent?: import("./trace.cjs").Source
      * }} [options]
      */
-    constructor({ nodes, tenant, timeout_ms, security, open, traceparent }?: {
+    constructor(options?: {
         nodes?: string | string[];
         tenant?: string;
         timeout_ms?: number;

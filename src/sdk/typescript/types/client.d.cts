@@ -51,7 +51,8 @@ export class Client extends Calls {
      */
     reconcile(operation: string, lookUp: (doubt: Doubt) => unknown, options: import("./reconcile.cjs").Options): Promise<import("./reconcile.cjs").Reconciled>;
     /**
-     * Waits at most `timeout_ms` for the first release of each claim that was given up. Call it before `process.exit`.
+     * Waits at most `timeout_ms` for running work, and for the first release of each claim that was given up. Call it before
+     * `process.exit`.
      * @returns {Promise<void>}
      */
     close(): Promise<void>;

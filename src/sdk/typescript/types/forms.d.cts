@@ -15,6 +15,8 @@ export class Forms {
     constructor(purpose: "request" | "result");
     /** Whether any form so far has a tag. */
     hasTags: boolean;
+    /** Those in a request. @type {import("./lookalikes.cjs").Instance[]} */
+    instances: import("./lookalikes.cjs").Instance[];
     /** Whether a form is incomplete until `read` has run. @returns {boolean} */
     get mustRead(): boolean;
     /** Adds the content of Blobs and Responses to their forms. @returns {Promise<void>} */

@@ -5,4 +5,4 @@ export type Form = import("./json.cjs").Form;
  * later changes to it do not count.
  * @param {Answer} members @returns {Promise<Answer>}
  */
-export function requestMembers({ request, fields, fingerprint }: Answer): Promise<Answer>;
+export function requestMembers({ operation, request, fields, fingerprint }: Answer): Promise<Answer>;

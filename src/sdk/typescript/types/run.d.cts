@@ -45,6 +45,8 @@ export class Run {
     checkpoint(point: unknown): Promise<void>;
     /** From here on the effect may have happened; for `execute` with `mark: false`. Throws LostLease. */
     mark(): Promise<void>;
+    /** Whether the work itself has asked for a mark or a checkpoint. @internal */
+    get _hasBegun(): boolean;
     /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
     _begin(mark: boolean): Promise<void>;
     /** Lets the lease run out, which aborts the signal. @internal */
