@@ -20,10 +20,11 @@ app.use(async (c, next) => {
 });
 
 const charging = { operation: "payments.charge", recover: askBank, recover_after_ms: Number(RECOVER_AFTER_MS) };
-app.post("/v1/charges", idempotency({ caller: (c) => c.get("merchant"), ...charging }), async (c) => {
+app.post("/v1/charges", idempotency({ strict: true, caller: (c) => c.get("merchant"), ...charging }), async (c) => {
   const body = JSON.stringify(await c.req.json());
   const charged = await fetch(`${BANK}/charges`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   if (!charged.ok) throw new Error(`the bank answered ${charged.status}`);
   return c.json(await charged.json(), 201);
 });
-serve({ fetch: app.fetch, port: Number(PORT), hostname: "127.0.0.1" });
+const server = serve({ fetch: app.fetch, port: Number(PORT), hostname: "127.0.0.1" });
+process.once("SIGTERM", () => server.close());

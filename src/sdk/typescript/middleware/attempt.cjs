@@ -2,13 +2,14 @@
  * One run of a handler, and the end of its claim.
  *
  * Contract: step 9 of the middleware protocol. No method rejects. An exception releases the key only if the application has said
- * what it means; a status that the exception happens to carry says nothing.
+ * what it means; a status that the exception happens to carry says nothing. No status releases it once the work is known to have begun.
  */
 "use strict";
 const { now } = require("../calls.cjs");
 const { NothingHappened, Unavailable } = require("../errors.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { OFFERED_MS } = require("../run.cjs");
+const { callNode } = require("./node-calls.cjs");
 const { BUFFER_TIMEOUT_MS, fromWire, hasOutcome, toWire } = require("./responses.cjs");
 
 /** @import { Answer, Calls } from "../calls.cjs" */
@@ -19,12 +20,15 @@ const { BUFFER_TIMEOUT_MS, fromWire, hasOutcome, toWire } = require("./responses
  * @property {any} error
  * @property {boolean} isDeliberate It is the framework's own way to choose a status.
  * @property {boolean} isHandled The application's error handler responds, not the framework's.
+ * @property {boolean} [isThrottled] It is the framework's own refusal of too many requests.
  */
+/** How a response ended: `cancelled` is by a hang-up. @typedef {"whole" | "broken" | "cancelled"} Ending */
 
 const CALL_TIMEOUT_MS = 2_000;
 const HANDLER_TIMEOUT_MS = 600_000;
 /** By default, these never release a key. */
 const FINAL_REFUSALS = [400, 402, 422];
+const REPLACED = "the application replaced the response of the handler with an error";
 
 class Attempt {
   #calls;
@@ -34,6 +38,10 @@ class Attempt {
   #begun = now();
   #elapsedMs = 0;
   /** @type {string | undefined} */ #spoiledBy;
+  #hasBegun = false;
+  #hasCrashed = false;
+  /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
+  format = async (message) => message;
 
   /**
    * @param {Calls} calls @param {import("./options.cjs").Settings} settings @param {Answer} claim @param {Answer} grant
@@ -46,6 +54,7 @@ class Attempt {
     this.run = run;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     this.isShadow = run.token === "0";
+    this.isWebhook = route.webhook !== undefined;
     /** The value of `Hapax-Would`. @type {string | undefined} */
     this.would = settings.warn ? grant.shadow_of?.reply : undefined;
     this.#timer = this.isShadow ? undefined : setTimeout(() => this.#giveUp(), HANDLER_TIMEOUT_MS).unref();
@@ -62,22 +71,53 @@ class Attempt {
     this.#spoiledBy ??= reason;
   }
 
+  /** Notes that the response is on its way, which may take any time. @returns {void} */
+  streams() {
+    clearTimeout(this.#timer);
+  }
+
+  /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
+  replaced(own, sent) {
+    this.#hasBegun = true;
+    // Without `strict`, a hook may be what turns a result into its refusal.
+    if (own < 400 && (sent >= 500 || this.#members.route.strict)) this.spoil(REPLACED);
+  }
+
+  /** Notes how the response has ended, before `respond`. @param {Ending} ending @returns {void} */
+  ended(ending) {
+    if (ending === "broken") this.spoil("the response broke off");
+    if (ending === "cancelled" && this.#members.route.strict) this.spoil("the client hung up during a stream");
+  }
+
   /**
    * Ends the claim with a response, which the framework may have made of a failure. Returns what to send instead, if anything.
-   * @param {Message} message @param {Failure} [failure] @returns {Promise<Message | undefined>}
+   * @param {Message} message @param {Failure} [failure] @param {import("./routing.cjs").Routing} [routing]
+   * @returns {Promise<Message | undefined>}
    */
-  async respond(message, failure) {
+  async respond(message, failure, routing) {
     if (this.#spoiledBy) return this.crash(this.#spoiledBy);
-    if (!failure || hasOutcome(message)) return this.#end(message, failure !== undefined);
+    if (hasOutcome(message)) return this.#end(message, failure !== undefined);
+
+    // The status of another route, or of another service, says nothing of this request's work.
+    if (routing === "passed_on" && message.status === 404) return this.crash("the handler did not respond");
+    this.#hasBegun ||= this.run._hasBegun || routing === "passed_on" || hasStatus(failure?.error?.cause, message.status);
+
+    const wasTurnedAway = (routing === "unmatched" || failure?.isThrottled) && !this.#members.route.outcomes?.[message.status];
+    if (wasTurnedAway && !this.#hasBegun) return this.release(routing ? "no route has matched" : "the request was throttled");
+    if (!failure) return this.#end(message, false);
     const isJudged = this.#isMeant(message.status, failure) && !(await this.#didNothing(failure.error));
     return isJudged ? this.#end(message, true) : this.fail(failure.error);
+  }
+
+  /** Reports an error that came too late to count. @returns {void} */
+  failedAfterEnd() {
+    warn(`${nameOf(this.#members)} failed after it was recorded`, "await the work in the handler, or queue the event before the answer");
   }
 
   /** Whether the status that a failure got says what happened. @param {number} status @param {Failure} failure */
   #isMeant(status, { error, isDeliberate, isHandled }) {
     if (status >= 500) return false;
-    const isItsOwn = [error?.status, error?.statusCode, error?.response?.status].includes(status);
-    if (!isItsOwn) return status >= 400;
+    if (!hasStatus(error, status)) return status >= 400;
     const { webhook, outcomes } = this.#members.route;
     return isDeliberate || (isHandled && FINAL_REFUSALS.includes(status) && !webhook && outcomes?.[status] !== "release");
   }
@@ -92,6 +132,9 @@ class Attempt {
 
   /** The effect may have happened. @param {string} reason @returns {Promise<undefined>} */
   async crash(reason) {
+    if (this.#hasCrashed) return;
+    this.#hasCrashed = true;
+    this.spoil(reason);
     warn(`${nameOf(this.#members)} has no known outcome`, reason);
     await this.run._release(reason);
     this.#over();
@@ -110,9 +153,12 @@ class Attempt {
 
   /** @param {Message} message @param {boolean} raised @returns {Promise<Message | undefined>} */
   async #end(message, raised) {
-    const members = { ...this.#members, http: { ...toWire(message), elapsed_ms: this.#elapsedMs, raised } };
+    const begun = this.#hasBegun || this.run._hasBegun;
+    const http = { ...toWire(message), elapsed_ms: this.#elapsedMs, raised, begun: begun || undefined };
+    const members = { ...this.#members, http };
     try {
-      return await this.#record(members, CALL_TIMEOUT_MS);
+      const replacement = await this.#record(members, CALL_TIMEOUT_MS);
+      return replacement && (await this.format(replacement));
     } catch (error) {
       warn(`the response for ${nameOf(members)} is sent before it is recorded`, error);
       this.#record(members, OFFERED_MS).catch((late) => warn(`the response for ${nameOf(members)} was never recorded`, late));
@@ -125,7 +171,7 @@ class Attempt {
   /** Throws only Unavailable. @param {Answer} members @param {number} timeout_ms @returns {Promise<Message | undefined>} */
   async #record(members, timeout_ms) {
     try {
-      const { outcome, http } = await this.#calls._callHttp("end", { ...members, timeout_ms });
+      const { outcome, http } = await callNode(this.#calls, "end", { ...members, timeout_ms });
       if (outcome === "in_doubt") warn(`${nameOf(members)} has no known outcome`, `the status is ${members.http.status}`);
       return http ? fromWire(http) : undefined;
     } catch (/** @type {any} */ error) {
@@ -146,4 +192,7 @@ class Attempt {
   }
 }
 
-module.exports = { Attempt, CALL_TIMEOUT_MS };
+/** @param {any} error @param {number} status @returns {boolean} */
+const hasStatus = (error, status) => [error?.status, error?.statusCode, error?.response?.status].includes(status);
+
+module.exports = { Attempt, CALL_TIMEOUT_MS, REPLACED };

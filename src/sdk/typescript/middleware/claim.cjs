@@ -12,6 +12,7 @@ const { Moment } = require("../moment.cjs");
 const { isDue, recover } = require("../recover.cjs");
 const { Run } = require("../run.cjs");
 const { Attempt, CALL_TIMEOUT_MS } = require("./attempt.cjs");
+const { callNode } = require("./node-calls.cjs");
 const { notClaimed, unavailable } = require("./refusals.cjs");
 const { fromWire, responseStore } = require("./responses.cjs");
 
@@ -23,7 +24,6 @@ const { fromWire, responseStore } = require("./responses.cjs");
  */
 
 const LEASE_MS = 10_000;
-const WAIT_TIMEOUT_MS = 10_000;
 /** A claim ends only if its grant was lost for a whole lease, so a series of them means an outage. */
 const ENDED_MAX = 3;
 
@@ -43,7 +43,7 @@ async function claim(calls, settings, members, http, lookUp) {
     /** @type {Answer} */
     let answer;
     try {
-      answer = await calls._callHttp("claim", { ...common, http: http(), nonce: randomUUID(), wait_ms: Math.min(leftMs, HOLD_MS) });
+      answer = await callNode(calls, "claim", { ...common, http: http(), nonce: randomUUID(), wait_ms: Math.min(leftMs, HOLD_MS) });
     } catch (/** @type {any} */ error) {
       if (error.reply !== "ended") return waiting ? { answer: fromWire(waiting.refusal) } : withoutClaim(members, error, mayPass);
       answer = error.answer;
@@ -53,8 +53,8 @@ async function claim(calls, settings, members, http, lookUp) {
     if (answer.reply === "without_key") return {};
     if (answer.reply === "ended") {
       ended += 1;
-    } else if (answer.reply === "in_flight" && (!waiting || leftMs > HOLD_MS)) {
-      waiting ??= { until: now() + WAIT_TIMEOUT_MS, refusal: answer.http };
+    } else if (answer.reply === "in_flight" && (waiting ? leftMs > HOLD_MS : settings.wait_ms > 0)) {
+      waiting ??= { until: now() + settings.wait_ms, refusal: answer.http };
     } else {
       const isRecoverable = answer.reply === "in_doubt" && recovery && isDue(answer, recovery.after_ms);
       const isResolved = isRecoverable && (await recover(calls, named, answer, lookUp, responseStore(calls, settings.route)));

@@ -1,5 +1,5 @@
 /**
- * Shows a middleware the errors of the handlers after it.
+ * Shows a middleware the errors of the handlers after it, and the routes that a request takes.
  *
  * Express passes an error forwards, so a middleware would see only the response that is made of it, and could take an HTTP
  * client's 404 for "nothing happened". Express 4 has no hook for errors. So this wraps the two methods through which a router calls
@@ -7,6 +7,7 @@
  */
 "use strict";
 const { isHttpError } = require("./node-exchange.cjs");
+const { wasPassedOn } = require("./routing.cjs");
 
 /** @import { NodeExchange } from "./node-exchange.cjs" */
 
@@ -25,7 +26,7 @@ const reporting = new WeakSet();
 function watchErrors(req, exchange) {
   const prototype = Object.getPrototypeOf((req.app?._router ?? req.app?.router)?.stack?.[0] ?? {});
   if (!reporting.has(prototype)) wrapLayers(prototype);
-  watchers.set(req, new Watcher(exchange));
+  watchers.set(req, new Watcher(exchange, req.res));
 }
 
 /** @param {any} prototype @returns {void} */
@@ -37,10 +38,11 @@ function wrapLayers(prototype) {
   prototype[names[0]] = function (req, res, next) {
     const watcher = watchers.get(req);
     if (!watcher) return handleRequest.call(this, req, res, next);
-    watcher.enterHandler("method" in this); // Only the layers of a route have one.
+    watcher.enterHandler("method" in this ? `${req.baseUrl}${req.route?.path}` : undefined); // Only the layers of a route have one.
+    if (req.baseUrl && !this.handle.stack && this.name !== "mounted_app") watcher.hasMountedHandlerRun = true;
     // Where `res.render` and `res.sendFile` pass their errors, whose status the handler has not chosen.
     if (!reporting.has(req.next)) reporting.add((req.next = watcher.reported(req.next, () => false)));
-    return handleRequest.call(this, req, res, watcher.reported(next, isHttpError));
+    return handleRequest.call(watcher.followed(this), req, res, watcher.reported(next, isHttpError));
   };
   /** @param {unknown} error @param {object} req @param {unknown} res @param {Function} next */
   prototype[names[1]] = function (error, req, res, next) {
@@ -54,19 +56,51 @@ function wrapLayers(prototype) {
 /** Follows one request from handler to handler. */
 class Watcher {
   #exchange;
-  #hasRouteRun = false;
+  #res;
+  /** The paths of the routes that have had the request. @type {string[]} */ #entered = [];
+  /** That of the route which has it. @type {string | undefined} */ #current;
+  #isBetweenHandlers = true;
   #hasFailed = false;
+  #hasDismissedError = false;
+  /** What `app.use` has mounted at a path may be a handler, like a route's. */
+  hasMountedHandlerRun = false;
 
-  /** @param {NodeExchange} exchange */
-  constructor(exchange) {
+  /** @param {NodeExchange} exchange @param {{ headersSent: boolean }} res */
+  constructor(exchange, res) {
     this.#exchange = exchange;
+    this.#res = res;
+    exchange.routingOf = (status) => this.#routingOf(status);
   }
 
-  /** @param {boolean} isOfRoute @returns {void} */
-  enterHandler(isOfRoute) {
-    this.#hasRouteRun ||= isOfRoute;
+  /** @param {number} status @returns {import("./routing.cjs").Routing} */
+  #routingOf(status) {
+    if (this.#hasDismissedError || wasPassedOn(this.#entered, this.#current, status)) return "passed_on";
+    const isOfExpress = status === 404 && this.#isBetweenHandlers && !this.#hasFailed;
+    return isOfExpress && !this.hasMountedHandlerRun ? "unmatched" : undefined;
+  }
+
+  /** @param {string | undefined} path That of its route, if it has one. @returns {void} */
+  enterHandler(path) {
     this.#exchange.resumed();
-    if (isOfRoute) this.#exchange.setAbandoned(this.#hasFailed);
+    if (this.#res.headersSent) return;
+    if (path !== undefined) this.#entered.push(path);
+    this.#current = path;
+    this.#isBetweenHandlers = false;
+  }
+
+  /** The layer, or a copy whose handler reports its end. @param {any} layer @returns {unknown} */
+  followed(layer) {
+    const { handle } = layer;
+    if (!this.#exchange.followsHandlers || handle.length > 3) return layer;
+    const value = (/** @type {unknown[]} */ ...args) => this.#exchange.follow(() => handle(...args));
+    return Object.create(layer, { handle: { value } });
+  }
+
+  #leaveHandler() {
+    if (this.#res.headersSent) return;
+    this.#current = undefined;
+    this.#isBetweenHandlers = true;
+    this.#hasDismissedError = this.#hasFailed;
   }
 
   /** @param {unknown} error @returns {void} */
@@ -79,7 +113,7 @@ class Watcher {
   reported(next, isDeliberate) {
     return (error) => {
       if (!error || error === "route" || error === "router") {
-        this.#exchange.setAbandoned(this.#hasRouteRun || this.#hasFailed);
+        this.#leaveHandler();
         return next(error);
       }
       this.#exchange.failed({ error, isDeliberate: isDeliberate(error), isHandled: false });

@@ -44,7 +44,19 @@ async function protect(guard, view, req, res) {
   const { answer, attempt } = await guard.admit(view);
   if (answer && !exchange.isAnswered) exchange.send(answer);
   if (attempt) guard.attach(req, attempt);
+  if (attempt) watchOwnStatus(res, exchange);
   return !answer && exchange.begin(attempt);
+}
+
+/** Earlier middleware that has wrapped these methods may change the handler's status. @param {any} res @param {NodeExchange} exchange */
+function watchOwnStatus(res, exchange) {
+  for (const name of ["json", "send"].filter((it) => Object.hasOwn(res, it))) {
+    const outer = res[name].bind(res);
+    res[name] = (/** @type {unknown[]} */ ...args) => {
+      exchange.responded(res.statusCode);
+      return outer(...args);
+    };
+  }
 }
 
 /** @param {Request & { originalMethod?: string }} req @returns {View} */
@@ -56,7 +68,7 @@ function viewOf(req) {
     method: req.originalMethod ?? req.method, // Set by `method-override`.
     runsAs: req.method,
     target: req.originalUrl,
-    body: () => readBody(req),
+    body: (limit) => readBody(req, limit),
     parameter(name) {
       if (name in req.params || String(req.route?.path).includes(`:${name}`)) return req.params[name];
       throw new Error(`key_from is path:${name}, so the idempotency middleware must be on a path with :${name}`);
@@ -76,8 +88,8 @@ function strictRequest(req) {
   return strict;
 }
 
-/** @param {Request & { rawBody?: unknown }} req @returns {Promise<import("./request-body.cjs").Body>} */
-async function readBody(req) {
+/** @param {Request & { rawBody?: unknown }} req @param {number} limit @returns {Promise<import("./request-body.cjs").Body>} */
+async function readBody(req, limit) {
   let body = bodies.get(req);
   if (!body && isTaken(req)) {
     const bytes = req.readableEnded && [req.rawBody, req.body].find(Buffer.isBuffer);
@@ -85,7 +97,7 @@ async function readBody(req) {
     if (!bytes) throw new Error(`the request body was read before the idempotency middleware: ${advice}`);
     body = { bytes, isDecoded: true };
   }
-  const read = body ? bodyFrom(body.bytes, body.isDecoded) : await peek(req);
+  const read = body ? bodyFrom(body.bytes, limit, body.isDecoded) : await peek(req, limit);
   if ("bytes" in read) bodies.set(req, read);
   return read;
 }

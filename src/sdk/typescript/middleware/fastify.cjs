@@ -9,7 +9,9 @@ const { demand } = require("../options.cjs");
 const { Guard, runOf } = require("./guard.cjs");
 const { NodeExchange, headOf, isHttpError } = require("./node-exchange.cjs");
 const { hideOutcome } = require("./node-headers.cjs");
+const { mergeOptions } = require("./options.cjs");
 const { isTaken, peek } = require("./request-body.cjs");
+const { isResponse } = require("./responses.cjs");
 
 /** @import { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify" */
 /** @import { Body } from "./request-body.cjs" */
@@ -23,15 +25,6 @@ const { isTaken, peek } = require("./request-body.cjs");
 const GUARD = Symbol("hapax.guard");
 /** Whether a route has its own error handler, in its `config`. */
 const HANDLES_ERRORS = Symbol("hapax.handlesErrors");
-/** What the plugin's options say about other requests would misjudge an event. */
-const NOT_FOR_WEBHOOKS = {
-  recover: undefined,
-  recover_after_ms: undefined,
-  outcomes: undefined,
-  key_from: undefined,
-  first_sent: undefined,
-  first_sent_from: undefined,
-};
 
 /** @type {WeakMap<FastifyRequest, Body>} */
 const bodies = new WeakMap();
@@ -39,6 +32,8 @@ const bodies = new WeakMap();
 const parameters = new WeakMap();
 /** @type {WeakMap<FastifyRequest, NodeExchange>} */
 const exchanges = new WeakMap();
+/** What the handler has given to `reply.send`. @type {WeakMap<FastifyRequest, unknown>} */
+const payloads = new WeakMap();
 /** @type {WeakSet<FastifyRequest>} */
 const timedOut = new WeakSet();
 
@@ -57,11 +52,12 @@ async function idempotency(instance, options) {
     const own = /** @type {{ idempotency?: RouteConfig } | undefined} */ (route.config)?.idempotency;
     if (own === false) return;
     demand(own === undefined || typeof own === "object", "config.idempotency", "options or false");
-    const merged = { ...options, ...(own?.webhook && NOT_FOR_WEBHOOKS), ...own };
+    const merged = mergeOptions(options, own);
     const guard = own ? guardOf(merged) : common;
     checkOperation(route, merged);
     route.config = { ...route.config, [GUARD]: guard, [HANDLES_ERRORS]: route.errorHandler !== undefined };
     route.preHandler = [route.preHandler ?? [], preHandler].flat();
+    if (merged.webhook) route.handler = followed(route.handler);
   });
 
   app.addHook("preParsing", (request, reply, payload, done) => {
@@ -73,13 +69,13 @@ async function idempotency(instance, options) {
       return done(new Error("this route was declared before the plugin was loaded: await app.register(idempotency, …)"));
     }
     parameters.set(request, Object.assign({}, request.params));
-    if (!guard?.covers(view) || guard.lacksKey(view)) return done();
+    if (!guard?.covers(view) || !guard.needsBody(view)) return done();
     if (isTaken(payload)) return done(new Error("a hook has read the request body: register the idempotency plugin before it"));
-    peek(payload)
-      .then((body) => {
+    peek(payload, guard.requestBytes)
+      .then(async (body) => {
         bodies.set(request, body);
         if ("bytes" in body) done();
-        else send(reply, body.refusal);
+        else send(reply, await guard.format(view, body.refusal));
       })
       .catch(done);
   });
@@ -88,12 +84,8 @@ async function idempotency(instance, options) {
     if (error?.code === "FST_ERR_HANDLER_TIMEOUT") timedOut.add(request);
     const isDeliberate = isHttpError(error) || error?.name === "FastifyError";
     const isHandled = configOf(request)[HANDLES_ERRORS] || request.server.errorHandler.name !== "defaultErrorHandler";
+    if (payloads.get(request) === error) exchanges.get(request)?.retract(); // Fastify also sends what a handler throws.
     exchanges.get(request)?.failed({ error, isDeliberate, isHandled });
-    done();
-  });
-
-  app.addHook("onSend", (request, _reply, _payload, done) => {
-    exchanges.get(request)?.responded();
     done();
   });
 }
@@ -128,11 +120,34 @@ function preHandler(request, reply, done) {
   const proceed = ({ answer, attempt }) => {
     if (answer) return send(reply, answer);
     if (attempt) guard.attach(request, attempt);
-    if (exchangeOf(reply).begin(attempt)) done();
+    const exchange = exchangeOf(reply);
+    if (attempt) watchOwnStatus(reply, exchange);
+    if (exchange.begin(attempt)) done();
   };
   /** Without an error, `done` would run the handler. @param {unknown} error */
   const fail = (error) => done(error || new Error("a function of the idempotency plugin threw nothing"));
   guard.admit(view).then(proceed).catch(fail);
+}
+
+/** Hooks may commit, and then fail or change the status. @param {FastifyReply} reply @param {NodeExchange} exchange @returns {void} */
+function watchOwnStatus(reply, exchange) {
+  const sendOn = reply.send.bind(reply);
+  reply.send = (/** @type {any} */ payload) => {
+    if (!payloads.has(reply.request)) {
+      payloads.set(reply.request, payload);
+      exchange.responded(isResponse(payload) ? payload.status : reply.statusCode);
+    }
+    return sendOn(payload);
+  };
+}
+
+/** Fastify only logs an error that follows the response. @param {RouteOptions["handler"]} handler @returns {RouteOptions["handler"]} */
+function followed(handler) {
+  return function (request, reply) {
+    const handle = () => handler.call(this, request, reply);
+    const exchange = exchanges.get(request);
+    return exchange ? exchange.follow(handle) : handle();
+  };
 }
 
 /**

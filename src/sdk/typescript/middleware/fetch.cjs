@@ -23,7 +23,7 @@ function withIdempotency(options, handler) {
       if (params && name in params) return params[name];
       throw new Error(`key_from is path:${name}, but the handler's second argument has no params.${name}`);
     }
-    const view = { ...source.head(), request: () => source.unread(), body: () => source.read(), parameter };
+    const view = { ...source.head(), request: () => source.unread(), body: (/** @type {number} */ limit) => source.read(limit), parameter };
     if (guard.isNested(view)) return handler.call(this, original, ...args);
     const { answer, attempt } = guard.covers(view) ? await guard.admit(view) : {};
     if (answer) return toResponse(answer);

@@ -2,7 +2,8 @@
  * Holds back what a handler writes to a Node response.
  *
  * Contract: no byte goes out before `flush`. To the handler, the response looks as if it were sent to a client that never hangs
- * up. Methods stay wrapped afterwards and pass their calls on, because later middleware may have wrapped them again.
+ * up. Methods stay wrapped afterwards and pass their calls on, because later middleware may have wrapped them again, and
+ * because the end of a stream must be seen.
  */
 "use strict";
 const { RESULT_BYTES } = require("../forms.cjs");
@@ -10,6 +11,7 @@ const { isEventStream } = require("./responses.cjs");
 const { applyHead, setHead } = require("./node-headers.cjs");
 
 /** @import { OutgoingHttpHeaders, ServerResponse } from "node:http" */
+/** @import { Ending } from "./attempt.cjs" */
 /** @import { Message } from "./responses.cjs" */
 
 class HeldResponse {
@@ -20,11 +22,13 @@ class HeldResponse {
   /** What the properties were that now pretend. @type {Map<string, PropertyDescriptor | undefined>} */ #real = new Map();
   /** @type {{ status: number, headers: OutgoingHttpHeaders } | undefined} */ #head;
   /** @type {Buffer[]} */ #parts = [];
-  /** Callbacks and events that wait for `flush`. @type {(() => void)[]} */ #deferred = [];
+  /** Callbacks and events that wait for `flush`. @type {(() => void)[] | undefined} */ #deferred = [];
   /** @type {NodeJS.Timeout | undefined} */ #timer;
   /** @type {((message: Message | undefined) => void) | undefined} */ #resolve;
+  /** @type {(ending: Ending) => void} */ #reportEnd = () => undefined;
   #length = 0;
   #isEnded = false;
+  #isDestroyed = false;
   #hidesHangUp = true;
   #hasHungUp = false;
   #headersBefore;
@@ -36,22 +40,32 @@ class HeldResponse {
     this.#headersBefore = res.getHeaders();
     /** The response, once it is complete or cannot be buffered. Undefined if it broke off. @type {Promise<Message | undefined>} */
     this.message = new Promise((resolve) => (this.#resolve = resolve));
+    /** How it has ended, which for a stream is after `flush`. @type {Promise<Ending>} */
+    this.ending = new Promise((resolve) => (this.#reportEnd = resolve));
     this.#wrap("writeHead", (...args) => this.#writeHead(args));
     this.#wrap("flushHeaders", () => this.#implicitHead());
-    this.#wrap("write", (...args) => this.#write(args));
-    this.#wrap("end", (...args) => this.#end(args));
-    this.#wrap("destroy", (error) => this.#destroy(error));
-    this.#wrap("emit", (event, ...args) => (event === "close" && this.#hideHangUp()) || this.#outer.emit(event, ...args));
+    this.#wrap("write", (...args) => this.#write(args), (...args) => this.#count(args));
+    this.#wrap("end", (...args) => this.#end(args), (...args) => this.#endStream(args));
+    this.#wrap("destroy", (error) => this.#destroy(error), () => this.breakOff());
+    const whileHolding = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
+      (event === "close" && this.#hideHangUp()) || this.#outer.emit(event, ...args);
+    this.#wrap("emit", whileHolding, (event) => event === "close" && this.#reportEnd("cancelled"));
   }
 
-  /** The response has begun, and will not be completed. @returns {void} */
-  breakOff() {
+  /** Whether the handler has given all of it. @returns {boolean} */
+  get isEnded() {
+    return this.#isEnded;
+  }
+
+  /** The response has begun, and will not be completed. @param {Ending} [ending] @returns {void} */
+  breakOff(ending = "broken") {
+    this.#reportEnd(ending);
     this.#report(undefined);
   }
 
   /** @param {() => void} act @returns {void} */
   afterFlush(act) {
-    if (this.#state === "holding") this.#deferred.push(act);
+    if (this.#deferred) this.#deferred.push(act);
     else act();
   }
 
@@ -66,6 +80,12 @@ class HeldResponse {
 
   /** Sends what is held and all that follows, or else only the replacement. @param {Message} [replacement] @returns {void} */
   flush(replacement) {
+    this.passOn(replacement);
+    this.resume();
+  }
+
+  /** The first half of `flush`: the bytes. @param {Message} [replacement] @returns {void} */
+  passOn(replacement) {
     this.#state = "passing";
     this.#stopPretending([...this.#real.keys()]);
     const parts = this.#parts.splice(0);
@@ -79,7 +99,16 @@ class HeldResponse {
       this.#resetHead(this.#head.status, this.#head.headers);
       this.#send(parts.length === 1 ? parts[0] : Buffer.concat(parts));
     }
-    for (const act of this.#deferred.splice(0)) act();
+  }
+
+  /** The second half of `flush`: the callbacks and events. @returns {void} */
+  resume() {
+    const res = /** @type {any} */ (this.#res);
+    if (this.#hasHungUp || res.destroyed || res.stream?.destroyed) this.#reportEnd("cancelled");
+
+    const acts = this.#deferred ?? [];
+    this.#deferred = undefined;
+    for (const act of acts) act();
     this.revealHangUp();
   }
 
@@ -92,12 +121,16 @@ class HeldResponse {
     if (hasRoom && this.#length > RESULT_BYTES) this.#outer.emit("drain");
   }
 
-  /** @param {keyof ServerResponse & string} name @param {(...args: any[]) => unknown} whileHolding @returns {void} */
-  #wrap(name, whileHolding) {
+  /**
+   * @param {keyof ServerResponse & string} name @param {(...args: any[]) => unknown} whileHolding
+   * @param {(...args: any[]) => unknown} [observe] Sees each later call. @returns {void}
+   */
+  #wrap(name, whileHolding, observe) {
     const res = /** @type {any} */ (this.#res);
     const outer = (this.#outer[name] = res[name].bind(res));
     res[name] = (/** @type {unknown[]} */ ...args) => {
       if (this.#state === "holding") return whileHolding(...args);
+      observe?.(...args);
       return this.#state === "discarding" && (name === "write" || name === "end") ? res : outer(...args);
     };
   }
@@ -127,7 +160,7 @@ class HeldResponse {
     if (!this.#isEnded) this.#keep(args);
     const hasRoom = this.#length <= RESULT_BYTES;
     if (callback && hasRoom) process.nextTick(callback);
-    else if (callback) this.#deferred.push(callback);
+    else if (callback) this.afterFlush(callback);
     return hasRoom;
   }
 
@@ -135,17 +168,33 @@ class HeldResponse {
   #end(args) {
     const callback = args.find((arg) => typeof arg === "function");
     if (callback) this.#res.once("finish", callback);
-    if (this.#isEnded) return this.#res;
+    if (this.#isEnded || this.#isDestroyed) return this.#res;
     if (args[0] && args[0] !== callback) this.#keep(args);
     this.#implicitHead();
     this.#isEnded = true;
     this.#pretend("writableEnded", true);
+    this.#endStream([]);
     if (!this.#resolve) return this.#res;
     if (this.#parts.length !== 1) this.#parts = [Buffer.concat(this.#parts)];
-    if ([204, 304].includes(this.#head?.status ?? 0)) this.#reportHead(Buffer.alloc(0));
-    else if (Number(this.#head?.headers["content-length"]) > this.#length) this.breakOff();
-    else this.#reportHead(this.#parts[0]);
+    this.#reportHead(this.#hasNoBody ? Buffer.alloc(0) : this.#parts[0]);
     return this.#res;
+  }
+
+  get #hasNoBody() {
+    return [204, 304].includes(this.#head?.status ?? 0);
+  }
+
+  /** @param {any[]} args @returns {void} */
+  #endStream(args) {
+    this.#count(args);
+    if (!this.#hasNoBody && Number(this.#head?.headers["content-length"]) > this.#length) this.breakOff();
+    else this.#reportEnd("whole");
+  }
+
+  /** @param {any[]} args @returns {void} */
+  #count([chunk, encoding]) {
+    if (typeof chunk === "string") this.#length += Buffer.byteLength(chunk, typeof encoding === "function" ? undefined : encoding);
+    else this.#length += chunk?.byteLength ?? 0;
   }
 
   /** @param {any[]} args @returns {void} */
@@ -161,8 +210,9 @@ class HeldResponse {
 
   /** @param {unknown} error */
   #destroy(error) {
+    this.#isDestroyed = true;
     this.breakOff();
-    this.#deferred.push(() => this.#outer.destroy(error));
+    this.afterFlush(() => this.#outer.destroy(error));
     return this.#res;
   }
 

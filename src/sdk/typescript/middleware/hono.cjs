@@ -1,6 +1,7 @@
 /** Middleware for Hono. Unlike a wrapper around `app.fetch`, it runs after authentication and sees the handler's exceptions. */
 "use strict";
-const { Guard, runOf } = require("./guard.cjs");
+const { Guard, attemptOf, runOf } = require("./guard.cjs");
+const { afterOuterMiddleware, routingOf } = require("./hono-context.cjs");
 const { headOf } = require("./node-exchange.cjs");
 const { bodyFrom } = require("./request-body.cjs");
 const { WebRequest, runHandler, toResponse } = require("./web-exchange.cjs");
@@ -27,7 +28,8 @@ function idempotency(options) {
     if (attempt) guard.attach(c, attempt);
     const encodings = c.req.header("accept-encoding");
     try {
-      replace(c, await runHandler(attempt, () => handle(c, source.unread(attempt), next)));
+      const run = () => handle(c, source.unread(attempt), next, attempt && hapaxIdempotency);
+      replace(c, await runHandler(attempt, run, attempt && afterOuterMiddleware(c, attempt)));
     } catch (error) {
       if (c.finalized) c.res = undefined; // The error's response must not inherit the headers of one that broke off.
       throw error;
@@ -37,13 +39,31 @@ function idempotency(options) {
   };
 }
 
-/** @param {Context} c @param {Request} request @param {() => Promise<void>} next */
-async function handle(c, request, next) {
+/**
+ * For the callback of `stream`, `streamText` or `streamSSE`, which catch its error and end the body as if it were whole:
+ * `streamSSE(c, showErrors(c, async (stream) => …))`. An error then leaves the key in doubt.
+ * @template {unknown[]} A @param {Context} c @param {(...args: A) => unknown} callback @returns {(...args: A) => Promise<void>}
+ */
+function showErrors(c, callback) {
+  return async (...args) => {
+    try {
+      await callback(...args);
+    } catch (error) {
+      attemptOf(c)?.ended("broken");
+      throw error;
+    }
+  };
+}
+
+/** @param {Context} c @param {Request} request @param {() => Promise<void>} next @param {Function} [middleware] If it holds a claim. */
+async function handle(c, request, next, middleware) {
+  const ownIndex = c.req.routeIndex;
   c.req.raw = request;
   await next();
   if (!c.finalized) throw new Error("the handler returned no Response"); // `c.res` would make up a 200.
   const { res: response, error } = c;
-  return { response, failure: error && { error, isDeliberate: isDeliberate(error), isHandled: true } };
+  const failure = error && { error, isDeliberate: isDeliberate(error), isHandled: true };
+  return { response, failure, routing: middleware && routingOf(c, ownIndex, middleware) };
 }
 
 /**
@@ -69,7 +89,7 @@ function viewOf(c, source) {
       c.req.raw = source.unread();
       return c;
     },
-    body: async () => source.read(await cachedBody(c)),
+    body: async (limit) => source.read(limit, await cachedBody(c, limit)),
     parameter(name) {
       const value = c.req.param(name);
       if (value !== undefined || c.req.routePath.includes(`:${name}`)) return value;
@@ -94,12 +114,12 @@ function asSent(incoming, joined) {
 
 /**
  * The body that earlier middleware has read, if Hono has kept it without loss. Its other forms are made from the first one.
- * @param {Context} c @returns {Promise<import("./request-body.cjs").Body | undefined>}
+ * @param {Context} c @param {number} limit @returns {Promise<import("./request-body.cjs").Body | undefined>}
  */
-async function cachedBody({ req }) {
+async function cachedBody({ req }, limit) {
   const [form] = Object.keys(req.bodyCache);
   const isExact = form === "arrayBuffer" || form === "blob" || (form === "text" && !(await req.text()).includes("\ufffd"));
-  return isExact ? bodyFrom(Buffer.from(await req.arrayBuffer())) : undefined;
+  return isExact ? bodyFrom(Buffer.from(await req.arrayBuffer()), limit) : undefined;
 }
 
-module.exports = { idempotency, runOf };
+module.exports = { idempotency, runOf, showErrors };

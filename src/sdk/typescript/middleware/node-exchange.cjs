@@ -1,18 +1,21 @@
 /**
- * A request and its response as Node's HTTP server has them: what Express and Fastify share.
+ * A request and its response as Node's HTTP server has them: what Express, Fastify and NestJS share.
  *
- * Contract: steps 7 and 8 of the middleware protocol. A response that a timeout sent, while the handler may still be running,
+ * Contract: steps 7 to 9 of the middleware protocol. A response that a timeout sent, while the handler may still be running,
  * is never taken for the handler's.
  */
 "use strict";
 const { warn } = require("../log.cjs");
+const { REPLACED } = require("./attempt.cjs");
+const { holdOutput, isWrapped } = require("./held-output.cjs");
 const { HeldResponse } = require("./held-response.cjs");
 const { setHead } = require("./node-headers.cjs");
-const { hasOutcome } = require("./responses.cjs");
+const { RunningHandlers } = require("./running-handlers.cjs");
 
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 /** @import { Attempt, Failure } from "./attempt.cjs" */
 /** @import { Message } from "./responses.cjs" */
+/** @import { Routing } from "./routing.cjs" */
 
 /** @param {IncomingMessage} req @returns {Pick<import("./guard.cjs").View, "host" | "isHttp2" | "header">} */
 function headOf(req) {
@@ -42,8 +45,13 @@ class NodeExchange {
   #hasTimedOut;
   /** @type {HeldResponse | undefined} */ #held;
   /** @type {Failure | undefined} */ #failure;
-  #isAbandoned = false;
-  #hasResponded = false;
+  /** @type {Attempt | undefined} */ #attempt;
+  /** The status of the handler, before any hook. @type {number | undefined} */ #ownStatus;
+  #handlers = new RunningHandlers();
+  #hasFailedLate = false;
+  #isEventRecorded = false;
+  /** Set by a framework that shows the routes which a request takes. @type {(status: number) => Routing} */
+  routingOf = () => undefined;
 
   /** @param {IncomingMessage & { clearTimeout?: () => void }} req @param {ServerResponse} res @param {() => boolean} hasTimedOut */
   constructor(req, res, hasTimedOut) {
@@ -79,6 +87,7 @@ class NodeExchange {
     }
     if (attempt?.would) this.#res.setHeader("Hapax-Would", attempt.would);
     if (!attempt || attempt.isShadow) return true;
+    this.#attempt = attempt;
     this.#hold(attempt).catch((error) => {
       warn("a response could not be sent", error);
       this.#res.destroy();
@@ -88,8 +97,14 @@ class NodeExchange {
 
   /** Notes an error on its way through the error handlers. The first one counts. @param {Failure} failure @returns {void} */
   failed(failure) {
-    if (this.#res.headersSent) this.#held?.breakOff();
+    if (this.#res.headersSent) this.#failedLate();
     else this.#failure = { ...(this.#failure ?? failure), isHandled: failure.isHandled };
+  }
+
+  #failedLate() {
+    if (this.#isEventRecorded && !this.#hasFailedLate) this.#attempt?.failedAfterEnd();
+    this.#hasFailedLate = true;
+    this.#held?.breakOff();
   }
 
   /** Notes that an error handler has dismissed the error, and the request goes on. @returns {void} */
@@ -97,19 +112,44 @@ class NodeExchange {
     if (!this.#res.headersSent) this.#failure = undefined;
   }
 
-  /** Notes whether a handler has given up, so that a 404 would not mean that none ran. @param {boolean} isAbandoned */
-  setAbandoned(isAbandoned) {
-    if (!this.#res.headersSent) this.#isAbandoned = isAbandoned;
+  /** Notes the status of the handler's own response. Any later error is a crash. @param {number} status @returns {void} */
+  responded(status) {
+    if (!this.#failure) this.#ownStatus ??= status;
   }
 
-  /** Notes that the framework has a response to write. If it is the handler's, any later error is a crash. @returns {void} */
-  responded() {
-    this.#hasResponded ||= !this.#failure;
+  /** Notes that what `responded` reported was an error. @returns {void} */
+  retract() {
+    this.#ownStatus = undefined;
+  }
+
+  /** Notes that the framework has dropped the response after a hang-up. @returns {void} */
+  cancel() {
+    this.#held?.breakOff("cancelled");
+  }
+
+  /** For a response that the framework drops after a hang-up. @returns {void} */
+  cancelOnHangUp() {
+    const { socket } = this.#req;
+    const cancel = () => this.cancel();
+    if (socket.destroyed) return cancel();
+    socket.once("close", cancel);
+    void this.#held?.ending.then(() => socket.off("close", cancel));
+  }
+
+  /** Whether `follow` does more than call. @returns {boolean} */
+  get followsHandlers() {
+    return this.#attempt?.isWebhook === true;
+  }
+
+  /** Calls a handler. A webhook's may work on after its answer, so its claim waits. @param {() => unknown} handle @returns {unknown} */
+  follow(handle) {
+    if (!this.followsHandlers) return handle();
+    return this.#handlers.call(handle, () => this.#res.headersSent && this.#failedLate());
   }
 
   /** Acts at once, unless a complete response is still held. @param {() => void} act @returns {void} */
   afterSending(act) {
-    if (this.#held && this.#res.writableEnded) this.#held.afterFlush(act);
+    if (this.#held?.isEnded && this.#res.headersSent) this.#held.afterFlush(act);
     else act();
   }
 
@@ -118,23 +158,75 @@ class NodeExchange {
     const { headers } = this.#req;
     const encodings = headers["accept-encoding"];
     delete headers["accept-encoding"];
+    const hasOuterWrapper = isWrapped(this.#res);
     const held = (this.#held = new HeldResponse(this.#res, () => {
       this.#req.clearTimeout?.(); // Of `connect-timeout`, which stops when it sees the head.
       return attempt.gotStatus();
     }));
     attempt.run.signal.addEventListener("abort", () => held.revealHangUp());
-    const replacement = await this.#end(attempt, await held.message);
+
+    const message = await held.message;
     if (encodings !== undefined) headers["accept-encoding"] = encodings;
-    held.flush(replacement);
+    if (!message) return held.flush(await attempt.crash("the response broke off"));
+    const end = this.#judge(attempt, held, message);
+
+    // A success is recorded only when the work is over. Neither a stream nor a webhook's answer waits for that.
+    const isEventAnswered = attempt.isWebhook && message.status < 300;
+    if (isEventAnswered && !this.#handlers.isEmpty) await new Promise((resolve) => setImmediate(resolve));
+    if (!held.isEnded || (isEventAnswered && !this.#handlers.isEmpty)) {
+      if (!held.isEnded) attempt.streams();
+      const ended = end();
+      held.flush();
+      return void (await ended);
+    }
+    if (hasOuterWrapper && message.status < 400) return this.#endAfterWrappers(attempt, held, end);
+    held.flush(await end());
   }
 
-  /** @param {Attempt} attempt @param {Message | undefined} message @returns {Promise<Message | undefined>} */
-  #end(attempt, message) {
-    if (this.#hasTimedOut()) return attempt.crash("the handler timed out");
-    if (!message || (this.#hasResponded && this.#failure)) return attempt.crash("the response broke off");
-    if (this.#isAbandoned && message.status === 404 && !hasOutcome(message)) return attempt.crash("the handler did not respond");
-    if (message.status >= 400 && this.#isBodyLost) return attempt.crash("the client hung up before its body was parsed");
-    return attempt.respond(message, this.#failure);
+  /**
+   * Lets earlier middleware have the response first, since it may commit there.
+   * @param {Attempt} attempt @param {HeldResponse} held @param {() => Promise<Message | undefined>} end @returns {Promise<void>}
+   */
+  async #endAfterWrappers(attempt, held, end) {
+    const failureBefore = this.#failure;
+    const output = holdOutput(this.#res);
+    try {
+      held.passOn();
+    } catch (error) {
+      warn("a response could not be sent", error);
+      this.#res.destroy();
+    }
+
+    const status = await output.status;
+    if (status === undefined || status >= 400 || this.#failure !== failureBefore) attempt.spoil(REPLACED);
+    // The head is final, so a refusal cannot replace it. The retry gets that.
+    if (await end()) this.#res.destroy();
+    else output.open();
+    held.resume();
+  }
+
+  /**
+   * Notes what has led to this response, and returns the function that ends the claim.
+   * @param {Attempt} attempt @param {HeldResponse} held @param {Message} message @returns {() => Promise<Message | undefined>}
+   */
+  #judge(attempt, held, message) {
+    const { status } = message;
+    const failure = this.#failure;
+    const routing = this.routingOf(status);
+    if (this.#hasTimedOut()) attempt.spoil("the handler timed out");
+    if (this.#ownStatus !== undefined && failure) attempt.spoil("the response broke off");
+    if (this.#ownStatus !== undefined && status >= 400 && status !== this.#ownStatus) attempt.replaced(this.#ownStatus, status);
+    if (status >= 400 && this.#isBodyLost) attempt.spoil("the client hung up before its body was parsed");
+
+    return async () => {
+      attempt.ended(await held.ending);
+      if (attempt.isWebhook && status < 300) {
+        await this.#handlers.finished();
+        if (this.#hasFailedLate) attempt.spoil("the handler failed after its answer");
+        this.#isEventRecorded = true;
+      }
+      return attempt.respond(message, failure, routing);
+    };
   }
 }
 

@@ -42,4 +42,14 @@ function hideOutcome(res) {
   };
 }
 
-module.exports = { applyHead, hideOutcome, setHead };
+/** For a framework that answers a request again, although it has its response. @param {any} res @returns {void} */
+function ignoreLaterResponses(res) {
+  res.write = () => true;
+  res.end = () => res;
+  for (const name of ["writeHead", "setHeader", "appendHeader", "removeHeader"]) {
+    const method = res[name]?.bind(res);
+    res[name] = (/** @type {unknown[]} */ ...args) => (res.headersSent ? res : method(...args));
+  }
+}
+
+module.exports = { applyHead, hideOutcome, ignoreLaterResponses, setHead };

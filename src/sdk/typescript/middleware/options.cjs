@@ -5,13 +5,18 @@
  */
 "use strict";
 const { Client } = require("../client.cjs");
+const { ofEveryStep } = require("../joined.cjs");
+const { warnOnce } = require("../log.cjs");
 const { checkOptions, demand } = require("../options.cjs");
-const { WEBHOOK_KEYS, checkRoute, isToken, requestHeaders } = require("./route.cjs");
+const { keySource } = require("./key-source.cjs");
+const { NODE_BODY_BYTES_MAX } = require("./request-body.cjs");
+const { WEBHOOK_KEYS, checkRoute, isToken } = require("./route.cjs");
 
 /** @import { Retryable } from "../client.cjs" */
 /** @import { Doubt } from "../recover.cjs" */
 /** @template T @typedef {T | null | undefined | Promise<T | null | undefined>} Maybe */
 /** @typedef {string | number | bigint} Id */
+/** @typedef {{ status: number, reply: string, title: string, detail?: string, [member: string]: unknown }} Problem */
 /** @typedef {`${"header" | "json" | "form" | "path"}:${string}`} KeyPlace */
 /**
  * @template R The framework's request.
@@ -20,10 +25,15 @@ const { WEBHOOK_KEYS, checkRoute, isToken, requestHeaders } = require("./route.c
  * @property {Client} [client] By default, one that reads the environment.
  * @property {string} [tenant] Callers get tenants below it. By default, the client's.
  * @property {string} [operation] Routes with the same one share their keys and their policy; "http".
- * @property {readonly string[]} [methods] The methods to protect; POST and PATCH.
+ * @property {readonly string[]} [methods] The methods to protect; POST and PATCH, and with `strict` other unsafe ones with a key.
  * @property {(request: R) => boolean} [exempt] Whether to leave a request alone.
  * @property {"refuse" | "pass"} [unavailable] What a request does if no node answers; "refuse".
- * @property {KeyPlace | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>)} [key_from] By default, `Idempotency-Key`.
+ * @property {KeyPlace | readonly KeyPlace[] | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>)} [key_from]
+ *   By default, `Idempotency-Key`.
+ * @property {(request: R, body: Buffer) => Maybe<boolean>} [verify] Checks the signature before the claim. Only true passes.
+ * @property {number} [request_bytes] The largest body; 1 MiB.
+ * @property {number} [wait_ms] How long a duplicate waits for the first request; 10 s.
+ * @property {(problem: Problem, request: R) => Maybe<Response>} [refusal] Gives a refusal the format of your API.
  * @property {boolean} [warn] In observe mode, adds `Hapax-Would` to a response that `enforce` would have stopped.
  * @property {Retryable | readonly Retryable[]} [retryable] Errors that mean that nothing happened.
  * @property {(request: R, doubt: Doubt, body: Buffer) => Maybe<Response | void>} [recover] May also throw `NothingHappened`.
@@ -35,12 +45,29 @@ const { WEBHOOK_KEYS, checkRoute, isToken, requestHeaders } = require("./route.c
 /** @template R @typedef {OwnOptions<R> & import("./route.cjs").Route} Options */
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
 
+const WAIT_MS_MAX = 60_000;
+/** What the options for all routes say about other requests would misjudge an event. */
+const NOT_FOR_WEBHOOKS = {
+  recover: undefined,
+  recover_after_ms: undefined,
+  outcomes: undefined,
+  key_from: undefined,
+  first_sent: undefined,
+  first_sent_from: undefined,
+};
+
+let hasWarnedOfStrict = false;
+
+/** The options of a route that has its own. @template {Options<any>} O @param {O} common @param {Partial<O>} [own] @returns {O} */
+const mergeOptions = (common, own) => ({ ...common, ...(own?.webhook && NOT_FOR_WEBHOOKS), ...own });
+
 /** @param {Options<any>} options */
 function settingsOf(options) {
   const isOneCaller = options?.caller === "one";
   demand(isOneCaller || typeof options?.caller === "function", "caller", 'a function that returns who sent the request, or "one"');
   const { caller, client, tenant, operation = "http", methods = ["POST", "PATCH"], unavailable = "refuse", ...more } = options;
-  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, first_sent, ...routeOptions } = more;
+  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, first_sent, ...rest } = more;
+  const { verify, refusal, request_bytes = NODE_BODY_BYTES_MAX, wait_ms = 10_000, ...routeOptions } = rest;
   const route = checkRoute(routeOptions);
   // Not `instanceof`: a bundler may give each route its own copy of the class.
   demand(client === undefined || typeof client?._callHttp === "function", "client", "a Client");
@@ -50,23 +77,35 @@ function settingsOf(options) {
   demand(Array.isArray(methods) && methods.length > 0 && methods.every(isToken), "methods", 'an array such as ["POST", "PUT"]');
   demand(unavailable === "refuse" || unavailable === "pass", "unavailable", '"refuse" or "pass"');
   demand(typeof warn === "boolean", "warn", "true or false");
-  for (const [name, given] of Object.entries({ exempt, value, label, first_sent })) {
+  for (const [name, given] of Object.entries({ exempt, value, label, first_sent, verify, refusal })) {
     demand(given === undefined || typeof given === "function", name, "a function of the request");
   }
   const key = keySource(key_from ?? (route.webhook ? WEBHOOK_KEYS[route.webhook] : "header:idempotency-key"));
   const { isRetryable, recovery } = checkOptions({ retryable, recover, recover_after_ms });
+  demand(Number.isInteger(wait_ms) && wait_ms >= 0 && wait_ms <= WAIT_MS_MAX, "wait_ms", `from 0 to ${WAIT_MS_MAX}`);
+  demand(Number.isSafeInteger(request_bytes) && request_bytes > 0, "request_bytes", "a number of bytes from 1");
+  const canFindKey = request_bytes <= NODE_BODY_BYTES_MAX || !key.isInBody;
+  demand(canFindKey, "request_bytes", "at most 1 MiB, unless a function finds the key in the body");
+  demand(!route.keep_body || verify !== undefined, "verify", "given with keep_body, or a forged delivery could read the response");
+
+  reportRisks(options);
   return {
     caller,
     client,
     tenant,
     operation,
     methods: methods.map((method) => method.toUpperCase()),
+    coversAllUnsafeMethods: route.strict === true && options.methods === undefined,
     exempt,
     unavailable,
     key,
-    route: { ...route, key_from: typeof key_from === "string" && key.place !== "path" ? String(key_from) : undefined },
+    route: { ...route, key_from: key_from ? key.forNode : undefined },
+    verify,
+    refusal,
+    request_bytes,
+    wait_ms,
     warn,
-    isRetryable,
+    isRetryable: ofEveryStep(isRetryable),
     recovery,
     value,
     label,
@@ -81,15 +120,16 @@ function checkTenant(tenant, segmentsMax) {
   demand(isValid, "tenant", `1 to ${segmentsMax} segments of a-z 0-9 . _ -, joined by /`);
 }
 
-/** @param {unknown} given @returns {{ place: string, name: string, find?: Function }} */
-function keySource(given) {
-  if (typeof given === "function") return { place: "function", name: "key", find: given };
-  const [, place, name] = (typeof given === "string" && /^(header|json(?=:\/)|form|path):(.+)$/.exec(given)) || [];
-  const isValid = place === "header" ? isToken(name) : place !== undefined;
-  demand(isValid, "key_from", "header:NAME, json:/POINTER, form:NAME, path:NAME or a function");
-  if (place !== "header") return { place, name };
-  requestHeaders("key_from", [name]);
-  return { place, name: name.toLowerCase() };
+/** @param {Options<any>} options @returns {void} */
+function reportRisks({ strict, webhook, recover, verify, operation }) {
+  if (strict === undefined && !hasWarnedOfStrict) {
+    hasWarnedOfStrict = true;
+    const risk = "a request that gets 404, 409, 429 or a quick 503 after its effect runs again";
+    warnOnce(`strict is not set: ${risk}. Set strict to true, or to false to keep this`);
+  }
+  if (webhook && recover && !verify) {
+    warnOnce(`the webhook ${operation} has recover but no verify: a forged delivery can release a key in doubt. Set verify`);
+  }
 }
 
-module.exports = { settingsOf };
+module.exports = { mergeOptions, settingsOf };

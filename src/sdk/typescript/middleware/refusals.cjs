@@ -1,5 +1,8 @@
-/** The refusals that a middleware makes without a node. They equal the gateway's. */
+/** The refusals that a middleware makes without a node, which equal the gateway's; and the application's own format for any. */
 "use strict";
+const { warn } = require("../log.cjs");
+const { demand } = require("../options.cjs");
+const { OUTCOME_HEADER, isResponse } = require("./responses.cjs");
 
 /** @import { Message } from "./responses.cjs" */
 
@@ -17,10 +20,16 @@ const invalid = (field, why) => problem(400, "invalid", "the request cannot be p
 /** @param {string} field */
 const noKey = (field) => invalid(field, "is missing");
 const noCaller = () => invalid("caller", "is unknown");
-const tooLarge = () => problem(413, "too_large", "the request body exceeds 1 MiB and cannot be protected");
+const unverified = () => invalid("signature", "is not valid");
 const unreadable = () => problem(400, "invalid", "the request body could not be read completely");
 /** @param {string} reply */
 const notClaimed = (reply) => problem(503, reply, "the key could not be claimed");
+
+/** @param {number} limit */
+function tooLarge(limit) {
+  const size = limit % 2 ** 20 === 0 ? `${limit / 2 ** 20} MiB` : `${limit} bytes`;
+  return problem(413, "too_large", `the request body exceeds ${size} and cannot be protected`);
+}
 
 function unavailable() {
   const refusal = notClaimed("unavailable");
@@ -28,4 +37,26 @@ function unavailable() {
   return refusal;
 }
 
-module.exports = { noCaller, noKey, notClaimed, tooLarge, unavailable, unreadable };
+/**
+ * What the option `refusal` makes of an answer. A replay stays as it is, and so does a refusal if the function fails.
+ * @param {Message} message @param {(document: any) => unknown} format @returns {Promise<Message>}
+ */
+async function reformat(message, format) {
+  if (message.status < 400 || message.headers.some(([name]) => name === "idempotent-replayed")) return message;
+  try {
+    const response = /** @type {Response} */ (await format(JSON.parse(String(message.body))));
+    if (response === undefined || response === null) return message;
+    demand(isResponse(response), "what refusal returns", "a Response");
+
+    const body = Buffer.from(await response.arrayBuffer());
+    const own = [...response.headers].filter(([name]) => name !== "content-length" && name !== OUTCOME_HEADER);
+    const kept = message.headers.filter(([name]) => name !== "content-type" && !response.headers.has(name));
+    // A refusal must never look like a success.
+    return { status: response.status >= 400 ? response.status : message.status, headers: [...kept, ...own], body };
+  } catch (error) {
+    warn("a refusal is sent as a problem document, since the option refusal failed", error);
+    return message;
+  }
+}
+
+module.exports = { noCaller, noKey, notClaimed, reformat, tooLarge, unavailable, unreadable, unverified };

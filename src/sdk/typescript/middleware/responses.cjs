@@ -3,6 +3,7 @@
 const { brandOf } = require("../classes.cjs");
 const { RESULT_BYTES } = require("../forms.cjs");
 const { demand } = require("../options.cjs");
+const { callNode } = require("./node-calls.cjs");
 const { SECRET_HEADERS } = require("./route.cjs");
 
 /** @import { Answer, Calls } from "../calls.cjs" */
@@ -55,16 +56,20 @@ async function buffer(response, timeout) {
   const late = new Promise((resolve) => (timer = setTimeout(resolve, timeout, undefined)));
   try {
     for (let length = 0; length <= RESULT_BYTES; length += parts[parts.length - 1].length) {
-      const reading = reader.read();
-      const part = await Promise.race([reading, late]);
-      if (!part) return { message: head, content: resume(parts, reader, reading) };
+      const pending = reader.read();
+      const part = await Promise.race([pending, late]);
+      if (!part) return { message: head, content: resume(parts, reader, pending) };
       if (part.done) {
         const body = Buffer.concat(parts);
         return { message: { ...head, body }, content: body };
       }
       parts.push(Buffer.from(part.value));
     }
-    return { message: head, content: resume(parts, reader) };
+
+    // A large body that is already complete is no stream: its work is over.
+    const reading = reader.read();
+    const next = await Promise.race([reading, new Promise((resolve) => setTimeout(resolve, 0))]);
+    return { message: head, content: next?.done ? Buffer.concat(parts) : resume(parts, reader, reading) };
   } finally {
     clearTimeout(timer);
   }
@@ -98,7 +103,7 @@ function responseStore(calls, route) {
     const { message, content } = await buffer(/** @type {Response} */ (result), BUFFER_TIMEOUT_MS);
     discard(content);
     if (outcome === "rejected") message.headers.push([OUTCOME_HEADER, outcome]);
-    return calls._callHttp("resolve", { ...members, route, http: toWire(message) });
+    return callNode(calls, "resolve", { ...members, route, http: toWire(message) });
   };
 }
 
@@ -111,7 +116,6 @@ module.exports = {
   BUFFER_TIMEOUT_MS,
   OUTCOME_HEADER,
   buffer,
-  discard,
   fromWire,
   hasOutcome,
   isCorsHeader,

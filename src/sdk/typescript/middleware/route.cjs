@@ -8,9 +8,13 @@ const { demand, refuseUnknown } = require("../options.cjs");
 
 /**
  * @typedef {object} Route
+ * @property {boolean} [strict] Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
  * @property {boolean} [required] Whether a request without a key is refused; true. Otherwise it runs unprotected.
- * @property {"stripe" | "github" | "shopify" | "standard"} [webhook] The sender. Needs `on_failure` and its own `operation`.
+ * @property {"stripe" | "github" | "shopify" | "standard" | "svix" | "twilio" | "adyen"} [webhook]
+ *   The sender. Needs `on_failure` and its own `operation`.
  * @property {"retry" | "in_doubt"} [on_failure] Whether a webhook runs again after a failure.
+ * @property {boolean} [any_path] Whether a webhook's id at another path is the same event.
+ * @property {boolean} [keep_body] Whether a webhook's replay has the body of the first response. Needs `verify`.
  * @property {"key" | "header" | `header:${string}`} [first_sent_from] Where a request says when it was first sent.
  * @property {readonly string[]} [only] JSON pointers to the members of the body that are compared.
  * @property {readonly string[]} [ignore] JSON pointers to members that are not.
@@ -18,7 +22,7 @@ const { demand, refuseUnknown } = require("../options.cjs");
  * @property {readonly string[]} [keep_headers] Further response headers to replay.
  * @property {readonly string[]} [drop_headers] Response headers not to replay.
  * @property {Record<number, "success" | "rejected" | "error" | "release" | "in_doubt">} [outcomes] What a status means.
- * @property {number} [shed_within_ms] A 408 or 503 within this time releases the key; 500.
+ * @property {number} [shed_within_ms] Without `strict`, a 408 or 503 within this time releases the key; 500.
  */
 
 /** Where each sender puts the id of an event. */
@@ -27,6 +31,9 @@ const WEBHOOK_KEYS = {
   github: "header:x-github-delivery",
   shopify: "header:x-shopify-webhook-id",
   standard: "header:webhook-id",
+  svix: "header:svix-id",
+  twilio: "header:i-twilio-idempotency-token",
+  adyen: "json:/notificationItems", // The node joins the key from several members.
 };
 const OUTCOMES = ["success", "rejected", "error", "release", "in_doubt"];
 const SHED_WITHIN_MS_MAX = 60_000;
@@ -44,7 +51,7 @@ const isToken = (name) => typeof name === "string" && /^[\w!#$%&'*+.^`|~-]+$/.te
 
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 function checkRoute(route) {
-  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, ...scalars } = route;
+  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, strict, any_path, keep_body, ...scalars } = route;
   const { required, webhook, on_failure, outcomes, shed_within_ms, first_sent_from, ...others } = scalars;
   refuseUnknown(others);
   const lists = {
@@ -57,18 +64,23 @@ function checkRoute(route) {
   headerNames("drop_headers", drop_headers, lists.keep_headers ?? [], "is also in keep_headers");
   headerNames("first_sent_from", firstSentHeaders(first_sent_from), lists.fingerprint_headers ?? [], "is in fingerprint_headers");
   demand(!only?.length || !ignore?.length, "ignore", "left out if only is given");
-  demand(required === undefined || typeof required === "boolean", "required", "true or false");
+  for (const [name, flag] of Object.entries({ required, strict, any_path, keep_body })) {
+    demand(flag === undefined || typeof flag === "boolean", name, "true or false");
+  }
   const shed = shed_within_ms ?? 0;
   demand(Number.isInteger(shed) && shed >= 0 && shed <= SHED_WITHIN_MS_MAX, "shed_within_ms", `from 0 to ${SHED_WITHIN_MS_MAX}`);
   if (outcomes !== undefined) checkOutcomes(outcomes, webhook !== undefined);
   if (webhook === undefined) {
     demand(on_failure === undefined, "on_failure", "left out, except for a webhook");
+    for (const [name, flag] of Object.entries({ any_path, keep_body })) demand(!flag, name, "left out, except for a webhook");
   } else {
     demand(Object.hasOwn(WEBHOOK_KEYS, webhook), "webhook", `one of ${Object.keys(WEBHOOK_KEYS).join(", ")}`);
     demand(on_failure === "retry" || on_failure === "in_doubt", "on_failure", '"retry" or "in_doubt" for a webhook');
     for (const [name, list] of Object.entries(lists)) demand(!list?.length, name, "left out for a webhook");
   }
-  return { ...structuredClone(scalars), ...lists };
+  // An older node refuses these even if they are false.
+  const flags = { strict: strict || undefined, any_path: any_path || undefined, keep_body: keep_body || undefined };
+  return { ...structuredClone(scalars), ...lists, ...flags };
 }
 
 /** The header that `first_sent_from` names, or none. @param {unknown} source @returns {string[]} */

@@ -1,17 +1,24 @@
 /**
  * A Request and its Response: what the fetch wrapper and Hono share.
  *
- * Contract: steps 7 and 8 of the middleware protocol. A protected handler gets a copy of the request, whose body is unread and
+ * Contract: steps 7 to 9 of the middleware protocol. A protected handler gets a copy of the request, whose body is unread and
  * whose signal does not follow the client.
  */
 "use strict";
 const { demand } = require("../options.cjs");
 const { readRequest } = require("./request-body.cjs");
-const { OUTCOME_HEADER, buffer, discard, isCorsHeader, isResponse } = require("./responses.cjs");
+const { OUTCOME_HEADER, buffer, isCorsHeader, isResponse } = require("./responses.cjs");
+const { followStream } = require("./web-stream.cjs");
 
 /** @import { Attempt, Failure } from "./attempt.cjs" */
 /** @import { View } from "./guard.cjs" */
 /** @import { Body } from "./request-body.cjs" */
+/** @import { Message } from "./responses.cjs" */
+/** @typedef {{ response: Response, failure?: Failure, routing?: import("./routing.cjs").Routing }} Handled */
+/**
+ * Returns whether it will call `end` once the application has finished the request, and send what that returns.
+ * @typedef {(end: () => Promise<Message | undefined>) => boolean} Defer
+ */
 
 /** A request whose body can be read again. */
 class WebRequest {
@@ -32,12 +39,12 @@ class WebRequest {
     return { method, host: headers.get("host") ?? new URL(url).host, target: url.split("#")[0], isHttp2, header };
   }
 
-  /** @param {Body} [known] The body, if the framework has read and kept it. @returns {Promise<Body>} */
-  async read(known) {
+  /** @param {number} limit @param {Body} [known] The body, if the framework has read and kept it. @returns {Promise<Body>} */
+  async read(limit, known) {
     if (!known && this.#original.bodyUsed) {
       throw new Error("the request body was read before the idempotency middleware: read it afterwards, or read a clone");
     }
-    const body = known ?? (await readRequest(this.#original));
+    const body = known ?? (await readRequest(this.#original, limit));
     if ("bytes" in body) this.#bytes = body.bytes;
     return body;
   }
@@ -58,15 +65,14 @@ class WebRequest {
 }
 
 /**
- * Runs a handler, and returns what to send once its claim, if any, is ended.
- * @param {Attempt | undefined} attempt @param {() => Promise<{ response: Response, failure?: Failure }>} handle
- * @returns {Promise<Response>}
+ * Runs a handler, and returns what to send. Its claim, if any, is ended by then, unless that waits for a stream or for `defer`.
+ * @param {Attempt | undefined} attempt @param {() => Promise<Handled>} handle @param {Defer} [defer] @returns {Promise<Response>}
  */
-async function runHandler(attempt, handle) {
+async function runHandler(attempt, handle, defer) {
   if (!attempt || attempt.isShadow) return passOn((await handle()).response, attempt?.would);
-  let response, failure, message, content;
+  let response, failure, routing, message, content;
   try {
-    ({ response, failure } = await handle());
+    ({ response, failure, routing } = await handle());
   } catch (error) {
     await attempt.fail(error);
     throw error;
@@ -80,11 +86,21 @@ async function runHandler(attempt, handle) {
     await attempt.crash("the response broke off");
     throw error;
   }
-  const replacement = await attempt.respond(message, failure);
-  if (replacement) {
-    discard(content);
-    return toResponse(replacement, new Headers(message.headers.filter(([name]) => isCorsHeader(name))));
+
+  // A success is recorded only when the work is over.
+  const end = () => attempt.respond(message, failure, routing);
+  const deferSuccess = message.status < 400 ? defer : undefined;
+  if (content && !Buffer.isBuffer(content)) {
+    deferSuccess?.(async () => undefined);
+    content = followStream(content, Number(response.headers.get("content-length")), attempt, (ending) => {
+      attempt.ended(ending);
+      return end();
+    });
+  } else if (!deferSuccess?.(end)) {
+    const replacement = await end();
+    if (replacement) return toResponse(replacement, new Headers(message.headers.filter(([name]) => isCorsHeader(name))));
   }
+
   const headers = new Headers(message.headers.filter(([name]) => name !== OUTCOME_HEADER));
   return new Response(content, { status: message.status, statusText: response.statusText, headers });
 }
@@ -101,7 +117,7 @@ function passOn(response, would) {
 
 /**
  * A replay or a refusal.
- * @param {import("./responses.cjs").Message} message @param {Headers} [earlier] What earlier middleware has set.
+ * @param {Message} message @param {Headers} [earlier] What earlier middleware has set.
  * @returns {Response}
  */
 function toResponse({ status, headers: stored, body }, earlier) {

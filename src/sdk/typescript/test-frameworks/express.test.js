@@ -13,7 +13,7 @@ import express4 from "express4";
 import { NothingHappened } from "hapax";
 import { idempotency, keepRawBody, rawBodyOf, runOf } from "hapax/express";
 import createError from "http-errors";
-import { ONE, Order, foreignError, serve, signal } from "../test-support/http.js";
+import { EVENTS, HOOK, ONE, Order, STRICT, foreignError, serve, signal, warningsOf } from "../test-support/http.js";
 
 const echo = (req, res) => res.json({ body: req.body, raw: String(rawBodyOf(req)), token: runOf(req)?.token });
 class Busy extends Error {}
@@ -167,6 +167,110 @@ function tests(express) {
         assert.deepEqual([(await order.post()).status, await order.state()], [404, state], String(handlers));
       }
     }
+  });
+
+  test("no status releases the key after a route has passed the request on", async (t) => {
+    const pass = (_req, _res, next) => next();
+    const answer = (status) => (_, res) => res.sendStatus(status);
+    const router = () => express.Router();
+    for (const [routes, state] of [
+      [router().post("/", pass).all(/.*/, answer(404)), "in_doubt"],
+      [router().post("/", pass).post("/", answer(404)), "open"],
+      [router().post("/", pass).use(answer(401)), "in_doubt"],
+      [router().all(/.*/, pass).post("/", answer(404)), "open"],
+    ]) {
+      const order = await orderFor(t, idempotency(ONE), routes);
+      await order.post();
+      assert.equal(await order.state(), state);
+    }
+  });
+
+  test("with strict, a 404 releases the key only if no route has matched", async (t) => {
+    const routes = express.Router().post("/missing", (_, res) => res.sendStatus(404)).use("/mounted", (_req, _res, next) => next());
+    const { url } = await orderFor(t, idempotency(STRICT), express.json(), routes);
+    for (const [path, state] of [["/unknown", "open"], ["/missing", "completed"], ["/mounted", "completed"]]) {
+      const order = new Order(url + path);
+      assert.deepEqual([(await order.post()).status, await order.state()], [404, state], path);
+    }
+  });
+
+  /** Middleware that calls `commit` when the handler calls this method of the response. */
+  const committingIn = (name, commit) => (_req, res, next) => {
+    const method = res[name];
+    res[name] = (...args) => {
+      res[name] = method;
+      setImmediate(commit, res, next, () => res[name](...args));
+      return res;
+    };
+    next();
+  };
+
+  test("a success counts only if earlier middleware lets it through", async (t) => {
+    for (const [name, commit, status, state] of [
+      ["end", (_res, _next, send) => send(), 200, "completed"],
+      ["end", (res) => res.status(500).send("no"), 500, "in_doubt"],
+      ["end", (_res, next) => next(createError(401)), 401, "in_doubt"],
+      ["json", (res) => res.status(409).send("no"), 409, "in_doubt"],
+    ]) {
+      const order = await orderFor(t, committingIn(name, commit), idempotency(ONE), echo);
+      assert.deepEqual([(await order.post()).status, await order.state({ wait_ms: 0 })], [status, state]);
+    }
+  });
+
+  for (const [name, options, end, state] of [
+    ["ends", STRICT, ({ res }) => res.end(), "completed"],
+    ["fails", ONE, ({ next }) => next(new Error()), "in_doubt"],
+    ["is destroyed", ONE, ({ res }) => res.destroy(), "in_doubt"],
+    ["is cancelled, with strict,", STRICT, ({ first }) => first.destroy(), "in_doubt"],
+    ["is cancelled, without strict,", ONE, ({ first }) => first.destroy(), "completed"],
+  ]) {
+    test(`a stream that ${name} leaves the key ${state}`, async (t) => {
+      const running = signal();
+      const order = await orderFor(t, idempotency(options), (_, res, next) => {
+        res.on("close", () => res.end()).set(EVENTS).write("data: start\n\n");
+        running.resolve({ res, next });
+      });
+      const first = order.start();
+      await once(first, "response");
+      assert.equal(await order.state({ wait_ms: 0 }), "claimed");
+
+      end({ ...(await running), first });
+      assert.equal(await order.state(), state);
+    });
+  }
+
+  test("work that follows a webhook's answer does not delay it, and follows on_failure", async (t) => {
+    for (const [on_failure, finish, state] of [
+      ["retry", () => undefined, "completed"],
+      ["retry", assert.fail, "open"],
+      ["in_doubt", assert.fail, "in_doubt"],
+    ]) {
+      const work = signal();
+      const handler = (_, res, next) => {
+        const working = res.sendStatus(200) && work.then(finish);
+        return express === express4 ? working.catch(next) : working;
+      };
+      const order = await orderFor(t, idempotency({ ...HOOK, on_failure }), handler);
+      assert.equal((await order.post()).status, 200);
+      work.resolve();
+      assert.equal(await order.event(), state);
+    }
+    const order = await orderFor(t, idempotency(HOOK), (_, res) => res.sendStatus(200) && assert.fail());
+    assert.deepEqual([(await order.post()).status, await order.event()], [200, "open"]);
+  });
+
+  test("an error of work that a webhook did not await is reported", async (t) => {
+    const [warnings, running] = [warningsOf(t), signal()];
+    const order = await orderFor(t, idempotency(HOOK), (_, res, next) => res.sendStatus(200) && running.resolve(next));
+    await order.post();
+    (await running)(new Error());
+    assert.equal(warnings.filter((text) => text.includes(order.key) && text.includes("failed after it was recorded")).length, 1);
+  });
+
+  test("with strict, an event for a second endpoint is not acknowledged", async (t) => {
+    const order = await orderFor(t, express.Router().post(["/a", "/b"], idempotency({ ...HOOK, strict: true }), echo));
+    const post = async (path) => (await order.post({ url: order.url + path })).status;
+    assert.deepEqual([await post("/a"), await post("/b"), await post("/a")], [200, 422, 200]);
   });
 
   test("an echoed refusal never releases the key", async (t) => {

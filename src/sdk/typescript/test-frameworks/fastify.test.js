@@ -10,7 +10,7 @@ import Fastify from "fastify";
 import { NothingHappened } from "hapax";
 import { idempotency, rawBodyOf, runOf } from "hapax/fastify";
 import createError from "http-errors";
-import { ONE, Order, foreignError } from "../test-support/http.js";
+import { HOOK, ONE, Order, STRICT, foreignError, signal } from "../test-support/http.js";
 
 const echo = async (request) => ({ body: request.body, raw: String(rawBodyOf(request)), token: runOf(request)?.token });
 
@@ -96,6 +96,7 @@ for (const [name, route, status, state] of [
   ["a 429 of http-errors", throwing(createError(429)), 429, "open"],
   ["NothingHappened", throwing(new NothingHappened()), 500, "open"],
   ["a mapped error", { ...throwing(new Error()), errorHandler: (_e, _r, reply) => reply.code(402).send() }, 402, "completed"],
+  ["a mapped object", { ...throwing({ status: 402 }), errorHandler: echoStatus }, 402, "completed"],
   ["a response that cannot be serialized", { schema: { response: { 200: needsId } } }, 500, "in_doubt"],
   ["a request that fails validation", { schema: { body: needsId } }, 400, "absent"],
 ]) {
@@ -104,6 +105,29 @@ for (const [name, route, status, state] of [
     assert.deepEqual([(await order.post()).status, await order.state()], [status, state]);
   });
 }
+
+for (const [name, options, hook, commit, status] of [
+  ["fails in onSend", ONE, "onSend", () => assert.fail(createError(401)), 401],
+  ["fails in preSerialization", ONE, "preSerialization", () => assert.fail(new NothingHappened()), 500],
+  ["makes onSend answer 409", ONE, "onSend", (reply) => reply.code(409), 409],
+  ["makes onSend answer 500", ONE, "onSend", (reply) => reply.code(500), 500],
+  ["makes onSend answer 400, with strict,", STRICT, "onSend", (reply) => reply.code(400), 400],
+]) {
+  test(`a commit that ${name} leaves the key in doubt`, async (t) => {
+    const app = Fastify().addHook(hook, async (_, reply) => void (reply.statusCode === 200 && commit(reply)));
+    await app.register(idempotency, options);
+    const order = await orderFor(t, app.post("/", echo));
+    assert.deepEqual([(await order.post()).status, await order.state()], [status, "in_doubt"]);
+  });
+}
+
+test("a webhook that fails after its answer runs again", async (t) => {
+  const work = signal();
+  const order = await orderFor(t, (await protectedApp(HOOK)).post("/", async (_, reply) => reply.send("ok") && work));
+  assert.equal((await order.post()).text, "ok");
+  work.resolve(Promise.reject(new Error()));
+  assert.equal(await order.event(), "open");
+});
 
 test("a refusal that the application's error handler echoes is stored", async (t) => {
   const order = await orderFor(t, (await protectedApp()).setErrorHandler(echoStatus).post("/", throwing(foreignError(402))));

@@ -1,13 +1,15 @@
 /** What is particular to Hono: its cache of the body, its errors, and its own middleware. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { getRequestListener } from "@hono/node-server";
 import { NothingHappened } from "hapax";
-import { idempotency, runOf } from "hapax/hono";
+import { idempotency, runOf, showErrors } from "hapax/hono";
 import { Hono } from "hono";
 import { compress } from "hono/compress";
 import { cors } from "hono/cors";
 import { HTTPException } from "hono/http-exception";
-import { ONE, Order, foreignError, signal } from "../test-support/http.js";
+import { stream, streamSSE } from "hono/streaming";
+import { ONE, Order, STRICT, foreignError, serve, signal } from "../test-support/http.js";
 
 const echo = async (c) => c.json({ text: await c.req.text(), token: runOf(c).token });
 const onError = (error, c) =>
@@ -73,6 +75,47 @@ test("a timeout releases the key only if the handler has not begun", async () =>
     answered.resolve();
     await ended;
     assert.deepEqual([ran.length, await order.state()], [runs, state]);
+  }
+});
+
+test("a success counts only if outer middleware lets it through", async (t) => {
+  for (const [commit, status, state] of [
+    [() => undefined, 200, "completed"],
+    [() => assert.fail(), 500, "in_doubt"],
+    [() => assert.fail(foreignError(302)), 302, "in_doubt"],
+    [(c) => void (c.res = c.text("no", 409)), 409, "in_doubt"],
+  ]) {
+    const app = appOf((c, next) => next().then(() => commit(c)), idempotency(ONE), echo);
+    const order = new Order(await serve(t, getRequestListener(app.fetch, { overrideGlobalObjects: false })));
+    assert.deepEqual([(await order.post()).status, await order.state({ wait_ms: 0 })], [status, state]);
+  }
+});
+
+test("showErrors keeps half a body from counting", async () => {
+  for (const helper of [stream, streamSSE]) {
+    for (const [finish, state] of [[() => undefined, "completed"], [assert.fail, "in_doubt"]]) {
+      const handler = (c) => helper(c, showErrors(c, (body) => body.write("half").then(() => finish())), () => undefined);
+      const order = new Order();
+      await (await appOf(idempotency(ONE), handler).fetch(order.request())).text();
+      assert.equal(await order.state(), state);
+    }
+  }
+});
+
+test("a 404 releases the key only if no route has passed the request on", async () => {
+  const pass = (_c, next) => next();
+  const notFound = (c) => c.notFound();
+  for (const [options, addRoutes, state] of [
+    [STRICT, (app) => app.post("/other", echo), "open"],
+    [STRICT, (app) => app.post("/", notFound), "completed"],
+    [STRICT, (app) => app.mount("/", () => new Response(null, { status: 404 })), "completed"],
+    [ONE, (app) => app.post("/", pass, notFound), "open"],
+    [ONE, (app) => app.post("/", pass), "in_doubt"],
+    [ONE, (app) => app.post("/", pass).all("*", notFound), "in_doubt"],
+  ]) {
+    const order = new Order();
+    const response = await addRoutes(new Hono().use(idempotency(options))).fetch(order.request());
+    assert.deepEqual([response.status, await order.state()], [404, state], String(addRoutes));
   }
 });
 

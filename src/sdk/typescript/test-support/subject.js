@@ -10,9 +10,11 @@ const [HOST, PORT] = ["127.0.0.1", Number(process.env.PORT)];
 
 const sha256 = (bytes) => createHash("sha256").update(bytes).digest("hex");
 
-async function ask(path, report) {
+async function ask(path, report, run) {
   const response = await fetch(`${process.env.SCRIPT}/${path}`, { method: "POST", body: JSON.stringify(report) });
   const instruction = await response.json();
+  if (instruction.mark) await run.mark();
+  if (instruction.checkpoint) await run.checkpoint(1);
   if (instruction.raise) throw instruction.raise === "nothing_happened" ? new NothingHappened() : new Error("as instructed");
   return { headers: [], ...instruction, body: Buffer.from(instruction.body ?? "", "base64") };
 }
@@ -21,7 +23,7 @@ async function ask(path, report) {
 async function handle(header, body, run) {
   const step = header("x-step") ?? null;
   const seen = { body_sha256: sha256(body), token: run?.token ?? null, accept_encoding: header("accept-encoding") ?? null };
-  const first = await ask("handle", { step, ...seen });
+  const first = await ask("handle", { step, ...seen }, run);
   async function* parts() {
     for (let part = first; part; part = part.more && (await ask("more", { step }))) yield part.body;
   }
@@ -39,8 +41,12 @@ function* table(headerOf) {
     const instruction = await ask("recover", { step: headerOf(request, "x-step") ?? null, body_sha256: sha256(body) });
     return instruction.status && toResponse(instruction);
   }
+  const verify = (request) => headerOf(request, "x-signature") === "good";
+  const refusal = ({ reply }) => Response.json({ code: reply });
   for (const [path, options] of Object.entries(routes)) {
-    yield [path.replace(/\{(\w+)\}/g, ":$1"), { caller, ...options, ...("recover_after_ms" in options && { recover }) }];
+    const functions = { verify: options.verify && verify, refusal: options.refusal && refusal };
+    if ("recover_after_ms" in options) functions.recover = recover;
+    yield [path.replace(/\{(\w+)\}/g, ":$1"), { caller, ...options, ...functions }];
   }
 }
 
@@ -89,5 +95,37 @@ async function serveHono() {
   serve({ fetch: app.fetch, port: PORT, hostname: HOST });
 }
 
-const SUBJECTS = { express4: serveExpress, express: serveExpress, fastify: serveFastify, hono: serveHono };
+async function serveNest(subject) {
+  const platform = subject === "nestjs" ? "express" : "fastify";
+  const [{ All }, { createApp }] = [await import("@nestjs/common"), await import("./nestjs.js")];
+  const { Idempotent, runOf, useIdempotency } = await import("hapax/nestjs");
+  async function respond(request, response) {
+    const sent = await buffer(request.raw ?? request);
+    const { status, headers, body, parts } = await handle((name) => request.headers[name], sent, runOf(request));
+    const res = response.raw ?? response;
+    res.statusCode = status;
+    for (const [name, value] of headers) res.appendHeader(name, value);
+    if (!parts) return void res.end(body);
+    for await (const part of parts) res.write(part);
+    res.end();
+  }
+  const rows = [...table((request, name) => request.headers[name])];
+  const handlers = rows.map(([path, options]) => [[All(path), Idempotent(options)], respond]);
+  const app = await createApp(platform, handlers, { bodyParser: false });
+  useIdempotency(app, { caller: "one", strict: false }); // The table's routes choose it themselves.
+  if (platform === "fastify") {
+    app.getHttpAdapter().getInstance().removeAllContentTypeParsers();
+    app.getHttpAdapter().getInstance().addContentTypeParser("*", (_request, _body, done) => done(null));
+  }
+  await app.listen(PORT, HOST);
+}
+
+const SUBJECTS = {
+  express4: serveExpress,
+  express: serveExpress,
+  fastify: serveFastify,
+  hono: serveHono,
+  nestjs: serveNest,
+  "nestjs-fastify": serveNest,
+};
 await SUBJECTS[process.argv[2]](process.argv[2]);

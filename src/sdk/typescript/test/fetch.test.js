@@ -18,6 +18,7 @@ test("the refusals are those of the table", async (t) => {
   const causes = {
     no_key: [{}, new Request("http://127.0.0.1/", { method: "POST" })],
     no_caller: [{ caller: () => " " }],
+    unverified: [{ verify: () => "yes" }],
     too_large: [{}, new Order().request({ body: Buffer.alloc(2 ** 20 + 1) })],
     unreadable: [{}, new Order().request({ body: broken(), duplex: "half" })],
     unavailable: [{ client: await clientOf(503, "unavailable") }],
@@ -156,6 +157,16 @@ test("a wrong option is named when the middleware is made", () => {
     ["recover", [never]],
     ["recover_after_ms", [0]],
     ["value", ["1EUR"]],
+    ["strict", ["true", 1]],
+    ["key_from", [[], ["json:/a", "b"], [["json:/a"]], ["json:/a", never]]],
+    ["any_path", [true]],
+    ["keep_body", [true], hook],
+    ["verify", [true]],
+    ["refusal", [{}]],
+    ["wait_ms", [-1, 60_001, "1"]],
+    ["request_bytes", [0, "1mb", Infinity]],
+    ["request_bytes", [2 ** 20 + 1], hook],
+    ["request_bytes", [2 ** 20 + 1], { key_from: ["header:x-a", "form:b"] }],
     ["keyFrom", ["json:/id"]],
   ]) {
     const expected = { name: "TypeError", message: new RegExp(name) };

@@ -46,7 +46,7 @@ test("the guide shows each shop as it is", () => {
   const guide = read("../../../../docs/guides/typescript-frameworks.md");
   for (const name of readdirSync(new URL("../examples", import.meta.url))) {
     const shop = read(`../examples/${name}`);
-    assert.ok(guide.includes(`\`\`\`js\n${shop}\`\`\``), name);
+    assert.ok(guide.includes(`\`\`\`${name.slice(-2)}\n${shop}\`\`\``), name);
     assert.ok(shop.split("\n").length < 40, name);
   }
 });

@@ -17,6 +17,10 @@ app.post("/:id", forExpress.idempotency({ caller: "one", key_from: "path:id" }),
 });
 forExpress.idempotency({
   caller: async () => 7,
+  strict: true,
+  key_from: ["path:id", "json:/kind"],
+  verify: (req, body) => req.get("x-signature") === String(body.length),
+  refusal: (problem) => Response.json({ code: problem.reply }),
   recover_after_ms: 1,
   async recover(req, doubt) {
     if (doubt.attempt > 1) throw new NothingHappened();

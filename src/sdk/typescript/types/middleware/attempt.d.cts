@@ -11,27 +11,47 @@ export type Failure = {
      * The application's error handler responds, not the framework's.
      */
     isHandled: boolean;
+    /**
+     * It is the framework's own refusal of too many requests.
+     */
+    isThrottled?: boolean | undefined;
 };
+/**
+ * How a response ended: `cancelled` is by a hang-up.
+ */
+export type Ending = "whole" | "broken" | "cancelled";
 export class Attempt {
     /**
      * @param {Calls} calls @param {import("./options.cjs").Settings} settings @param {Answer} claim @param {Answer} grant
      * @param {import("../run.cjs").Run} run
      */
     constructor(calls: Calls, settings: import("./options.cjs").Settings, { tenant, operation, key, key_encoding, route, traceparent }: Answer, grant: Answer, run: import("../run.cjs").Run);
+    /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
+    format: (message: Message) => Promise<Message>;
     run: import("../run.cjs").Run;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     isShadow: boolean;
+    isWebhook: boolean;
     /** The value of `Hapax-Would`. @type {string | undefined} */
     would: string | undefined;
     /** Notes that the status is known. Returns for how many more milliseconds the body may be buffered. @returns {number} */
     gotStatus(): number;
     /** Makes this attempt a crash, whatever the handler responds or throws. @param {string} reason @returns {void} */
     spoil(reason: string): void;
+    /** Notes that the response is on its way, which may take any time. @returns {void} */
+    streams(): void;
+    /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
+    replaced(own: number, sent: number): void;
+    /** Notes how the response has ended, before `respond`. @param {Ending} ending @returns {void} */
+    ended(ending: Ending): void;
     /**
      * Ends the claim with a response, which the framework may have made of a failure. Returns what to send instead, if anything.
-     * @param {Message} message @param {Failure} [failure] @returns {Promise<Message | undefined>}
+     * @param {Message} message @param {Failure} [failure] @param {import("./routing.cjs").Routing} [routing]
+     * @returns {Promise<Message | undefined>}
      */
-    respond(message: Message, failure?: Failure): Promise<Message | undefined>;
+    respond(message: Message, failure?: Failure, routing?: import("./routing.cjs").Routing): Promise<Message | undefined>;
+    /** Reports an error that came too late to count. @returns {void} */
+    failedAfterEnd(): void;
     /** Ends the claim of a handler that threw. @param {any} error @returns {Promise<undefined>} */
     fail(error: any): Promise<undefined>;
     /** The effect may have happened. @param {string} reason @returns {Promise<undefined>} */
@@ -48,8 +68,11 @@ export class Attempt {
  * @property {any} error
  * @property {boolean} isDeliberate It is the framework's own way to choose a status.
  * @property {boolean} isHandled The application's error handler responds, not the framework's.
+ * @property {boolean} [isThrottled] It is the framework's own refusal of too many requests.
  */
+/** How a response ended: `cancelled` is by a hang-up. @typedef {"whole" | "broken" | "cancelled"} Ending */
 export const CALL_TIMEOUT_MS: 2000;
+export const REPLACED: "the application replaced the response of the handler with an error";
 import type { Message } from "./responses.cjs";
 import type { Calls } from "../calls.cjs";
 import type { Answer } from "../calls.cjs";

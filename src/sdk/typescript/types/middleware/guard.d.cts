@@ -32,16 +32,18 @@ export type View = {
      * Of the path, decoded.
      */
     parameter: (name: string) => unknown;
-    body: () => Promise<import("./request-body.cjs").Body>;
+    body: (limit: number) => Promise<import("./request-body.cjs").Body>;
 };
 /** One middleware, with its options. */
 export class Guard {
     /** @param {import("./options.cjs").Options<any>} options */
     constructor(options: import("./options.cjs").Options<any>);
+    /** The largest body. @returns {number} */
+    get requestBytes(): number;
     /** @param {View} view @returns {boolean} */
     covers(view: View): boolean;
-    /** Whether the head of the request shows that it has no key. @param {View} view @returns {boolean} */
-    lacksKey(view: View): boolean;
+    /** Whether `admit` may read the body. @param {View} view @returns {boolean} */
+    needsBody(view: View): boolean;
     /** Notes that a handler gets this request. @param {object} request @param {Attempt} attempt @returns {void} */
     attach(request: object, attempt: Attempt): void;
     /**
@@ -51,8 +53,12 @@ export class Guard {
     isNested(view: View): boolean;
     /** For a request that it covers. @param {View} view @returns {Promise<Admission>} */
     admit(view: View): Promise<Admission>;
+    /** Gives a refusal the application's format. @param {View} view @param {Message} message @returns {Promise<Message>} */
+    format(view: View, message: Message): Promise<Message>;
     #private;
 }
+/** @param {object} request @returns {Attempt | undefined} */
+export function attemptOf(request: object): Attempt | undefined;
 /**
  * The claim under which a handler runs, with its key, token, signal and checkpoints. Undefined if the request is not protected.
  * @param {object} request As the handler got it; in Hono, the context. @returns {Run | undefined}
@@ -60,4 +66,5 @@ export class Guard {
 export function runOf(request: object): Run | undefined;
 import type { Attempt } from "./attempt.cjs";
 import type { Admission } from "./claim.cjs";
+import type { Message } from "./responses.cjs";
 import type { Run } from "../run.cjs";

@@ -3,6 +3,8 @@ export class NodeExchange {
     constructor(req: IncomingMessage & {
         clearTimeout?: () => void;
     }, res: ServerResponse, hasTimedOut: () => boolean);
+    /** Set by a framework that shows the routes which a request takes. @type {(status: number) => Routing} */
+    routingOf: (status: number) => Routing;
     /** Whether other code has responded, or is about to. @returns {boolean} */
     get isAnswered(): boolean;
     /** Sends a replay or a refusal. @param {Message} message @returns {void} */
@@ -16,10 +18,18 @@ export class NodeExchange {
     failed(failure: Failure): void;
     /** Notes that an error handler has dismissed the error, and the request goes on. @returns {void} */
     resumed(): void;
-    /** Notes whether a handler has given up, so that a 404 would not mean that none ran. @param {boolean} isAbandoned */
-    setAbandoned(isAbandoned: boolean): void;
-    /** Notes that the framework has a response to write. If it is the handler's, any later error is a crash. @returns {void} */
-    responded(): void;
+    /** Notes the status of the handler's own response. Any later error is a crash. @param {number} status @returns {void} */
+    responded(status: number): void;
+    /** Notes that what `responded` reported was an error. @returns {void} */
+    retract(): void;
+    /** Notes that the framework has dropped the response after a hang-up. @returns {void} */
+    cancel(): void;
+    /** For a response that the framework drops after a hang-up. @returns {void} */
+    cancelOnHangUp(): void;
+    /** Whether `follow` does more than call. @returns {boolean} */
+    get followsHandlers(): boolean;
+    /** Calls a handler. A webhook's may work on after its answer, so its claim waits. @param {() => unknown} handle @returns {unknown} */
+    follow(handle: () => unknown): unknown;
     /** Acts at once, unless a complete response is still held. @param {() => void} act @returns {void} */
     afterSending(act: () => void): void;
     #private;
@@ -27,6 +37,7 @@ export class NodeExchange {
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 /** @import { Attempt, Failure } from "./attempt.cjs" */
 /** @import { Message } from "./responses.cjs" */
+/** @import { Routing } from "./routing.cjs" */
 /** @param {IncomingMessage} req @returns {Pick<import("./guard.cjs").View, "host" | "isHttp2" | "header">} */
 export function headOf(req: IncomingMessage): Pick<import("./guard.cjs").View, "host" | "isHttp2" | "header">;
 /**
@@ -34,6 +45,7 @@ export function headOf(req: IncomingMessage): Pick<import("./guard.cjs").View, "
  * @param {any} error @returns {boolean}
  */
 export function isHttpError(error: any): boolean;
+import type { Routing } from "./routing.cjs";
 import type { Message } from "./responses.cjs";
 import type { Attempt } from "./attempt.cjs";
 import type { Failure } from "./attempt.cjs";

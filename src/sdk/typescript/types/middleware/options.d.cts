@@ -1,5 +1,12 @@
 export type Maybe<T> = T | null | undefined | Promise<T | null | undefined>;
 export type Id = string | number | bigint;
+export type Problem = {
+    status: number;
+    reply: string;
+    title: string;
+    detail?: string;
+    [member: string]: unknown;
+};
 export type KeyPlace = `${"header" | "json" | "form" | "path"}:${string}`;
 export type OwnOptions<R> = {
     /**
@@ -19,7 +26,7 @@ export type OwnOptions<R> = {
      */
     operation?: string | undefined;
     /**
-     * The methods to protect; POST and PATCH.
+     * The methods to protect; POST and PATCH, and with `strict` other unsafe ones with a key.
      */
     methods?: readonly string[] | undefined;
     /**
@@ -33,7 +40,23 @@ export type OwnOptions<R> = {
     /**
      * By default, `Idempotency-Key`.
      */
-    key_from?: `header:${string}` | `path:${string}` | `form:${string}` | `json:${string}` | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>) | undefined;
+    key_from?: `header:${string}` | `path:${string}` | `form:${string}` | `json:${string}` | readonly (`header:${string}` | `path:${string}` | `form:${string}` | `json:${string}`)[] | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>) | undefined;
+    /**
+     * Checks the signature before the claim. Only true passes.
+     */
+    verify?: ((request: R, body: Buffer) => Maybe<boolean>) | undefined;
+    /**
+     * The largest body; 1 MiB.
+     */
+    request_bytes?: number | undefined;
+    /**
+     * How long a duplicate waits for the first request; 10 s.
+     */
+    wait_ms?: number | undefined;
+    /**
+     * Gives a refusal the format of your API.
+     */
+    refusal?: ((problem: Problem, request: R) => Maybe<Response>) | undefined;
     /**
      * In observe mode, adds `Hapax-Would` to a response that `enforce` would have stopped.
      */
@@ -65,32 +88,8 @@ export type OwnOptions<R> = {
 };
 export type Options<R> = OwnOptions<R> & import("./route.cjs").Route;
 export type Settings = ReturnType<typeof settingsOf>;
-/** @import { Retryable } from "../client.cjs" */
-/** @import { Doubt } from "../recover.cjs" */
-/** @template T @typedef {T | null | undefined | Promise<T | null | undefined>} Maybe */
-/** @typedef {string | number | bigint} Id */
-/** @typedef {`${"header" | "json" | "form" | "path"}:${string}`} KeyPlace */
-/**
- * @template R The framework's request.
- * @typedef {object} OwnOptions
- * @property {"one" | ((request: R) => Maybe<Id>)} caller The authenticated owner of the key; "one" if all clients share their keys.
- * @property {Client} [client] By default, one that reads the environment.
- * @property {string} [tenant] Callers get tenants below it. By default, the client's.
- * @property {string} [operation] Routes with the same one share their keys and their policy; "http".
- * @property {readonly string[]} [methods] The methods to protect; POST and PATCH.
- * @property {(request: R) => boolean} [exempt] Whether to leave a request alone.
- * @property {"refuse" | "pass"} [unavailable] What a request does if no node answers; "refuse".
- * @property {KeyPlace | ((request: R, body: Buffer) => Maybe<Id | Uint8Array>)} [key_from] By default, `Idempotency-Key`.
- * @property {boolean} [warn] In observe mode, adds `Hapax-Would` to a response that `enforce` would have stopped.
- * @property {Retryable | readonly Retryable[]} [retryable] Errors that mean that nothing happened.
- * @property {(request: R, doubt: Doubt, body: Buffer) => Maybe<Response | void>} [recover] May also throw `NothingHappened`.
- * @property {number} [recover_after_ms] How long a key is in doubt before `recover` is asked.
- * @property {(request: R, body: Buffer) => Maybe<string>} [value] What is at stake, such as `12.34EUR`.
- * @property {(request: R, body: Buffer) => Maybe<string>} [label] A note for operators.
- * @property {(request: R, body: Buffer) => Maybe<import("../first-sent.cjs").Time>} [first_sent] The time of the first attempt.
- */
-/** @template R @typedef {OwnOptions<R> & import("./route.cjs").Route} Options */
-/** @typedef {ReturnType<typeof settingsOf>} Settings */
+/** The options of a route that has its own. @template {Options<any>} O @param {O} common @param {Partial<O>} [own] @returns {O} */
+export function mergeOptions<O extends Options<any>>(common: O, own?: Partial<O>): O;
 /** @param {Options<any>} options */
 export function settingsOf(options: Options<any>): {
     caller: "one" | ((request: any) => Maybe<Id>);
@@ -98,15 +97,16 @@ export function settingsOf(options: Options<any>): {
     tenant: string | undefined;
     operation: string;
     methods: string[];
+    coversAllUnsafeMethods: boolean;
     exempt: ((request: any) => boolean) | undefined;
     unavailable: "refuse" | "pass";
-    key: {
-        place: string;
-        name: string;
-        find?: Function;
-    };
+    key: import("./key-source.cjs").KeySource;
     route: {
-        key_from: string | undefined;
+        key_from: string | string[] | undefined;
+        /**
+         * Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
+         */
+        strict?: boolean | undefined;
         /**
          * Whether a request without a key is refused; true. Otherwise it runs unprotected.
          */
@@ -114,11 +114,19 @@ export function settingsOf(options: Options<any>): {
         /**
          * The sender. Needs `on_failure` and its own `operation`.
          */
-        webhook?: "stripe" | "github" | "shopify" | "standard" | undefined;
+        webhook?: "adyen" | "svix" | "twilio" | "standard" | "stripe" | "github" | "shopify" | undefined;
         /**
          * Whether a webhook runs again after a failure.
          */
         on_failure?: "in_doubt" | "retry" | undefined;
+        /**
+         * Whether a webhook's id at another path is the same event.
+         */
+        any_path?: boolean | undefined;
+        /**
+         * Whether a webhook's replay has the body of the first response. Needs `verify`.
+         */
+        keep_body?: boolean | undefined;
         /**
          * Where a request says when it was first sent.
          */
@@ -148,10 +156,14 @@ export function settingsOf(options: Options<any>): {
          */
         outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
         /**
-         * A 408 or 503 within this time releases the key; 500.
+         * Without `strict`, a 408 or 503 within this time releases the key; 500.
          */
         shed_within_ms?: number | undefined;
     };
+    verify: ((request: any, body: Buffer) => Maybe<boolean>) | undefined;
+    refusal: ((problem: Problem, request: any) => Maybe<Response>) | undefined;
+    request_bytes: number;
+    wait_ms: number;
     warn: boolean;
     isRetryable: import("../options.cjs").ErrorTest;
     recovery: import("../options.cjs").Recovery | undefined;

@@ -1,16 +1,28 @@
 export type Route = {
     /**
+     * Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
+     */
+    strict?: boolean | undefined;
+    /**
      * Whether a request without a key is refused; true. Otherwise it runs unprotected.
      */
     required?: boolean | undefined;
     /**
      * The sender. Needs `on_failure` and its own `operation`.
      */
-    webhook?: "stripe" | "github" | "shopify" | "standard" | undefined;
+    webhook?: "adyen" | "svix" | "twilio" | "standard" | "stripe" | "github" | "shopify" | undefined;
     /**
      * Whether a webhook runs again after a failure.
      */
     on_failure?: "in_doubt" | "retry" | undefined;
+    /**
+     * Whether a webhook's id at another path is the same event.
+     */
+    any_path?: boolean | undefined;
+    /**
+     * Whether a webhook's replay has the body of the first response. Needs `verify`.
+     */
+    keep_body?: boolean | undefined;
     /**
      * Where a request says when it was first sent.
      */
@@ -40,7 +52,7 @@ export type Route = {
      */
     outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
     /**
-     * A 408 or 503 within this time releases the key; 500.
+     * Without `strict`, a 408 or 503 within this time releases the key; 500.
      */
     shed_within_ms?: number | undefined;
 };
@@ -51,6 +63,9 @@ export namespace WEBHOOK_KEYS {
     let github: string;
     let shopify: string;
     let standard: string;
+    let svix: string;
+    let twilio: string;
+    let adyen: string;
 }
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 export function checkRoute(route: Route): Route;

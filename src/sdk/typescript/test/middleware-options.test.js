@@ -1,0 +1,150 @@
+/** The options that all middleware shares, its warnings, and nodes of 0.2.0. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { Client } from "hapax";
+import { runOf, withIdempotency } from "hapax/fetch";
+import { HOOK, ONE, Order, STRICT, signal, warningsOf } from "../test-support/http.js";
+import { never } from "../test-support/node.js";
+import { forward, problem, startProxy } from "../test-support/proxy.js";
+
+const paid = () => new Response("paid");
+const answering = (status) => () => new Response(null, { status });
+const matching = (texts, pattern) => texts.filter((text) => pattern.test(text));
+
+// The first test, since a process warns once.
+test("a program that has not chosen strict is warned once", (t) => {
+  const warnings = warningsOf(t);
+  for (const strict of [true, false]) withIdempotency({ ...ONE, strict }, paid);
+  assert.deepEqual(warnings, []);
+  for (const operation of ["a", "b"]) withIdempotency({ ...ONE, operation }, paid);
+  assert.equal(matching(warnings, /strict is not set.*runs again/).length, 1);
+});
+
+test("a webhook with recover and without verify is reported at the start", (t) => {
+  const warnings = warningsOf(t);
+  const recovering = { ...HOOK, recover: never, recover_after_ms: 0 };
+  withIdempotency(recovering, paid);
+  assert.equal(matching(warnings, /recover but no verify/).length, 1);
+  withIdempotency({ ...recovering, operation: "verified", verify: () => true }, paid);
+  assert.equal(matching(warnings, /recover but no verify/).length, 1);
+});
+
+test("verify also checks a request without a key, and may throw", async () => {
+  const verify = (_request, body) => String(body) === "signed" || assert.fail("forged");
+  const route = withIdempotency({ ...ONE, required: false, verify }, async (request) => new Response(await request.text()));
+  const post = (body) => route(new Request("http://127.0.0.1/", { method: "POST", body }));
+  assert.deepEqual([await (await post("signed")).text(), (await (await post("other")).json()).field], ["signed", "signature"]);
+});
+
+test("an optional key's header is reported if the first request lacks it", async (t) => {
+  const warnings = warningsOf(t);
+  for (const name of ["x-misspelt", "x-id", "idempotency-key"]) {
+    const route = withIdempotency({ ...ONE, required: false, key_from: `header:${name}` }, paid);
+    for (const headers of [{ "x-id": new Order().key }, {}, {}]) await route(new Request("http://127.0.0.1/", { method: "POST", headers }));
+  }
+  assert.deepEqual(warnings.flatMap((text) => text.match(/(?<=has had the header )\S+/) ?? []), ["x-misspelt"]);
+});
+
+test("a node's warning is logged once", async (t) => {
+  const warnings = warningsOf(t);
+  const route = withIdempotency({ ...ONE, only: ["/ammount", "/amount"], operation: `sdk.${new Order().key}` }, paid);
+  await route(new Order().request());
+  assert.equal(matching(warnings, /ammount/).length, 1);
+
+  const { url } = await startProxy(t, () => ({ status: 200, answer: { reply: "without_key", warnings: ["again"] } }));
+  const repeating = withIdempotency({ ...ONE, client: new Client({ nodes: url }) }, paid);
+  for (let tries = 0; tries < 2; tries += 1) await repeating(new Order().request());
+  assert.equal(matching(warnings, /again/).length, 1);
+});
+
+test("a caller that holds the text of an object is refused", async () => {
+  for (const name of [`shop:${{}}`, `${Promise.resolve()}`]) {
+    assert.equal((await withIdempotency({ caller: () => name }, paid)(new Order().request())).status, 400);
+  }
+});
+
+test("a formatted refusal keeps its headers, and never becomes a success", async () => {
+  for (const [refusal, status, type] of [
+    [({ reply }) => Response.json({ reply }), 409, "application/json"],
+    [({ reply }) => Response.json({ reply }, { status: 423 }), 423, "application/json"],
+    [() => assert.fail(), 409, "application/problem+json"],
+    [() => "no response", 409, "application/problem+json"],
+  ]) {
+    const [order, running, done] = [new Order(), signal(), signal()];
+    const route = withIdempotency({ ...ONE, wait_ms: 0, refusal }, () => running.resolve() ?? done);
+    const first = route(order.request());
+    await running;
+    const refused = await route(order.request());
+    done.resolve(paid());
+    await first;
+    const { headers } = refused;
+    assert.deepEqual([refused.status, headers.get("content-type"), headers.has("retry-after")], [status, type, true]);
+    assert.equal((await refused.json()).reply, "in_flight");
+  }
+});
+
+test("a node gets no body of a delivery, and the digest of a large one", async (t) => {
+  const proxy = await startProxy(t);
+  const common = { client: new Client({ nodes: proxy.url }), request_bytes: 2 ** 20 + 100 };
+  const filler = "x".repeat(2 ** 20);
+  const headers = { "content-type": 'multipart/form-data; charset=utf-8; Boundary="b 1"' };
+  for (const options of [HOOK, ONE]) {
+    await withIdempotency({ ...options, ...common }, paid)(new Order().request({ headers, body: `--b 1\r\n${filler}--b 1--` }));
+  }
+  const sent = proxy.requests.filter(({ verb }) => verb === "http/claim").map(({ body: { http } }) => [http.body, http.body_sha256]);
+  assert.deepEqual(sent, [["", undefined], ["", createHash("sha256").update(`--\r\n${filler}----`).digest("hex")]]);
+
+  const refused = await withIdempotency({ ...ONE, request_bytes: 5 }, never)(new Order().request());
+  assert.match((await refused.json()).title, /exceeds 5 bytes/);
+});
+
+/** A client whose node is of 0.2.0 for these verbs. */
+async function clientOfOlderNode(t, verbs) {
+  const { url } = await startProxy(t, (request) => {
+    const { route = {}, http = {} } = request.body;
+    const fields = [
+      ...["strict", "any_path", "keep_body"].filter((name) => name in route).map((name) => `route.${name}`),
+      ...["body_sha256", "parameters", "begun"].filter((name) => name in http).map((name) => `http.${name}`),
+      ...(Array.isArray(route.key_from) ? ["route.key_from"] : []),
+      ...(["adyen", "svix", "twilio"].includes(route.webhook) ? ["route.webhook"] : []),
+    ];
+    return verbs.includes(request.verb) && fields.length > 0 ? problem(400, "invalid", { field: fields[0] }) : forward(request);
+  });
+  return new Client({ nodes: url });
+}
+
+test("a node of 0.2.0 takes no claim with an option that it lacks", async (t) => {
+  const warnings = warningsOf(t);
+  const common = { client: await clientOfOlderNode(t, ["http/claim", "http/end"]), unavailable: "pass" };
+  for (const options of [STRICT, { ...ONE, key_from: ["json:/a", "json:/b"] }, { ...HOOK, webhook: "svix" }]) {
+    const response = await withIdempotency({ ...options, ...common }, never)(new Order().request());
+    assert.deepEqual([response.status, (await response.json()).reply], [503, "version"]);
+  }
+  assert.equal(matching(warnings, /too old: route.strict needs nodes of 0.3.0/).length, 1);
+
+  const order = new Order();
+  await withIdempotency({ ...ONE, ...common, strict: false, any_path: false, key_from: ["header:idempotency-key"] }, paid)(order.request());
+  assert.equal(await order.state(), "completed");
+});
+
+test("a node of 0.2.0 ends a claim, and releases nothing that a newer one would keep", async (t) => {
+  const client = await clientOfOlderNode(t, ["http/end", "http/resolve"]);
+  const marking = (status) => (request) => runOf(request).mark().then(answering(status));
+  for (const [options, handler, state] of [
+    [STRICT, paid, "completed"],
+    [STRICT, answering(404), "in_doubt"],
+    [{ ...STRICT, outcomes: { 429: "release" } }, answering(429), "open"],
+    [ONE, marking(409), "in_doubt"],
+    [ONE, marking(402), "completed"],
+    [{ ...HOOK, webhook: "twilio", any_path: true }, paid, "completed"],
+  ]) {
+    const order = new Order();
+    await withIdempotency({ ...options, client }, handler)(order.request());
+    assert.equal(await (options.webhook ? order.event() : order.state()), state);
+  }
+
+  const [order, route] = [new Order(), withIdempotency({ ...STRICT, client, recover: paid, recover_after_ms: 0 }, never)];
+  await assert.rejects(route(order.request()));
+  assert.equal(await (await route(order.request())).text(), "paid");
+});
