@@ -107,6 +107,7 @@
               <compileSourceRoots>
                 <root>${project.build.testSourceDirectory}</root>
                 <root>${project.basedir}/examples</root>
+                <root>${project.basedir}/faulty-shop</root>
               </compileSourceRoots>
             </configuration>
           </execution>
