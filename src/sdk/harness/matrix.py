@@ -66,14 +66,8 @@ class Trial:
         orders = [self._fail(cell, cell.path) for cell in self.cells(is_sample)]
         lax = self._fail(LAX_CELL, "/lax/orders")
 
-        results: list[Result] = []
         verdicts: Counter[str] = Counter()
-        for order in orders:
-            try:
-                verdicts[self._judge(order)] += 1
-                results.append(Result(f"{self.name}: {order.cell}"))
-            except AssertionError as error:
-                results.append(Result(f"{self.name}: {order.cell}", str(error)))
+        results = [self._result(order, verdicts) for order in orders]
         print(f"{self.name}: {len(orders)} orders; {', '.join(f'{n} {it}' for it, n in sorted(verdicts.items()))}", flush=True)
 
         charges = self._retry(lax).charges
@@ -81,6 +75,13 @@ class Trial:
         if any(it.failure for it in results):
             print(f"the end of the log of {self.name}:\n{self.front.tail()}", flush=True)
         return results
+
+    def _result(self, order: Order, verdicts: Counter[str]) -> Result:
+        try:
+            verdicts[self._judge(order)] += 1
+        except AssertionError as error:
+            return Result(f"{self.name}: {order.cell}", str(error))
+        return Result(f"{self.name}: {order.cell}")
 
     def _judge(self, order: Order) -> str:
         assert order.arrived.is_set(), "its first try did not reach the place"
@@ -169,7 +170,7 @@ def check(program: str, languages: Languages, directory: Path, is_sample: bool =
     rust = ("layer", "gateway", "gateway-backend") if languages.has_rust else ()
     commands = {**languages.applications("faulty-shop"), **{name: [program, "faulty-shop"] for name in rust}}
     with running_cluster(program, directory) as cluster, ThreadPoolExecutor(SHOPS_AT_ONCE) as pool:
-        trials = [pool.submit(_try_shop, name, command, program, cluster, directory, is_sample) for name, command in commands.items()]
+        trials = [pool.submit(_try_shop, name, it, program, cluster, directory, is_sample) for name, it in commands.items()]
         for trial in trials:
             yield from trial.result()
 
