@@ -8,7 +8,7 @@ use hapax_server::audit::DAMAGED;
 use hapax_server::audit::chain::{Checker, Head};
 use serde_json::{Map, Value};
 use std::fs::File;
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 /// The values of `event` in a line.
@@ -23,6 +23,9 @@ const EVENTS: [&str; 9] = [
     "security_changed",
     "joined",
 ];
+
+/// The size limit of a line.
+const LINE_BYTES_MAX: u64 = 16 << 20;
 
 /// Read and verify audit logs
 #[derive(Args, Clone, Debug)]
@@ -136,9 +139,18 @@ fn is_damaged(path: &Path) -> bool {
 fn lines(path: &Path, take: &mut dyn FnMut(&str, String) -> anyhow::Result<()>) -> anyhow::Result<()> {
     let name = path.display();
     let file = File::open(path).with_context(|| format!("cannot open {name}"))?;
-    for (line, number) in BufReader::new(file).lines().zip(1..) {
-        let line = line.with_context(|| format!("cannot read {name}"))?;
-        take(&line, format!("{name}:{number}"))?;
+    let mut file = BufReader::new(file);
+    for number in 1u64.. {
+        let mut bytes = Vec::new();
+        let read = file.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut bytes);
+        match read.with_context(|| format!("cannot read {name}"))? as u64 {
+            0 => break,
+            1..=LINE_BYTES_MAX => {}
+            _ => bail!("{name}:{number}: the line is longer than 16 MiB, so it is not one of an audit log"),
+        }
+
+        let line = str::from_utf8(&bytes).with_context(|| format!("cannot read {name}"))?;
+        take(line.lines().next().unwrap_or_default(), format!("{name}:{number}"))?;
     }
     Ok(())
 }

@@ -138,7 +138,7 @@ impl EnsureArgs {
             }
         };
         let read = |path: &PathBuf| {
-            std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+            hapax_server::config::read_text(path).with_context(|| format!("cannot read {}", path.display()))
         };
         Ok(pki::Wanted {
             cluster,

@@ -3,6 +3,7 @@
 use super::{Plan, demo};
 use anyhow::{Context as _, bail};
 use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -158,8 +159,14 @@ fn spawn(program: &Path, dir: &Path, is_demo: bool) -> anyhow::Result<(Child, Op
 /// The last lines of a file, for the user.
 fn tail(path: &Path) -> String {
     const TAIL_LINES: usize = 10;
-    let text =
-        std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
+    const TAIL_BYTES: u64 = 64 << 10;
+    let mut bytes = Vec::new();
+    let _unreadable = File::open(path).and_then(|mut file| {
+        let start = file.metadata()?.len().saturating_sub(TAIL_BYTES);
+        file.seek(SeekFrom::Start(start))?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes)
+    });
+    let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
 }

@@ -6,6 +6,7 @@
 use super::{ACCESS_FILE, CA_DIR, CA_KEY_FILE, authority, directory, identity_in, issue, replace};
 use anyhow::{Context as _, ensure};
 use hapax_core::access::{Access, AccessTable, is_client_name};
+use hapax_server::config::read_text;
 use hapax_tls::authority::Authority;
 use hapax_tls::{ANY_NODE, CA_FILE, CERTIFICATE_FILE, Kind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +73,7 @@ pub(crate) fn ensure(wanted: Wanted, out: &Path, (days, now_s): (u64, u64)) -> a
         }
     }
     for trusted in holders.keys().map(|dir| out.join(dir).join(CA_FILE)) {
-        let is_other = fs::read_to_string(&trusted).is_ok_and(|text| !text.contains(authority.pem().trim()));
+        let is_other = read_text(&trusted).is_ok_and(|text| !text.contains(authority.pem().trim()));
         ensure!(!is_other, "{} has another authority than {CA_DIR}/{CA_FILE}", trusted.display());
     }
     for (dir, (kind, name, hosts)) in &holders {

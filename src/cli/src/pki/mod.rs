@@ -12,7 +12,7 @@ pub(crate) use trust::trust;
 
 use anyhow::{Context as _, bail};
 use hapax_core::access::{AccessTable, ClientTable, is_client_name};
-use hapax_server::config::ClusterSection;
+use hapax_server::config::{ClusterSection, read_text};
 use hapax_tls::authority::{Authority, Issued};
 use hapax_tls::{ANY_NODE, CA_FILE, CERTIFICATE_FILE, Identity, KEY_FILE, Kind};
 use std::collections::BTreeSet;
@@ -106,7 +106,7 @@ pub(crate) fn hosts(name: &str, client: &str, peer: &str) -> Vec<String> {
 pub(crate) fn authority(dir: &Path) -> anyhow::Result<Authority> {
     let read = |name: &str| {
         let path = dir.join(name);
-        fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
+        read_text(&path).with_context(|| format!("cannot read {}", path.display()))
     };
     Authority::open(&read(CA_FILE)?, &read(CA_KEY_FILE)?).with_context(|| format!("{}", dir.display()))
 }
@@ -142,7 +142,7 @@ pub(crate) fn issue(
 
 /// The identity in a file's certificate.
 fn identity_in(path: &Path) -> Option<Identity> {
-    hapax_tls::identity_in(&fs::read(path).ok()?)
+    hapax_tls::identity_in(read_text(path).ok()?.as_bytes())
 }
 
 fn directory(path: &Path) -> anyhow::Result<()> {

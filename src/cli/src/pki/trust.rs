@@ -5,6 +5,7 @@
 use super::{ACCESS_FILE, directory, replace_text};
 use anyhow::{Context as _, ensure};
 use hapax_core::access::is_client_name;
+use hapax_server::config::read_text;
 use hapax_tls::RegionAuthorities;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 pub(crate) fn trust(region: &str, authority: &Path, dirs: &[PathBuf]) -> anyhow::Result<()> {
     ensure!(is_client_name(region), "{region:?} is not a valid name: 1 to 64 of a-z 0-9 . _ -");
     let file = authority.display();
-    let pem = std::fs::read_to_string(authority).with_context(|| format!("cannot read {file}"))?;
+    let pem = read_text(authority).with_context(|| format!("cannot read {file}"))?;
     ensure!(
         !pem.contains("PRIVATE KEY"),
         "{file} holds a key, which must stay in its region: give ca.crt alone"

@@ -6,6 +6,7 @@
 //! an earlier layer has set.
 
 use super::error::ConfigError;
+use super::file::{read_text, shortened};
 use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
     TimingSection,
@@ -64,8 +65,7 @@ pub fn load_with_warnings(layers: &Layers) -> Result<(Config, Vec<String>), Conf
 /// # Errors
 /// [`ConfigError::Read`] and [`ConfigError::Syntax`]; [`ConfigError::Fields`] for a malformed duration or size.
 pub fn read(path: &Path) -> Result<Table, ConfigError> {
-    let text =
-        std::fs::read_to_string(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
+    let text = read_text(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
     parse(&text, path)
 }
 
@@ -86,7 +86,7 @@ pub fn cluster_of(path: &Path) -> Result<(ClusterSection, [u8; 16]), ConfigError
 fn parse(text: &str, path: &Path) -> Result<Table, ConfigError> {
     let mut table = text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
         path: path.to_owned(),
-        text: error.to_string().trim_end().to_owned(),
+        text: shortened(&error.to_string()),
     })?;
     units::expand(&mut table)?;
     Ok(table)

@@ -8,6 +8,7 @@
 mod anomaly;
 mod check;
 mod error;
+mod file;
 mod inherit;
 mod layers;
 mod log_level;
@@ -24,6 +25,7 @@ mod units;
 pub use anomaly::AnomalySection;
 pub(crate) use check::Errors;
 pub use error::{ConfigError, FieldError};
+pub use file::read_text;
 pub(crate) use layers::beside;
 pub use layers::cluster_of;
 pub(crate) use layers::field_error;

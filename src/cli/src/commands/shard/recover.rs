@@ -18,8 +18,12 @@ use hapax_wire::client::CHANGES;
 use hapax_wire::ids::ReplicaId;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead as _, Read as _};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+
+/// How much of the typed answer is read.
+const CONFIRMATION_BYTES_MAX: u64 = 1024;
 
 /// After this time a shard that is only between two leaders has one again, and a dead leader no longer counts.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -212,7 +216,7 @@ impl RecoverArgs {
         }
         let (name, mut answer) = (self.shard.name(), String::new());
         print(&format!("What only the lost nodes had is lost. Type `{name}` to recover: "))?;
-        std::io::stdin().read_line(&mut answer)?;
+        std::io::stdin().lock().take(CONFIRMATION_BYTES_MAX).read_line(&mut answer)?;
         ensure!(answer.trim() == name, "not confirmed, so nothing was changed; scripts use --yes");
         Ok(())
     }
