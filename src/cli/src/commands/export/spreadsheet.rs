@@ -1,6 +1,7 @@
 //! Records as CSV, for people.
 //!
-//! Contract: no cell is taken for a formula, and no long number is rounded: such a cell gets an apostrophe before it.
+//! Contract: a cell that a spreadsheet would take for a formula, a date, a truth value or a number with another spelling
+//! gets an apostrophe before it. So does one that begins with an apostrophe.
 
 use crate::import::exported::as_text;
 use crate::render::utc;
@@ -13,6 +14,11 @@ const TITLES: &str = "tenant,operation,key,state,outcome,since,expires_at,forgot
                       label,value,status,content_type,result,key_encoding,result_encoding\r\n";
 /// The digits that a spreadsheet shows of a number before it rounds.
 const DIGITS_MAX: usize = 11;
+/// The letters in numbers and times.
+const MARKS: [&str; 4] = ["e", "t", "am", "pm"];
+/// The months in English, and where German differs.
+const MONTHS: &str = "january february march april may june july august september october november december \
+                      januar februar märz mrz mai juni juli oktober dezember";
 
 /// Writes the header. Without a byte order mark, Excel does not read UTF-8.
 pub(super) fn begin(out: &mut Stdout) -> io::Result<()> {
@@ -71,9 +77,23 @@ fn cells(address: &Address, record: &Portable) -> [Option<String>; 17] {
 fn kept_as_text(cell: String) -> String {
     let is_formula =
         cell.starts_with(['\t', '\r', '\n']) || cell.trim_start().starts_with(['=', '+', '-', '@']);
-    let would_change = cell.bytes().all(|byte| byte.is_ascii_digit())
-        && (cell.len() > DIGITS_MAX || cell.len() > 1 && cell.starts_with('0'));
-    if is_formula || would_change { format!("'{cell}") } else { cell }
+    let is_constant = ["true", "false", "#n/a"].iter().any(|it| cell.trim().eq_ignore_ascii_case(it));
+    let would_change = is_formula || is_constant || cell.starts_with('\'') || is_figure(&cell);
+    if would_change { format!("'{cell}") } else { cell }
+}
+
+/// Whether a text may be read as a number, a date or a time, and then be shown in another way.
+fn is_figure(cell: &str) -> bool {
+    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+        return cell.len() > DIGITS_MAX || cell.len() > 1 && cell.starts_with('0');
+    }
+    let is_known = |word: &str| {
+        let word = word.to_lowercase();
+        MARKS.contains(&&*word) || word.len() >= 3 && MONTHS.split(' ').any(|month| month.starts_with(&word))
+    };
+    cell.contains(|c: char| c.is_numeric())
+        && cell.chars().all(|c| c.is_alphanumeric() || c.is_whitespace() || "+-.,:/%()'$€£¥".contains(c))
+        && cell.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()).all(is_known)
 }
 
 #[cfg(test)]
@@ -85,7 +105,7 @@ mod tests {
         for cell in ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "007", "123456789012345678"] {
             assert_eq!(kept_as_text(cell.to_owned()), format!("'{cell}"));
         }
-        for cell in ["", "0", "201", "a=1", "2026-03-04T10:00:00.000Z"] {
+        for cell in ["", "0", "201", "a=1", "order-12", "1.50EUR", "may", "[1]", "2026-03-04T10:00:00.000Z"] {
             assert_eq!(kept_as_text(cell.to_owned()), cell);
         }
     }
