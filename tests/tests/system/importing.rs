@@ -194,3 +194,129 @@ async fn without_a_majority_nothing_counts_as_imported_or_exported() -> Result<(
     );
     cluster.finish()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_the_rows_of_a_key_the_safest_is_kept_in_any_order() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    let hapax = cluster.command();
+    let now = hours_ago(1)?;
+    let old = hours_ago(9 * 24)?;
+    // Each row is a state, a request and a time.
+    let keys: [(&[(&str, u8, u64)], &str); 8] = [
+        (&[("declined", 1, now), ("paid", 1, now)], "replayed"),
+        (&[("paid", 1, now), ("declined", 1, now)], "replayed"),
+        (&[("declined", 2, now), ("pending", 1, now), ("paid", 1, now)], "replayed"),
+        (&[("pending", 2, now), ("paid", 1, now)], "replayed"),
+        (&[("paid", 1, old), ("declined", 1, now)], "replayed"),
+        (&[("declined", 1, now), ("pending", 1, now)], "in_doubt"),
+        (&[("pending", 1, now), ("declined", 1, now)], "in_doubt"),
+        (&[("paid", 1, old)], "granted"),
+    ];
+    let mut file = "merchant,id,created,status,body,response\n".to_owned();
+    for (id, (rows, _)) in keys.iter().enumerate() {
+        file.extend(
+            rows.iter().map(|(state, request, at)| format!("m,{id},{at},{state},{request},{state}\n")),
+        );
+    }
+
+    let counts = json!({"imported": 8, "repeated_differs": 7, "too_old": 1, "differs": 0});
+    import(&hapax, file.as_bytes(), &format!("{CHARGES} --dry-run"), 1, counts.clone()).await?;
+    import(&hapax, file.as_bytes(), CHARGES, 1, counts).await?;
+    let again = hapax.run_with(file.as_bytes(), &words(&format!("import - {CHARGES}"))).await?;
+    let last = again.stderr.lines().last().unwrap_or_default();
+    ensure!(again.text().contains("imported 0;"), "{again:?}");
+    ensure!(
+        last.starts_with("warning:") && last.contains("will run again") && last.contains("--remember"),
+        "{last}"
+    );
+
+    for (id, (_, reply)) in keys.iter().enumerate() {
+        let claim = format!(r#"{{"tenant":"acme/m","operation":"pay","key":"order-{id}","request":1}}"#);
+        let answer = http::post(&cluster.api_addr(0), "/v1/claim", &claim, PATIENCE).await?.body;
+        ensure!(answer["reply"] == *reply, "{claim}: {answer}");
+        ensure!(*reply != "replayed" || answer["outcome"] == "success", "{claim}: {answer}");
+    }
+
+    // In the lines of an export, the first stays.
+    let line = |outcome| {
+        let at = now * 1000;
+        json!({"tenant": "t", "operation": "o", "key": "k", "state": "spent", "outcome": outcome, "completed_at_ms": at})
+    };
+    let lines = format!("{}\n{}\n", line("rejected"), line("success"));
+    import(&hapax, lines.as_bytes(), "", 1, json!({"imported": 1, "repeated_differs": 1})).await?;
+    ensure!(export(&hapax, "--tenant t").await?.concat().contains("rejected"));
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_wrappers_of_dynamodb_and_mongodb_are_decoded_or_stop_the_import() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    let hapax = cluster.command();
+    let item = |key: &str, data: &str| json!({"Item": {"id": {"S": key}, "data": {"S": data}}}).to_string();
+    let powertools = "--key /Item/id/S --result /Item/data/S --replay-unchecked";
+    let json_text = "--json-text /Item/data/S";
+    let whole = r#"{"k":{"S":"d"},"q":{"M":{"amount":{"N":"12.30"}}},"r":{"L":[{"BOOL":true},{"NULL":true},{"S":"7"}]}}"#;
+    let date = json!({"$date": {"$numberLong": (hours_ago(1)? * 1000).to_string()}});
+    let request = json!({"amount": {"$numberDecimal": "12.30"}});
+    let mongodb =
+        json!({"k": {"$oid": "e"}, "q": request, "r": [{"$numberLong": "9007199254740993"}], "t": date});
+    let typed = "--key k --request q --result r";
+
+    for (key, file, options, remedy, result) in [
+        ("a", item("a", "false"), powertools, json_text, json!(false)),
+        ("b", item("b", "\"ch_123\""), powertools, json_text, json!("ch_123")),
+        (
+            "c",
+            item("c", "42"),
+            "--key /Item/id --result /Item/data --replay-unchecked --unwrap",
+            "--json-text /Item/data",
+            json!(42),
+        ),
+        ("d", whole.to_owned(), typed, "--unwrap", json!([true, null, "7"])),
+        (
+            "e",
+            mongodb.to_string(),
+            &format!("{typed} --completed-at t"),
+            "--unwrap",
+            json!([9_007_199_254_740_993_u64]),
+        ),
+        ("f", format!("k;q;r\nf;{request};1"), typed, "--unwrap", json!(1)),
+        (
+            "g",
+            r#"{"k":"g","r":{"B":"W10="}}"#.to_owned(),
+            "--key k --result /r/B --replay-unchecked",
+            "--base64 /r/B",
+            json!([]),
+        ),
+    ] {
+        let options = format!("--operation pay {options}");
+        let ran = hapax.run_with(file.as_bytes(), &words(&format!("import - {options}"))).await?;
+        ensure!(ran.status == 1 && ran.stderr.contains(remedy), "{file}: {ran:?}");
+
+        import(&hapax, file.as_bytes(), &format!("{options} {remedy}"), 0, json!({"imported": 1})).await?;
+        let claim = format!(r#"{{"operation":"pay","key":"{key}","request":{{"amount":12.3}}}}"#);
+        let answer = http::post(&cluster.api_addr(0), "/v1/claim", &claim, PATIENCE).await?.body;
+        ensure!(answer["reply"] == "replayed" && answer["result"] == result, "{file}: {answer}");
+    }
+
+    let hashed = item(&format!("shop.app.charge#{}", "5d".repeat(16)), "{}");
+    let summary =
+        import(&hapax, hashed.as_bytes(), &format!("--operation pay {powertools}"), 0, json!({})).await?;
+    ensure!(summary["notes"].to_string().contains("Powertools"), "{summary}");
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spreadsheet_gets_keys_as_text() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    let hapax = cluster.command();
+    let keys =
+        ["12E5", "1.10", "3-4", "1/2", "12:30", "5%", "(5)", "1,000", "MAR1", "2-Sept", "TRUE", "'a", "$5"];
+    let file = keys.map(|key| format!("{}\n", json!({"k": key}))).concat();
+    import(&hapax, file.as_bytes(), "--operation pay --key k --as-written k", 0, json!({})).await?;
+    let sheet = export(&hapax, "--csv").await?.concat();
+    for key in keys {
+        ensure!(sheet.contains(&format!("\"pay\",\"'{key}\"")), "{key}: {sheet}");
+    }
+    cluster.finish()
+}

@@ -23,6 +23,7 @@ mod http_middleware;
 mod http_schema;
 mod importing;
 mod importing_for_gateway;
+mod importing_for_middleware;
 mod interrupting;
 mod killed_at_start;
 mod lost_majority;

@@ -1,9 +1,9 @@
-//! The records that a gateway would have made of requests that were answered before it was there.
+//! The records that a gateway or a middleware would have made of requests that were answered before it was there.
 //!
 //! Contract: pure. Route, caller, key, fingerprint and stored answer come from the code that serves requests, so a retry
-//! through the gateway finds the record.
+//! through either finds the record.
 
-use super::caller::Caller;
+use super::caller::{Caller, CallerConfig};
 use super::config::GatewayConfig;
 use super::hop_headers;
 use super::path_spellings::Spellings;
@@ -13,32 +13,42 @@ use anyhow::anyhow;
 use axum::body::Bytes;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri};
-use hapax_client::http_rules::{DEFAULT_OPERATION, Route};
+use hapax_client::http_rules::{DEFAULT_OPERATION, Options, Route};
 use hapax_client::http_rules::{Outcome, Problem};
-use hapax_core::{Address, Forms, Operation};
+use hapax_client::layer::caller;
+use hapax_core::{Address, Forms, Operation, Tenant};
+use std::time::Duration;
 
-/// The routes of a gateway, for requests of the past.
+/// How long Stripe can resend an event, and a day. Its route asks for that retention.
+const STRIPE_RESEND_MAX: Duration = Duration::from_hours(31 * 24);
+
+/// The routes of a gateway, or the one of a middleware, for requests of the past.
 #[derive(Debug)]
 pub struct PastRoutes {
     tenant: String,
     routes: Vec<PastRoute>,
+    is_middleware: bool,
 }
 
 /// One route of a gateway.
 pub struct PastRoute {
-    /// `None` for a gateway without routes.
+    /// `None` for a middleware, and a gateway without routes.
     target: Option<Target>,
     operation: Operation,
     caller: Caller,
     rules: Route,
     fingerprint_headers: Vec<String>,
-    is_webhook: bool,
+    webhook: Option<String>,
+    /// Whether a function of the application finds the key.
+    has_key_function: bool,
 }
 
 /// What is known of a request.
 #[derive(Debug)]
 pub struct PastRequest {
     parts: Parts,
+    /// What a middleware's function `caller` returned.
+    caller: Option<HeaderValue>,
 }
 
 impl PastRoutes {
@@ -56,7 +66,8 @@ impl PastRoutes {
                 caller: caller(route.caller.as_ref().unwrap_or(&config.caller))?,
                 rules: route.rules(config).map_err(|faults| anyhow!("route: {faults:?}"))?,
                 fingerprint_headers: route.fingerprint_headers.clone(),
-                is_webhook: route.webhook.is_some(),
+                webhook: route.webhook.clone(),
+                has_key_function: false,
             });
         }
         if routes.is_empty() {
@@ -66,10 +77,46 @@ impl PastRoutes {
                 caller: caller(&config.caller)?,
                 rules: Route::with_strict(config.strict),
                 fingerprint_headers: Vec::new(),
-                is_webhook: false,
+                webhook: None,
+                has_key_function: false,
             });
         }
-        Ok(Self { tenant: config.tenant.clone(), routes })
+        Ok(Self { tenant: config.tenant.clone(), routes, is_middleware: false })
+    }
+
+    /// The route of a middleware with these options.
+    ///
+    /// # Errors
+    /// The first invalid option, by its name, with a phrase that follows it.
+    pub fn of_middleware(
+        tenant: &str,
+        options: &Options<'_>,
+        has_key_function: bool,
+    ) -> Result<Self, (&'static str, String)> {
+        let route = PastRoute {
+            target: None,
+            operation: Operation::new(options.operation).map_err(|it| ("operation", it.why.to_string()))?,
+            caller: Caller::parse(&CallerConfig::One("one".to_owned()))
+                .map_err(|why| ("caller", why.to_owned()))?,
+            rules: options.route().map_err(|mut faults| faults.swap_remove(0))?,
+            fingerprint_headers: options.fingerprint_headers.to_vec(),
+            webhook: options.webhook.map(str::to_owned),
+            has_key_function,
+        };
+        Ok(Self { tenant: tenant.to_owned(), routes: vec![route], is_middleware: true })
+    }
+
+    /// Whose routes they are, for messages.
+    #[must_use]
+    pub fn owner(&self) -> &'static str {
+        if self.is_middleware { "middleware" } else { "gateway" }
+    }
+
+    /// The operations whose sender can resend an event later than a policy remembers it by default, and for how long.
+    #[must_use]
+    pub fn memories(&self) -> Vec<(Operation, Duration)> {
+        let of_stripe = self.routes.iter().filter(|route| route.webhook.as_deref() == Some("stripe"));
+        of_stripe.map(|route| (route.operation.clone(), STRIPE_RESEND_MAX)).collect()
     }
 
     /// The route that protects a request.
@@ -78,7 +125,7 @@ impl PastRoutes {
         let (methods, path) = (methods_of(&request.parts), Spellings::of(request.parts.uri.path()));
         self.routes.iter().find(|route| match &route.target {
             Some(target) => target.matches(&methods, &path),
-            None => is_covered_by_default(&methods, route.rules.is_strict()),
+            None => is_covered_by_default(&methods, self.is_middleware || route.rules.is_strict()),
         })
     }
 
@@ -90,20 +137,25 @@ impl PastRoutes {
     pub fn identify(
         &self,
         route: &PastRoute,
-        PastRequest { mut parts }: PastRequest,
+        PastRequest { mut parts, caller }: PastRequest,
         key: Option<&[u8]>,
         body: Option<&[u8]>,
     ) -> Result<(Address, Option<Forms>), String> {
-        let tenant =
-            route.caller.tenant(&parts, &self.tenant).map_err(|it| format!("{} {}", it.field, it.why))?;
+        let tenant = match caller {
+            Some(id) => tenant_of(&self.tenant, id),
+            None => route.caller.tenant(&parts, &self.tenant),
+        };
+        let tenant = tenant.map_err(|it| format!("{} {}", it.field, it.why))?;
+
         let mut key = key;
+        let found = key.take_if(|_| route.has_key_function).map(<[u8]>::to_vec);
         if let Some(name) = route.rules.key_header().filter(|name| !parts.headers.contains_key(name))
             && let Some(key) = key.take()
         {
             parts.headers.insert(name, key_line(key)?);
         }
         let keyed = |found| route.rules.keyed(&parts, body.unwrap_or_default(), found).map_err(detail);
-        let keyed = match (keyed(None), key) {
+        let keyed = match (keyed(found), key) {
             (Ok(Some(keyed)), Some(key)) if keyed.key.as_bytes() != key => {
                 return Err("the route finds another key in the request than --key gives".to_owned());
             }
@@ -113,7 +165,7 @@ impl PastRoutes {
         let keyed = keyed.ok_or("the request has no key")?;
         let forms = Forms::of(keyed.print.fingerprint, &keyed.print.fields);
         let address = Address::new(&tenant, &route.operation, &keyed.key);
-        Ok((address, (body.is_some() || route.is_webhook).then_some(forms)))
+        Ok((address, (body.is_some() || route.is_webhook()).then_some(forms)))
     }
 }
 
@@ -126,7 +178,7 @@ impl PastRoute {
     /// Whether it receives a webhook, whose bodies are not compared.
     #[must_use]
     pub fn is_webhook(&self) -> bool {
-        self.is_webhook
+        self.webhook.is_some()
     }
 
     /// What is stored of an answer; see [`Route::stored_form`].
@@ -170,8 +222,24 @@ impl PastRequest {
         parts.uri = uri.ok_or_else(malformed)?;
         parts.headers = header_map(headers)?;
         hop_headers::take(&mut parts, &[]).map_err(detail)?;
-        Ok(Self { parts })
+        Ok(Self { parts, caller: None })
     }
+
+    /// The same request, from the client with this id.
+    ///
+    /// # Errors
+    /// If the id has a control character.
+    pub fn of_caller(self, id: &[u8]) -> Result<Self, String> {
+        let id = HeaderValue::from_bytes(id).map_err(|_| "has a caller with a control character")?;
+        Ok(Self { caller: Some(id), ..self })
+    }
+}
+
+/// The tenant of a middleware's caller, which is that of a gateway's caller with this id in a header.
+fn tenant_of(tenant: &str, id: HeaderValue) -> Result<Tenant, hapax_core::Invalid> {
+    let (mut parts, ()) = Request::new(()).into_parts();
+    parts.headers.insert("caller", id);
+    caller::header(&parts, tenant, "caller")
 }
 
 /// A key as a client sends it. One with a comma can only have been quoted.

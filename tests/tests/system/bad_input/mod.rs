@@ -5,6 +5,7 @@ mod configuration;
 mod directories;
 mod expired_disk;
 mod full_disk;
+mod large_files;
 mod ports;
 mod sizes;
 mod stalled;

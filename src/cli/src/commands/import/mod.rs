@@ -7,7 +7,7 @@ use crate::args::{Globals, ms};
 use crate::exit::Exit;
 use crate::import::load::{Import, Rejects, Sending, Tally};
 use crate::import::map::{Mapping, Meaning};
-use crate::import::read::{FileOptions, Format, Input, Source, encoding};
+use crate::import::read::{FileOptions, Format, Input, LongLines, Source, encoding};
 use crate::render::Screen;
 use crate::render::figures::counted;
 use crate::render::progress::bar;
@@ -27,7 +27,7 @@ const FILE: &str = "Reading the file";
 
 /// Make records for operations that ran elsewhere, so that their retries do not run again
 ///
-/// Reads CSV, TSV or JSON Lines, also gzipped. The whole file is checked before the first write. A record that is there
+/// Reads CSV, TSV, the dumps of databases, or JSON Lines, also gzipped. The whole file is checked before the first write. A record that is there
 /// already stays, unless the row has a higher revision. So an import can be repeated, or started again after it was interrupted.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -40,6 +40,9 @@ Examples:
       --http-header 'X-Merchant: {merchant}' --key idempotency_key --request body \\
       --status code --result response --completed-at created
       the gateway replays these answers
+  hapax import keys.csv --http 'POST https://shop.example/charges' --tenant shop --caller merchant \\
+      --key idempotency_key --request body --status code --result response --completed-at created
+      a middleware replays them
   hapax import records.jsonl
       a file of `hapax export` needs no options
 
@@ -68,7 +71,9 @@ pub(super) struct ImportArgs {
     tenant: NamedTenant<true>,
     #[command(flatten)]
     meaning: Meaning,
-    /// Read the file in this format; postgres is the text format of \copy. Default: by its content
+    /// Read the file in this format: plain has no quoting, postgres is the text format of \copy, mysql that of mysql -B
+    /// and INTO OUTFILE, mysql-quoted the same with ENCLOSED BY, and escaped-jsonl is JSON in one of these. Default: by
+    /// its content
     #[arg(long, value_name = "FORMAT", help_heading = FILE)]
     format: Option<Format>,
     /// Read the file in this encoding, such as windows-1251, unless it has a byte order mark; default: by its content
@@ -159,7 +164,8 @@ impl ImportArgs {
     }
 
     fn open(&self, mapping: Option<Mapping>) -> anyhow::Result<Import> {
-        let source = Source::open(&self.file)?;
+        let long_lines = if self.skip_bad_rows { LongLines::Skipped } else { LongLines::Refused };
+        let source = Source::open(&self.file, long_lines)?;
         let is_input = |path: &PathBuf| source.is_at(path) || source.is_at(&Rejects::reasons_beside(path));
         ensure!(
             !self.rejects.as_ref().is_some_and(is_input),

@@ -34,6 +34,7 @@ impl Report<'_> {
                 ("read_as", json!(self.read_as)),
                 ("dry_run", json!(self.args.dry_run)),
                 ("notes", json!(self.notes)),
+                ("warnings", json!(self.too_old().as_slice())),
             ] {
                 object[name] = value;
             }
@@ -54,11 +55,7 @@ impl Report<'_> {
         for (kind, rows, what) in [
             (Trouble::Bad, it.bad, "cannot be read"),
             (Trouble::Differs, it.differs, "may have run twice, since the cluster has something else"),
-            (
-                Trouble::RepeatedDiffers,
-                it.repeated_differs,
-                "may have run twice, since an earlier row differs",
-            ),
+            (Trouble::RepeatedDiffers, it.repeated_differs, "may have run twice, since another row differs"),
             (Trouble::Refused, it.refused, "failed"),
             (Trouble::Unknown, it.unknown, "may or may not have been imported"),
         ] {
@@ -102,11 +99,6 @@ impl Report<'_> {
         let has_problems = !it.problems.is_empty();
         let mut hints: Vec<String> =
             self.error.iter().map(|error| format!("error: {}: {error}", self.name)).collect();
-        if it.too_old > 0 {
-            hints.push(
-                "note: a key that is too old runs again if it is retried; import again with --remember to keep it".into(),
-            );
-        }
         match &args.rejects {
             Some(path) if has_problems => {
                 hints
@@ -124,6 +116,18 @@ impl Report<'_> {
                 "error: the import is not finished: fix the cause, and run the same command again".into(),
             );
         }
+        hints.extend(self.too_old().map(|warning| format!("warning: {warning}")));
         hints
+    }
+
+    fn too_old(&self) -> Option<String> {
+        let rows = self.summary.too_old;
+        (rows > 0).then(|| {
+            format!(
+                "too old for the policy's memory: {}, whose retries will run again. To keep them, import again with \
+                 --remember, such as --remember 400d",
+                counted(rows, "row")
+            )
+        })
     }
 }

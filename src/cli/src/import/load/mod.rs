@@ -45,8 +45,11 @@ pub(crate) struct Checked {
 impl Import {
     /// Reads every row. What is ambiguous is an error.
     pub(crate) fn check(&mut self, bar: &ProgressBar) -> anyhow::Result<Checked> {
-        let (mut keys, mut rows, mut bad) = (Keys::new(), 0, 0);
-        let mut notes = Notes::new(self.input.is_encoding_guessed());
+        let (mut keys, mut rows, mut bad) = (Keys::new(self.mapping.is_some()), 0, 0);
+        let mut notes = Notes::new(
+            self.input.is_encoding_guessed(),
+            self.mapping.as_ref().is_some_and(Mapping::is_direct),
+        );
         let mut records = Records::new(&self.input, self.mapping.as_mut());
         while let Some(Entry { line, content, .. }) = records.next()? {
             rows += 1;
@@ -83,7 +86,8 @@ impl Import {
         tally: &mut Tally,
         bar: &ProgressBar,
     ) -> anyhow::Result<()> {
+        let memories = self.mapping.as_ref().map(Mapping::memories).unwrap_or_default();
         let records = Records::new(&self.input, self.mapping.as_mut());
-        Sender::new(client, sending).send_all(records, checked.repeats, tally, bar).await
+        Sender::new(client, sending, memories).send_all(records, checked.repeats, tally, bar).await
     }
 }

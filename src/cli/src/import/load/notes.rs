@@ -2,6 +2,7 @@
 
 use crate::import::fault::quoted;
 use crate::render::figures::count;
+use hapax_client::http_rules::DEFAULT_OPERATION;
 use hapax_core::portable::{PortableRequest, PortableState};
 use hapax_core::{Address, Portable};
 
@@ -12,7 +13,15 @@ const SPREADSHEET_DIGITS: usize = 15;
 #[derive(Default)]
 pub(super) struct Notes {
     is_encoding_guessed: bool,
+    /// Whether keys and requests are taken as they are, and not by the rules of HTTP.
+    is_direct: bool,
     records: u64,
+    /// The first key in quotes, with its line.
+    in_quotes: Option<(u64, String)>,
+    /// The first line that looks like a record for a middleware.
+    of_http: Option<u64>,
+    /// The first key that ends like one of AWS Powertools, with its line.
+    hashed: Option<(u64, String)>,
     /// The first key whose spelling depends on a guess, with its line.
     guessed: Option<(u64, String)>,
     /// The first line whose result no retry would get.
@@ -24,8 +33,8 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    pub(super) fn new(is_encoding_guessed: bool) -> Self {
-        Self { is_encoding_guessed, ..Self::default() }
+    pub(super) fn new(is_encoding_guessed: bool, is_direct: bool) -> Self {
+        Self { is_encoding_guessed, is_direct, ..Self::default() }
     }
 
     pub(super) fn add(&mut self, line: u64, address: &Address, record: &Portable) {
@@ -36,6 +45,18 @@ impl Notes {
         }
         if self.is_encoding_guessed && !address.key().is_ascii() {
             self.guessed.get_or_insert_with(key);
+        }
+        if self.is_direct && matches!(address.key(), [b'"', .., b'"']) {
+            self.in_quotes.get_or_insert_with(key);
+        }
+        let has_status =
+            matches!(&record.state, PortableState::Completed(it) if it.outcome.metadata.status.is_some());
+        if self.is_direct && (address.operation() == DEFAULT_OPERATION || has_status) {
+            self.of_http.get_or_insert(line);
+        }
+        if matches!(address.key().last_chunk::<33>(), Some([b'#', hash @ ..]) if hash.iter().all(u8::is_ascii_hexdigit))
+        {
+            self.hashed.get_or_insert_with(key);
         }
         for number in address.key().split(|byte| !byte.is_ascii_digit()) {
             if let Some(rest @ [_, ..]) = number.get(SPREADSHEET_DIGITS..) {
@@ -69,6 +90,24 @@ impl Notes {
                 count(self.records)
             )
         });
-        [guessed, unreachable, rounded, repeated].into_iter().flatten().collect()
+        let in_quotes = self.in_quotes.map(|(line, key)| {
+            format!(
+                "line {line} has quotes around its key, {key}; a middleware or gateway removes them, so its retry would \
+                 run again: import for those with --http"
+            )
+        });
+        let of_http = self.of_http.map(|line| {
+            format!(
+                "line {line} looks like an HTTP request; a middleware or gateway finds its key and compares it only if it \
+                 is imported with --http"
+            )
+        });
+        let hashed = self.hashed.map(|(line, key)| {
+            format!(
+                "the key {key} in line {line} ends in a hash, as those of AWS Powertools do; a retry runs again unless \
+                 its caller computes the same key"
+            )
+        });
+        [guessed, unreachable, rounded, repeated, in_quotes, of_http, hashed].into_iter().flatten().collect()
     }
 }

@@ -1,11 +1,12 @@
-//! Finds the rows whose key, and revision, an earlier row of the file has.
+//! Finds the rows of a file that have the same key and revision.
 //!
-//! The cluster decides what becomes of each row. This only tells a repeat from a record that was there before, and
-//! predicts the answer in a dry run, where the earlier row leaves nothing behind.
+//! Contract: among the rows of a table, a success beats a doubt and a doubt a failure, in any order. A beaten row is not
+//! sent, since the cluster would keep it if it came first. The cluster decides what becomes of every other row; here a
+//! repeat is only told from a record that was there before, and its answer in a dry run is predicted.
 
 use super::sorted::{Sorted, Sorter};
 use hapax_core::portable::{PortableRequest, PortableState};
-use hapax_core::{Address, OutcomeClass, Payload, Portable};
+use hapax_core::{Address, LogTime, OutcomeClass, Payload, Portable};
 use sha2::{Digest as _, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io;
@@ -21,28 +22,54 @@ pub(super) struct Repeat {
     pub(super) is_equal: bool,
 }
 
+/// What a row is to the others with its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Relation {
+    Repeats(Repeat),
+    /// The row in this line is kept instead.
+    IsBeatenBy(u64),
+    /// It beats others, of which the latest has this time.
+    Beats(LogTime),
+}
+
 /// What is compared of a row. A digest of 0 stands for what is not known, and agrees with all.
 #[derive(Clone, Copy)]
 struct Digests {
     key: [u64; 2],
+    /// The lowest wins.
+    rank: u64,
     line: u64,
     class: u64,
     request: u64,
     result: u64,
+    time: u64,
 }
 
 /// Collects the rows of a file.
-pub(super) struct Keys(Sorter<48>);
+pub(super) struct Keys {
+    rows: Sorter<64>,
+    /// Whether outcomes decide between rows. In an export, the first row stays.
+    is_ranked: bool,
+}
 
-/// The repeats of a file, by line.
+/// The rows of one key so far, which come by rank and then by line.
+struct Group {
+    standing: Digests,
+    /// The first doubt that the standing row ends.
+    doubt: Option<u64>,
+    /// The time of the latest row that it beats.
+    beaten_at: Option<u64>,
+}
+
+/// The relations in a file, by line.
 pub(super) struct Repeats {
     pub(super) count: u64,
     lines: Sorted<24>,
 }
 
 impl Keys {
-    pub(super) fn new() -> Self {
-        Self(Sorter::new(ENTRIES_MAX))
+    pub(super) fn new(is_ranked: bool) -> Self {
+        Self { rows: Sorter::new(ENTRIES_MAX), is_ranked }
     }
 
     pub(super) fn add(&mut self, line: u64, address: &Address, record: &Portable) -> io::Result<()> {
@@ -62,40 +89,109 @@ impl Keys {
         };
         let is_kept = class.is_some() && record.request != PortableRequest::Unknown;
         let result = result.and_then(Payload::kept).filter(|_| is_kept).map(|it| it.as_slice());
-        self.0.push(bytes(&[first, second, line, digest(class), digest(request), digest(result)]))
+
+        let rank = match class {
+            _ if !self.is_ranked => 0,
+            Some(OutcomeClass::Success) => 0,
+            None => 1,
+            Some(_) => 2,
+        };
+        let time = record.state.since().0;
+        self.rows.push(bytes(&[
+            first,
+            second,
+            rank,
+            line,
+            digest(class),
+            digest(request),
+            digest(result),
+            time,
+        ]))
     }
 
     pub(super) fn repeats(self) -> io::Result<Repeats> {
-        let (mut rows, mut repeats) = (self.0.finish()?, Sorter::new(ENTRIES_MAX));
-        let (mut standing, mut count): (Option<Digests>, u64) = (None, 0);
-        while let Some(entry) = rows.pop()? {
-            let [first, second, line, class, request, result] = numbers(&entry);
-            let row = Digests { key: [first, second], line, class, request, result };
-            let agree = |a: u64, b: u64| a == b || a == 0 || b == 0;
-            match standing.filter(|it| it.key == row.key) {
-                // An outcome ends the doubt of an earlier row, and is no repeat.
-                Some(it) if it.class != 0 || row.class == 0 || !agree(it.request, request) => {
-                    let is_equal =
-                        agree(it.class, class) && agree(it.request, request) && agree(it.result, result);
-                    repeats.push(bytes(&[line, it.line, is_equal.into()]))?;
+        let mut rows = self.rows.finish()?;
+        let mut relations = Sorter::new(ENTRIES_MAX);
+        let mut group: Option<Group> = None;
+        let mut count = 0;
+        loop {
+            let row = rows.pop()?.map(|entry| {
+                let [first, second, rank, line, class, request, result, time] = numbers(&entry);
+                Digests { key: [first, second], rank, line, class, request, result, time }
+            });
+
+            let ended = group.take_if(|it| row.is_none_or(|row| row.key != it.standing.key));
+            if let Some(Group { standing, beaten_at: Some(time), .. }) = ended {
+                relations.push(Relation::Beats(LogTime(time)).entry(standing.line))?;
+            }
+
+            let Some(row) = row else { return Ok(Repeats { count, lines: relations.finish()? }) };
+            match group.as_mut().map(|it| it.add(row)) {
+                None => group = Some(Group { standing: row, doubt: None, beaten_at: None }),
+                Some(Some(relation)) => {
+                    relations.push(relation.entry(row.line))?;
                     count += 1;
                 }
-                _ => standing = Some(row),
+                Some(None) => {}
             }
         }
-        Ok(Repeats { count, lines: repeats.finish()? })
+    }
+}
+
+impl Group {
+    fn add(&mut self, row: Digests) -> Option<Relation> {
+        let agree = |a: u64, b: u64| a == b || a == 0 || b == 0;
+        let standing = self.standing;
+        let is_same_request = agree(standing.request, row.request);
+
+        if row.rank > standing.rank && (row.class != 0 || !is_same_request) {
+            self.beaten_at = self.beaten_at.max(Some(row.time));
+            return Some(Relation::IsBeatenBy(standing.line));
+        }
+
+        // An outcome ends the doubt of an earlier row, and is no repeat.
+        if row.line < standing.line {
+            let first = *self.doubt.get_or_insert(row.line);
+            return (first != row.line).then_some(Relation::Repeats(Repeat { of: first, is_equal: true }));
+        }
+        if standing.class == 0 && row.class != 0 && is_same_request {
+            self.standing = row;
+            return None;
+        }
+
+        let is_equal =
+            agree(standing.class, row.class) && is_same_request && agree(standing.result, row.result);
+        Some(Relation::Repeats(Repeat { of: standing.line, is_equal }))
+    }
+}
+
+impl Relation {
+    fn entry(self, line: u64) -> [u8; 24] {
+        bytes(&match self {
+            Self::Repeats(Repeat { of, is_equal }) => [line, is_equal.into(), of],
+            Self::IsBeatenBy(other) => [line, 2, other],
+            Self::Beats(time) => [line, 3, time.0],
+        })
+    }
+
+    fn of_entry(kind: u64, number: u64) -> Self {
+        match kind {
+            0 | 1 => Self::Repeats(Repeat { of: number, is_equal: kind == 1 }),
+            2 => Self::IsBeatenBy(number),
+            _ => Self::Beats(LogTime(number)),
+        }
     }
 }
 
 impl Repeats {
-    /// The repeat in this line, if it is one. Lines must be asked in ascending order.
-    pub(super) fn at(&mut self, line: u64) -> io::Result<Option<Repeat>> {
+    /// The relation of this line, if it has one. Lines must be asked in ascending order.
+    pub(super) fn at(&mut self, line: u64) -> io::Result<Option<Relation>> {
         let mut found = None;
-        while let Some([at, of, is_equal]) =
+        while let Some([at, kind, number]) =
             self.lines.peek().map(|it| numbers::<3>(it)).filter(|[at, ..]| *at <= line)
         {
             self.lines.pop()?;
-            found = (at == line).then_some(Repeat { of, is_equal: is_equal == 1 });
+            found = (at == line).then(|| Relation::of_entry(kind, number));
         }
         Ok(found)
     }

@@ -5,17 +5,20 @@
 
 use super::pace::Pace;
 use super::records::{Content, Entry, Records};
-use super::repeats::{Repeat, Repeats};
+use super::repeats::{Relation, Repeat, Repeats};
 use super::tally::{Counted, Tally, Trouble};
+use crate::args::ms;
 use crate::import::fault::quoted;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
 use hapax_client::{Client, Error};
+use hapax_core::portable::PortableState;
 use hapax_core::request::ImportAsk;
-use hapax_core::{Address, Ask, ErrorCode, Portable, Reply, Request};
+use hapax_core::{Address, Ask, ErrorCode, Operation, Portable, Reply, Request};
 use indicatif::ProgressBar;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
+use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
@@ -34,6 +37,8 @@ pub(crate) struct Sending {
 pub(super) struct Sender<'a> {
     client: &'a Client,
     sending: Sending,
+    /// The operations whose keys are remembered for at least this long.
+    memories: Vec<(Operation, Duration)>,
     pace: RefCell<Pace>,
     is_stopped: Cell<bool>,
     /// For each address under way: its latest row, and a channel that closes when that is answered.
@@ -47,9 +52,9 @@ struct Turn {
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(client: &'a Client, sending: Sending) -> Self {
+    pub(super) fn new(client: &'a Client, sending: Sending, memories: Vec<(Operation, Duration)>) -> Self {
         let pace = RefCell::new(Pace::new(sending.rows_per_second, Instant::now()));
-        Self { client, sending, pace, is_stopped: Cell::new(false), latest: RefCell::default() }
+        Self { client, sending, memories, pace, is_stopped: Cell::new(false), latest: RefCell::default() }
     }
 
     /// Sends every record. If the file fails, the rows under way are still counted.
@@ -74,9 +79,9 @@ impl<'a> Sender<'a> {
                     break;
                 }
                 match next() {
-                    Ok(Some((repeat, entry))) => {
+                    Ok(Some((relation, entry))) => {
                         bytes += entry.text.len();
-                        under_way.push_back(self.start(entry, repeat, now));
+                        under_way.push_back(self.start(entry, relation, now));
                     }
                     end => ended = Some(end.map(|_| ())),
                 }
@@ -99,21 +104,37 @@ impl<'a> Sender<'a> {
     fn start(
         &self,
         Entry { line, text, content }: Entry,
-        repeat: Option<Repeat>,
+        relation: Option<Relation>,
         now: Instant,
     ) -> impl Future<Output = (u64, Vec<u8>, Counted)> {
         let (done, answered) = oneshot::channel();
         let mut turn = Turn { after: None, _closes_when_answered: done };
-        if let Content::Record(record) = &content {
+        if let Content::Record(record) = &content
+            && !matches!(relation, Some(Relation::IsBeatenBy(_)))
+        {
             self.pace.borrow_mut().started(now);
             turn.after =
                 self.latest.borrow_mut().insert(record.0.clone(), (line, answered)).map(|(_, it)| it);
         }
         async move {
-            let counted = match content {
-                Content::Record(record) => self.send(line, *record, repeat, turn).await,
-                Content::Skipped => Counted::Skipped,
-                Content::Bad(why) => Counted::Problem(Trouble::Bad, why),
+            let counted = match (content, relation) {
+                (Content::Record(record), Some(Relation::IsBeatenBy(other))) => unlike(&record.0, other),
+                (Content::Record(mut record), Some(Relation::Beats(latest))) => {
+                    // The key is remembered for as long as any of its rows would have been.
+                    match &mut record.1.state {
+                        PortableState::Completed(it) => it.at = it.at.max(latest),
+                        PortableState::Spent(it) => it.at = it.at.max(latest),
+                        PortableState::InDoubt(it) => it.since = it.since.max(latest),
+                        PortableState::Open(_) => {}
+                    }
+                    self.send(line, *record, None, turn).await
+                }
+                (Content::Record(record), Some(Relation::Repeats(repeat))) => {
+                    self.send(line, *record, Some(repeat), turn).await
+                }
+                (Content::Record(record), None) => self.send(line, *record, None, turn).await,
+                (Content::Skipped, _) => Counted::Skipped,
+                (Content::Bad(why), _) => Counted::Problem(Trouble::Bad, why),
             };
             (line, text, counted)
         }
@@ -130,6 +151,8 @@ impl<'a> Sender<'a> {
             let _closed = earlier.await;
         }
         let Sending { remember_ms, dry_run, .. } = self.sending;
+        let memory = self.memories.iter().find(|(it, _)| it.as_str() == address.operation());
+        let remember_ms = remember_ms.max(memory.map(|(_, it)| ms(*it)));
         let mut counted = Counted::NotSent;
         if !self.is_stopped.get() {
             let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
@@ -150,26 +173,20 @@ impl<'a> Sender<'a> {
     }
 
     fn of_reply(&self, reply: &Reply, address: &Address, repeat: Option<Repeat>) -> Counted {
-        let key = || format!("{} of {}", quoted(&String::from_utf8_lossy(address.key())), address.tenant());
-        let unlike = |it: Repeat| {
-            let why =
-                format!("the key {} has another request or outcome in line {}, which is kept", key(), it.of);
-            Counted::Problem(Trouble::RepeatedDiffers, why)
-        };
         match (reply, repeat) {
             (Reply::TooOld, _) => Counted::TooOld,
             (Reply::Imported(_), Some(it)) if self.sending.dry_run => match it.is_equal {
                 true => Counted::Repeated,
-                false => unlike(it),
+                false => unlike(address, it.of),
             },
             (Reply::Imported(state), _) => Counted::Imported(*state),
             (Reply::Exists(found), Some(_)) if found.same => Counted::Repeated,
             (Reply::Exists(found), None) if found.same => Counted::AlreadyThere,
-            (Reply::Exists(_), Some(it)) if !it.is_equal => unlike(it),
+            (Reply::Exists(_), Some(it)) if !it.is_equal => unlike(address, it.of),
             (Reply::Exists(found), _) => {
                 let why = format!(
                     "the key {} stays {} in the cluster, with another request, outcome or result",
-                    key(),
+                    named(address),
                     found.state.name()
                 );
                 Counted::Problem(Trouble::Differs, why)
@@ -188,4 +205,15 @@ impl<'a> Sender<'a> {
         let why = format!("{}: {}", error.code().name(), error.text());
         Counted::Problem(if error.is_definite() { Trouble::Refused } else { Trouble::Unknown }, why)
     }
+}
+
+fn named(address: &Address) -> String {
+    format!("{} of {}", quoted(&String::from_utf8_lossy(address.key())), address.tenant())
+}
+
+/// The problem of a row that differs from the one in the line `kept`.
+fn unlike(address: &Address, kept: u64) -> Counted {
+    let why =
+        format!("the key {} has another request or outcome in line {kept}, which is kept", named(address));
+    Counted::Problem(Trouble::RepeatedDiffers, why)
 }

@@ -32,7 +32,7 @@ pub(crate) enum Trouble {
     Bad,
     /// The cluster has another request or outcome for the key.
     Differs,
-    /// So has an earlier row.
+    /// So has another row, which is kept.
     RepeatedDiffers,
     /// The cluster did not take the row.
     Refused,

@@ -1,8 +1,8 @@
-use super::repeats::Repeat;
+use super::repeats::{Relation, Repeat};
 use super::*;
 use crate::import::exported;
 use crate::import::map::Meaning;
-use crate::import::read::{FileOptions, Source};
+use crate::import::read::{FileOptions, LongLines, Source};
 use clap::Parser;
 use hapax_core::portable::{
     PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
@@ -24,7 +24,11 @@ fn import(options: Option<&str>, file: &str) -> Import {
         Mapping::new(&Options::parse_from(line.split(' ')).meaning, "acme", None, LogTime(1 << 41)).unwrap()
     });
     let columns = mapping.as_ref().map(|it| it.columns().to_vec()).unwrap_or_default();
-    let input = Input::new(Source::copy_of(file.as_bytes()).unwrap(), FileOptions::default(), columns);
+    let input = Input::new(
+        Source::copy_of(file.as_bytes(), LongLines::Refused).unwrap(),
+        FileOptions::default(),
+        columns,
+    );
     Import { input: input.unwrap(), mapping }
 }
 
@@ -86,7 +90,7 @@ fn repeats_are_compared_with_the_row_that_stands() {
     let file = format!("id,q,r,s\n{}\nb,1,,in_doubt", rows.join("\n"));
     let mut checked =
         import(Some("--request q --result r --state s"), &file).check(&ProgressBar::hidden()).unwrap();
-    let repeat = |of, is_equal| Some(Repeat { of, is_equal });
+    let repeat = |of, is_equal| Some(Relation::Repeats(Repeat { of, is_equal }));
     assert_eq!(
         (2..=8).map(|line| checked.repeats.at(line).unwrap()).collect::<Vec<_>>(),
         [None, None, repeat(2, true), repeat(2, false), None, repeat(6, false), repeat(6, true)]

@@ -28,9 +28,12 @@ const NO_VALUES: [&str; 15] = [
     "#DIV/0!",
 ];
 
+/// The ends of pointers to the bytes of DynamoDB and MongoDB.
+const BINARY: [&str; 2] = ["/B", "/$binary/base64"];
+
 /// One of the needed columns.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ColumnId(usize);
+pub(super) struct ColumnId(pub(super) usize);
 
 /// The needed columns, each once.
 #[derive(Debug, Default)]
@@ -94,7 +97,13 @@ impl<'a> Value<'a> {
     pub(super) fn decoded(self) -> Result<Option<Vec<u8>>, Fault> {
         let text = self.text().trim_ascii();
         match self.column.spelling {
-            Spelling::AsWritten => Ok(None),
+            Spelling::AsWritten | Spelling::JsonText => Ok(None),
+            Spelling::Unstated if BINARY.iter().any(|it| self.column.name.ends_with(it)) => {
+                let name = &self.column.name;
+                Err(self.blame(ambiguous(format!(
+                    "may be bytes in base64: give --base64 {name}, or --as-written {name}"
+                ))))
+            }
             Spelling::Unstated => Ok(text.strip_prefix("\\x").and_then(hex)),
             Spelling::Hex => {
                 let digits = text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).unwrap_or(text);
@@ -118,11 +127,20 @@ impl<'a> Value<'a> {
     /// The same where JSON is expected. A JSON string stands for the object or array in it, and otherwise for itself.
     pub(super) fn json(self) -> Result<Cow<'a, [u8]>, Fault> {
         let is_embedded = !self.column.is_as_written() && looks_like_json(self.text().as_bytes());
+        let is_string = matches!(self.cell.kind, Kind::JsonString | Kind::TypedString) && !is_embedded;
+        let is_open = self.cell.kind == Kind::TypedString && self.column.spelling == Spelling::Unstated;
+        let name = &self.column.name;
         Ok(match self.decoded()? {
             Some(bytes) => bytes.into(),
-            None if self.cell.kind == Kind::JsonString && !is_embedded => {
-                serde_json::Value::from(self.text()).to_string().into_bytes().into()
+            None if self.column.spelling == Spelling::JsonText => match is_json(self.text().as_bytes()) {
+                true => self.text().as_bytes().into(),
+                false => return Err(self.blame(bad("is no JSON, although --json-text says so"))),
+            },
+            None if is_string && is_open && is_json(self.text().as_bytes()) => {
+                let why = format!("may be JSON or a string: give --json-text {name}, or --as-written {name}");
+                return Err(self.blame(ambiguous(why)));
             }
+            None if is_string => serde_json::Value::from(self.text()).to_string().into_bytes().into(),
             None => self.text().as_bytes().into(),
         })
     }
@@ -130,6 +148,12 @@ impl<'a> Value<'a> {
     /// The bytes of a part of a key, or of another name.
     pub(super) fn identifier(self) -> Result<Cow<'a, [u8]>, Fault> {
         let name = &self.column.name;
+        if self.column.spelling == Spelling::JsonText {
+            let text = serde_json::from_str::<String>(self.text()).ok();
+            return text
+                .map(|it| it.into_bytes().into())
+                .ok_or_else(|| self.blame(bad("is no string in JSON")));
+        }
         if self.column.spelling == Spelling::Unstated {
             if self.cell.kind == Kind::JsonValue && looks_like_json(self.text().as_bytes()) {
                 return Err(self.blame(bad("is an object or an array")));
@@ -166,6 +190,8 @@ fn damage(text: &str) -> Option<&'static str> {
         "is formatted as a number, which may have changed it: export the column as text"
     } else if text.starts_with("=\"") || text.strip_prefix('\'').is_some_and(is_digits) {
         "has a spreadsheet's sign for text: remove it, or export the file again without one"
+    } else if text.starts_with("ObjectId(") && text.ends_with(')') {
+        "is an id as mongoexport writes it in CSV: export JSON, and give --unwrap"
     } else if NO_VALUES.contains(&text) {
         "may mean no value: --null says so"
     } else if text.strip_prefix("\\x").and_then(hex).is_some() {

@@ -1,5 +1,6 @@
 //! The options that say what the columns of a file mean.
 
+use super::middleware::Middleware;
 use super::time::{self, ClockChange, TimeFormat};
 use chrono_tz::Tz;
 use clap::{ArgGroup, Args};
@@ -7,13 +8,13 @@ use hapax_server::text::values;
 use std::path::PathBuf;
 
 const VALUES: &str = "Reading values";
-const GATEWAY: &str = "For a gateway";
+const HTTP: &str = "For a gateway or a middleware";
 
 /// What the columns of a file mean. None of it is needed for a file of `hapax export`.
 #[derive(Args, Clone, Debug, Default, PartialEq)]
 #[command(next_help_heading = "What a row means", group = ArgGroup::new("print").args(["request", "body", "fingerprint"]))]
 pub(crate) struct Meaning {
-    /// Import into this operation: a name such as payments.charge, or a template
+    /// Import into this operation: a name such as payments.charge, or a template; with --http a name, by default http
     #[arg(long, value_name = "TEMPLATE", conflicts_with = "gateway")]
     pub(super) operation: Option<String>,
     /// Make the key like this: a column, or a template such as '{merchant}:{order_id}'
@@ -26,7 +27,7 @@ pub(crate) struct Meaning {
     /// what its values mean, such as 'status:paid=success,pending=in_doubt,*=skip'. Default: success
     #[arg(long, value_name = "STATE")]
     pub(super) state: Option<String>,
-    /// Take the fingerprint from the JSON request in this column, as the SDKs and the HTTP API do; with --gateway, the
+    /// Take the fingerprint from the JSON request in this column, as the SDKs and the HTTP API do; with --http, the
     /// column has the request's body
     #[arg(long, value_name = "COLUMN")]
     pub(super) request: Option<String>,
@@ -35,7 +36,7 @@ pub(crate) struct Meaning {
         long,
         value_name = "NAME=/POINTER,…",
         requires = "request",
-        conflicts_with_all = ["gateway", "body", "fingerprint"],
+        conflicts_with_all = ["http", "body", "fingerprint"],
         value_delimiter = ',',
         value_parser = values::field
     )]
@@ -44,7 +45,7 @@ pub(crate) struct Meaning {
     #[arg(long, value_name = "COLUMN")]
     pub(super) body: Option<String>,
     /// Use the fingerprint in this column: 64 hex digits, alone or after json: or opaque:
-    #[arg(long, value_name = "COLUMN", conflicts_with = "gateway")]
+    #[arg(long, value_name = "COLUMN", conflicts_with = "http")]
     pub(super) fingerprint: Option<String>,
     /// Replay the result of a row without a request to any request with its key; by default they all get `spent`
     #[arg(long)]
@@ -62,16 +63,17 @@ pub(crate) struct Meaning {
     #[arg(long, value_name = "NAME: TEMPLATE")]
     pub(super) header: Vec<String>,
     /// Take the revision from this column; the rows of one key may be in any order
-    #[arg(long, value_name = "COLUMN", conflicts_with = "gateway")]
+    #[arg(long, value_name = "COLUMN", conflicts_with = "http")]
     pub(super) revision: Option<String>,
     /// Make the records that the gateway with this configuration would have made: its tenant, operation and fingerprint
-    #[arg(long, value_name = "FILE", requires = "http", help_heading = GATEWAY)]
+    #[arg(long, value_name = "FILE", requires = "http", help_heading = HTTP)]
     pub(crate) gateway: Option<PathBuf>,
-    /// Name the request as the client sent it, such as 'POST https://shop.example/charges/{id}/refund'
-    #[arg(long, value_name = "TEMPLATE", requires = "gateway", conflicts_with = "operation", help_heading = GATEWAY)]
+    /// Name the request as the client sent it, such as 'POST https://shop.example/charges/{id}/refund'; without
+    /// --gateway, make the records of a middleware
+    #[arg(long, value_name = "TEMPLATE", help_heading = HTTP)]
     pub(super) http: Option<String>,
     /// Add this header to the request, such as 'X-Merchant: {merchant}'; may be repeated
-    #[arg(long, value_name = "NAME: TEMPLATE", requires = "gateway", conflicts_with = "operation", help_heading = GATEWAY)]
+    #[arg(long, value_name = "NAME: TEMPLATE", requires = "http", help_heading = HTTP)]
     pub(super) http_header: Vec<String>,
     /// Read times without a zone in this one, such as UTC or Europe/Berlin
     #[arg(long, value_name = "ZONE", value_parser = time::zone, help_heading = VALUES)]
@@ -91,4 +93,12 @@ pub(crate) struct Meaning {
     /// Decode this column from base64; may be repeated
     #[arg(long, value_name = "COLUMN", help_heading = VALUES)]
     pub(super) base64: Vec<String>,
+    /// Take the strings in this column for JSON text, so that "42" is a number; may be repeated
+    #[arg(long, value_name = "COLUMN", help_heading = VALUES)]
+    pub(super) json_text: Vec<String>,
+    /// Decode the type wrappers of DynamoDB and MongoDB, such as {"N":"12"} and {"$numberDecimal":"12.30"}
+    #[arg(long, help_heading = VALUES)]
+    pub(super) unwrap: bool,
+    #[command(flatten)]
+    pub(super) middleware: Middleware,
 }

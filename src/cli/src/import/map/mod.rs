@@ -5,12 +5,14 @@
 mod answer;
 mod columns;
 mod meaning;
+mod middleware;
 mod states;
 mod template;
 #[cfg(test)]
 mod tests;
 mod through_gateway;
 pub(crate) mod time;
+mod wrappers;
 
 pub(crate) use meaning::Meaning;
 
@@ -30,6 +32,7 @@ use hapax_server::gateway::past::PastRoute;
 use hapax_server::text::times::span;
 use hapax_server::text::values;
 use states::{Ending, States};
+use std::time::Duration;
 use template::Template;
 use through_gateway::Requests;
 use time::{TimeFormat, Times};
@@ -48,6 +51,7 @@ pub(crate) struct Mapping {
     revision: Option<ColumnId>,
     times: Times,
     replay_unchecked: bool,
+    unwraps: bool,
     now: LogTime,
 }
 
@@ -91,13 +95,16 @@ impl Mapping {
     ) -> anyhow::Result<Self> {
         let mut columns = Columns::default();
         let identity = match gateway {
-            Some(config) => Identity::ThroughGateway(Requests::new(meaning, config, &mut columns)?),
+            Some(config) => Identity::ThroughGateway(Requests::of_gateway(meaning, config, &mut columns)?),
+            None if meaning.http.is_some() => {
+                Identity::ThroughGateway(Requests::of_middleware(meaning, tenant, &mut columns)?)
+            }
             None => Identity::Direct(Direct::new(meaning, tenant, &mut columns)?),
         };
         let has_status = meaning.status.is_some() || meaning.result.is_none();
         ensure!(
-            gateway.is_none() || has_status,
-            "--result needs --status with --gateway: a number or a column"
+            meaning.http.is_none() || has_status,
+            "--result needs --status with --http: a number or a column"
         );
         let answers = Answers::new(meaning, &mut columns)?;
         let states = meaning.state.as_deref().map(|it| States::parse(it, &mut columns)).transpose()?;
@@ -109,6 +116,7 @@ impl Mapping {
             ("--as-written", &meaning.as_written, Spelling::AsWritten),
             ("--hex", &meaning.hex, Spelling::Hex),
             ("--base64", &meaning.base64, Spelling::Base64),
+            ("--json-text", &meaning.json_text, Spelling::JsonText),
         ] {
             for name in names {
                 let column =
@@ -121,12 +129,36 @@ impl Mapping {
         let (format, zone) = (meaning.time_format.clone(), meaning.timezone);
         let (times, replay_unchecked) =
             (Times { format, zone, clock_change: meaning.clock_change }, meaning.replay_unchecked);
-        Ok(Self { columns, identity, answers, states, completed_at, revision, times, replay_unchecked, now })
+        Ok(Self {
+            columns,
+            identity,
+            answers,
+            states,
+            completed_at,
+            revision,
+            times,
+            replay_unchecked,
+            unwraps: meaning.unwrap,
+            now,
+        })
     }
 
     /// The columns whose cells it takes, in this order.
     pub(crate) fn columns(&self) -> &[Column] {
         &self.columns
+    }
+
+    /// Whether it takes address and request as an SDK sends them, and not by the rules of HTTP.
+    pub(crate) fn is_direct(&self) -> bool {
+        matches!(self.identity, Identity::Direct(_))
+    }
+
+    /// The operations whose keys need a longer memory than a policy has by default.
+    pub(crate) fn memories(&self) -> Vec<(Operation, Duration)> {
+        match &self.identity {
+            Identity::Direct(_) => Vec::new(),
+            Identity::ThroughGateway(requests) => requests.memories(),
+        }
     }
 
     /// The order of day and month, if this row shows it.
@@ -140,7 +172,8 @@ impl Mapping {
 
     /// The record of a row; `None` if its operation had no effect.
     pub(crate) fn record(&self, cells: &Cells) -> Result<Option<(Address, Portable)>, Fault> {
-        let values = Values { columns: &self.columns, cells };
+        let cells = wrappers::opened(&self.columns, cells, self.unwraps, self.completed_at)?;
+        let values = Values { columns: &self.columns, cells: &cells };
         let ending = self.states.as_ref().map(|states| states.of(values)).transpose();
         if ending == Ok(Some(Ending::Skip)) {
             return Ok(None);

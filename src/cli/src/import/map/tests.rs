@@ -1,5 +1,5 @@
 use super::*;
-use crate::import::read::{FileOptions, Input, Source};
+use crate::import::read::{FileOptions, Input, LongLines, Source};
 use clap::Parser;
 use time::ClockChange;
 
@@ -17,7 +17,7 @@ struct Options {
 fn mapped(options: &str, file: &str) -> Result<Option<(Address, Portable)>, Fault> {
     let line = format!("import --operation pay {options}");
     let mapping = Mapping::new(&Options::parse_from(line.split(' ')).meaning, "acme", None, NOW).unwrap();
-    let source = Source::copy_of(file.as_bytes()).unwrap();
+    let source = Source::copy_of(file.as_bytes(), LongLines::Refused).unwrap();
     let input = Input::new(source, FileOptions::default(), mapping.columns().to_vec()).unwrap();
     mapping.record(&input.rows().next().unwrap().unwrap().cells?)
 }

@@ -1,19 +1,22 @@
-//! Rows as requests that a gateway would have protected: the options `--gateway` and `--http`.
+//! Rows as requests that a gateway or a middleware would have protected: the option `--http`.
 
 use super::columns::{ColumnId, Columns, Values, is_json};
 use super::template::{Headers, Template};
-use super::{Fate, Meaning};
+use super::{Fate, Meaning, middleware};
 use crate::import::fault::{Fault, ambiguous, bad};
 use anyhow::Context as _;
 use hapax_client::http_rules;
-use hapax_core::{Address, Forms, Metadata, OutcomeClass, Payload};
+use hapax_core::{Address, Forms, Metadata, Operation, OutcomeClass, Payload};
 use hapax_server::gateway::GatewayConfig;
 use hapax_server::gateway::past::{PastRequest, PastRoute, PastRoutes};
+use std::time::Duration;
 
 /// Where a row has its request.
 #[derive(Debug)]
 pub(super) struct Requests {
     routes: PastRoutes,
+    /// What a middleware's function `caller` returns.
+    caller: Option<Template>,
     line: Template,
     headers: Headers,
     key: Option<Template>,
@@ -21,26 +24,38 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub(super) fn new(
+    pub(super) fn of_gateway(
         meaning: &Meaning,
         config: &GatewayConfig,
         columns: &mut Columns,
     ) -> anyhow::Result<Self> {
+        Self::new(meaning, PastRoutes::new(config)?, columns)
+    }
+
+    pub(super) fn of_middleware(
+        meaning: &Meaning,
+        tenant: &str,
+        columns: &mut Columns,
+    ) -> anyhow::Result<Self> {
+        Self::new(meaning, middleware::routes(meaning, tenant)?, columns)
+    }
+
+    fn new(meaning: &Meaning, routes: PastRoutes, columns: &mut Columns) -> anyhow::Result<Self> {
+        let mut named = |option, text: Option<&str>| {
+            text.map(|it| Template::parse_or_column(option, it, columns)).transpose()
+        };
         Ok(Self {
-            routes: PastRoutes::new(config)?,
-            line: Template::parse(
-                "--http",
-                meaning.http.as_deref().context("--gateway needs --http")?,
-                columns,
-            )?,
+            routes,
+            caller: named("--caller", meaning.middleware.caller.as_deref())?,
+            key: named("--key", meaning.key.as_deref())?,
+            line: Template::parse("--http", meaning.http.as_deref().context("--http is missing")?, columns)?,
             headers: Headers::parse("--http-header", &meaning.http_header, columns)?,
-            key: meaning
-                .key
-                .as_deref()
-                .map(|it| Template::parse_or_column("--key", it, columns))
-                .transpose()?,
             body: meaning.request.as_ref().or(meaning.body.as_ref()).map(|name| columns.add(name)),
         })
+    }
+
+    pub(super) fn memories(&self) -> Vec<(Operation, Duration)> {
+        self.routes.memories()
     }
 
     /// The route, the address and, if the row has what they need, the forms of its request.
@@ -48,12 +63,17 @@ impl Requests {
         let line = self.line.text(values)?;
         let blame = |why: String| bad(why).of("the request", &line);
         let request = PastRequest::new(&line, &self.headers.of(values)?).map_err(blame)?;
+        let request = match &self.caller {
+            Some(caller) => request.of_caller(&caller.bytes(values)?).map_err(blame)?,
+            None => request,
+        };
+        let owner = self.routes.owner();
         let route =
-            self.routes.choose(&request).ok_or_else(|| blame("matches no route of the gateway".into()))?;
+            self.routes.choose(&request).ok_or_else(|| blame(format!("matches no route of the {owner}")))?;
         // Without one of these, a retry would look for its key in another tenant, or be a mismatch.
         if let Some(name) = route.deciding_headers().find(|name| !self.headers.states(name)) {
             return Err(ambiguous(format!(
-                "the gateway reads the header {name}: give --http-header '{name}: {{COLUMN}}', or '{name}:' if no \
+                "the {owner} reads the header {name}: give --http-header '{name}: {{COLUMN}}', or '{name}:' if no \
                  request had it"
             )));
         }

@@ -75,10 +75,10 @@ impl Charset {
     pub(super) fn lines(self, source: &Source) -> Lines {
         let bytes = BufReader::with_capacity(BUFFER_BYTES, source.pass());
         if self.encoding == UTF_8 {
-            return Lines::new(Box::new(bytes));
+            return Lines::new(Box::new(bytes), source.long_lines());
         }
         let decoded = Decoded { bytes, decoder: Some(self.encoding.new_decoder_with_bom_removal()) };
-        Lines::new(Box::new(BufReader::with_capacity(BUFFER_BYTES, decoded)))
+        Lines::new(Box::new(BufReader::with_capacity(BUFFER_BYTES, decoded)), source.long_lines())
     }
 }
 

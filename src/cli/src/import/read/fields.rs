@@ -1,23 +1,18 @@
-//! Splits the rows of a table into fields: CSV with any separator, or the text format of PostgreSQL.
+//! Splits the rows of a table into fields: CSV with any separator, or another [`Style`].
 //!
 //! Contract: strict about quotes. A quote that is out of place in a row of several lines may have swallowed other rows,
 //! so it is an error of the file, not of the row.
 
+use super::dialect::{Dialect, Style};
 use super::lines::{Lines, TOO_LONG, without_end};
+use super::scan::Scan;
 use crate::import::fault::{Fault, ambiguous, bad};
 use anyhow::bail;
 use csv_core::{ReadRecordResult, ReaderBuilder};
 use std::borrow::Cow;
 
-/// How the fields of a row are written.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Dialect {
-    pub(super) separator: u8,
-    /// Backslash escapes instead of quotes.
-    pub(super) is_postgres: bool,
-    /// Whether spaces around fields mean nothing.
-    pub(super) is_trimmed: bool,
-}
+/// What to do with a file whose quotes are not those of CSV.
+pub(super) const NOT_CSV: &str = "; give --format plain if the dump has no quoting, or --format mysql-quoted if it escapes quotes with a backslash";
 
 /// A field of a row.
 #[derive(Clone, Copy)]
@@ -33,6 +28,7 @@ pub(super) struct Split {
     /// As it is in the file; empty if it is too long.
     pub(super) text: Vec<u8>,
     pub(super) fault: Option<Fault>,
+    pub(super) follows_empty_line: bool,
 }
 
 /// A pass over the rows of a table.
@@ -40,6 +36,8 @@ pub(super) struct Splitter {
     lines: Lines,
     dialect: Dialect,
     parser: csv_core::Reader,
+    /// Whether the first row of a file that is not CSV ended with CRLF.
+    has_crlf: Option<bool>,
     /// The fields of the latest row, where each ends, and whether it was quoted.
     bytes: Vec<u8>,
     ends: Vec<usize>,
@@ -48,8 +46,16 @@ pub(super) struct Splitter {
 
 impl Splitter {
     pub(super) fn new(lines: Lines, dialect: Dialect) -> Self {
-        let parser = ReaderBuilder::new().delimiter(dialect.separator).quoting(!dialect.is_postgres).build();
-        Self { lines, dialect, parser, bytes: Vec::new(), ends: Vec::new(), quoted: Vec::new() }
+        let parser = ReaderBuilder::new().delimiter(dialect.separator).build();
+        Self {
+            lines,
+            dialect,
+            parser,
+            has_crlf: None,
+            bytes: Vec::new(),
+            ends: Vec::new(),
+            quoted: Vec::new(),
+        }
     }
 
     /// The number of fields in the latest row.
@@ -69,36 +75,94 @@ impl Splitter {
     /// Reads the next row that is not an empty line.
     pub(super) fn next(&mut self) -> anyhow::Result<Option<Split>> {
         let mut text = Vec::new();
+        let mut follows_empty_line = false;
         self.quoted.clear();
         let first = loop {
             let Some(line) = self.lines.append_to(&mut text)? else { return Ok(None) };
-            if !line.is_whole || !without_end(&text).is_empty() {
+            let starts_value = text == b"\r" && self.keeps_returns();
+            if !line.is_whole || starts_value || !without_end(&text).is_empty() {
                 break line;
             }
+            follows_empty_line = true;
             text.clear();
         };
+
         let line = first.number;
         if !first.is_whole {
-            if first.has_odd_quotes && !self.dialect.is_postgres {
-                bail!("line {line}: {TOO_LONG}, and leaves a quote open");
+            let may_span = match self.dialect.style {
+                Style::Csv => first.has_odd_quotes,
+                Style::Mysql | Style::MysqlQuoted => true,
+                Style::Plain | Style::Postgres => false,
+            };
+            if may_span {
+                bail!("line {line}: {TOO_LONG}, and its row may go on in the next one");
             }
-            return Ok(Some(Split { line, text: Vec::new(), fault: Some(bad(TOO_LONG)) }));
+            return Ok(Some(Split {
+                line,
+                text: Vec::new(),
+                fault: Some(bad(TOO_LONG)),
+                follows_empty_line,
+            }));
         }
+
+        let fault = match self.dialect.style {
+            Style::Csv => self.split_csv(line, &mut text)?,
+            _ => self.split_dump(line, &mut text)?,
+        };
+        Ok(Some(Split { line, text, fault, follows_empty_line }))
+    }
+
+    /// Whether the latest row has a line end in the file.
+    pub(super) fn has_line_end(&self) -> bool {
+        !self.lines.lacked_end()
+    }
+
+    /// Whether the writer leaves a carriage return in a value as it is.
+    fn keeps_returns(&self) -> bool {
+        matches!(self.dialect.style, Style::Plain | Style::Mysql | Style::MysqlQuoted)
+    }
+
+    /// Splits the row of CSV that begins with `text`, and appends its further lines.
+    fn split_csv(&mut self, line: u64, text: &mut Vec<u8>) -> anyhow::Result<Option<Fault>> {
         self.parser.reset();
         let (mut start, mut filled, mut last) = (0, (0, 0), line);
         while !self.parse(&self.prepared(&text[start..], start > 0), &mut filled) {
             start = text.len();
-            match self.lines.append_to(&mut text)? {
+            match self.lines.append_to(text)? {
                 Some(next) if next.is_whole => last = next.number,
-                Some(_) => bail!("line {line}: a quote is not closed within 2 MiB"),
-                None => bail!("line {line}: a quote is not closed before the end of the file"),
+                Some(_) => bail!("line {line}: a quote is not closed within 2 MiB{NOT_CSV}"),
+                None => bail!("line {line}: a quote is not closed before the end of the file{NOT_CSV}"),
             }
         }
-        let fault = self.find_quotes(without_end(&self.prepared(&text, false)), filled.1).err();
+
+        let fault = self.find_quotes(without_end(&self.prepared(text, false)), filled.1).err();
         if last > line && matches!(fault, Some(Fault::Bad(_))) {
-            bail!("line {line}: a quote is not closed, and takes in the lines up to {last}");
+            bail!("line {line}: a quote is not closed, and takes in the lines up to {last}{NOT_CSV}");
         }
-        Ok(Some(Split { line, text, fault }))
+        Ok(fault)
+    }
+
+    /// The same for the other styles. Where a carriage return may be a value's, the first row shows how lines end.
+    fn split_dump(&mut self, line: u64, text: &mut Vec<u8>) -> anyhow::Result<Option<Fault>> {
+        let mut scan = Scan::new(self.dialect, self.has_crlf != Some(false));
+        while !scan.take(text) {
+            match self.lines.append_to(text)? {
+                Some(next) if next.is_whole => {}
+                Some(_) => bail!("line {line}: the row does not end within 2 MiB: check --format"),
+                None => bail!("line {line}: the row does not end before the file does: check --format"),
+            }
+        }
+
+        let has_crlf = *self.has_crlf.get_or_insert(scan.has_crlf);
+        if has_crlf && !scan.has_crlf && self.keeps_returns() && self.has_line_end() {
+            bail!(
+                "line {line} ends with LF, but the first one with CRLF: a value has a line break; dump it as CSV"
+            );
+        }
+        self.bytes = scan.bytes;
+        self.ends = scan.ends;
+        self.quoted = scan.quoted;
+        Ok(scan.fault)
     }
 
     /// Passes a line to the parser. Returns whether it ends the row.
@@ -113,7 +177,7 @@ impl Splitter {
 
     /// The text without the spaces between quotes and separators, if those mean nothing.
     fn prepared<'a>(&self, text: &'a [u8], mut is_in_quotes: bool) -> Cow<'a, [u8]> {
-        if !self.dialect.is_trimmed || self.dialect.is_postgres {
+        if !self.dialect.is_trimmed {
             return text.into();
         }
         let is_border =
@@ -138,17 +202,17 @@ impl Splitter {
         let (mut rest, mut start) = (text, 0);
         for (number, &end) in (1..).zip(&self.ends[..width]) {
             let field = &self.bytes[start..end];
-            let is_quoted = !self.dialect.is_postgres && rest.starts_with(b"\"");
+            let is_quoted = rest.starts_with(b"\"");
             let mut length = field.len();
             if is_quoted {
                 length += 2 + field.iter().filter(|byte| **byte == b'"').count();
                 let is_closed = rest.get(length - 1) == Some(&b'"');
                 if !is_closed || rest.get(length).is_some_and(|next| *next != self.dialect.separator) {
-                    return Err(bad(format!("column {number} has text after its closing quote")));
+                    return Err(bad(format!("column {number} has text after its closing quote{NOT_CSV}")));
                 }
-            } else if !self.dialect.is_postgres && field.trim_ascii_start().starts_with(b"\"") {
+            } else if field.trim_ascii_start().starts_with(b"\"") {
                 return Err(ambiguous(format!(
-                    "column {number} has a space before its quote: --trim ignores it"
+                    "column {number} has a space before its quote: --trim ignores it{NOT_CSV}"
                 )));
             }
             self.quoted.push(is_quoted);
@@ -156,33 +220,4 @@ impl Splitter {
         }
         Ok(())
     }
-}
-
-/// Undoes the backslash escapes of PostgreSQL's text format.
-pub(super) fn unescaped(mut field: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let mut bytes = Vec::with_capacity(field.len());
-    let number = |digits: &[u8], radix: u32, most: usize| {
-        let digits = digits.iter().take(most).map_while(|digit| char::from(*digit).to_digit(radix));
-        digits.fold((0u32, 0), |(value, length), digit| (value * radix + digit, length + 1))
-    };
-    while let Some(at) = field.iter().position(|byte| *byte == b'\\') {
-        bytes.extend_from_slice(&field[..at]);
-        let escape = &field[at + 1..];
-        let (value, length) = match escape {
-            [] => return Err("ends with a backslash"),
-            [b'0'..=b'7', ..] => number(escape, 8, 3),
-            [b'x', digit, ..] if digit.is_ascii_hexdigit() => {
-                let (value, length) = number(&escape[1..], 16, 2);
-                (value, length + 1)
-            }
-            [letter, ..] => {
-                let control = b"btnvfr".iter().zip(8..).find(|(it, _)| *it == letter);
-                (control.map_or(u32::from(*letter), |(_, value)| value), 1)
-            }
-        };
-        bytes.push(value.to_le_bytes()[0]);
-        field = &escape[length..];
-    }
-    bytes.extend_from_slice(field);
-    Ok(bytes)
 }

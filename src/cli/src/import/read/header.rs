@@ -1,7 +1,8 @@
 //! Finds the separator and the header of a table: the first row that names every column that is needed.
 
+use super::dialect::{Dialect, Style};
 use super::encoding::Charset;
-use super::fields::{Dialect, Splitter};
+use super::fields::{NOT_CSV, Splitter};
 use super::source::Source;
 use super::{Column, FileOptions, Format};
 use crate::import::fault::quoted;
@@ -10,6 +11,8 @@ use anyhow::bail;
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// How many rows may stand above the header.
 const TITLE_ROWS_MAX: usize = 100;
+/// How many rows decide the separator of a file without a header.
+const COMPARED_ROWS_MAX: usize = 1000;
 
 /// The layout of a table.
 #[derive(Clone, Debug)]
@@ -50,12 +53,17 @@ impl Header {
         options: &FileOptions,
         needed: &[Column],
     ) -> anyhow::Result<Self> {
-        let is_postgres = options.format == Some(Format::Postgres);
-        let stated =
-            options.separator.or((is_postgres || options.format == Some(Format::Tsv)).then_some(b'\t'));
+        let style = Style::of(options.format);
+        let stated = options.separator.or((options.format == Some(Format::Tsv)).then_some(b'\t'));
+        // Of equal candidates the first wins, and escapes come with tabs by default.
+        let separators = if matches!(style, Style::Postgres | Style::Mysql) { *b"\t,;|" } else { SEPARATORS };
+        let stated = match stated {
+            None => only_separator(source, charset, options, separators)?,
+            stated => stated,
+        };
         let mut candidates = Vec::new();
-        for separator in stated.map_or(SEPARATORS.to_vec(), |it| vec![it]) {
-            let dialect = Dialect { separator, is_postgres, is_trimmed: options.trim };
+        for separator in stated.map_or(separators.to_vec(), |it| vec![it]) {
+            let dialect = Dialect { separator, style, is_trimmed: options.trim };
             candidates.extend(best_row(
                 Splitter::new(charset.lines(source), dialect),
                 dialect,
@@ -70,17 +78,20 @@ impl Header {
         let Some(Candidate { mut header, row_above, .. }) = candidates.into_iter().min_by_key(rank) else {
             // With the wrong separator, an error only means that; here every one has failed.
             let dialect =
-                Dialect { separator: stated.unwrap_or(b','), is_postgres, is_trimmed: options.trim };
+                Dialect { separator: stated.unwrap_or(separators[0]), style, is_trimmed: options.trim };
             let fault = Splitter::new(charset.lines(source), dialect).next()?.and_then(|row| row.fault);
-            bail!(
-                "no header can be read{}",
-                if fault.is_some() { ": its quotes are out of place" } else { "" }
-            );
+            match fault {
+                Some(_) => bail!("no header can be read: its quotes are out of place{NOT_CSV}"),
+                None => bail!("no header can be read"),
+            }
         };
         if !options.columns.is_empty() {
             if header.names.len() != options.columns.len() {
                 let (named, line) = (options.columns.len(), header.line.unwrap_or(1));
-                bail!("--columns names {named} columns, but line {line} has {}", header.names.len());
+                bail!(
+                    "--columns names {named} columns, but line {line} has {}: check them, and --format",
+                    header.names.len()
+                );
             }
             header.names.clone_from(&options.columns);
             if options.header_line.is_none() {
@@ -125,6 +136,38 @@ impl Header {
     /// The number of columns up to the last one that has a name.
     pub(super) fn named_width(&self) -> usize {
         self.names.iter().rposition(|name| !name.trim().is_empty()).map_or(0, |at| at + 1)
+    }
+}
+
+/// In a file without a header: the separator that gives the first rows as many fields as `--columns` has.
+fn only_separator(
+    source: &Source,
+    charset: Charset,
+    options: &FileOptions,
+    separators: [u8; 4],
+) -> anyhow::Result<Option<u8>> {
+    if options.columns.len() < 2 || options.header_line.is_some() {
+        return Ok(None);
+    }
+    let style = Style::of(options.format);
+    let fits = |separator: &u8| {
+        let dialect = Dialect { separator: *separator, style, is_trimmed: options.trim };
+        let mut rows = Splitter::new(charset.lines(source), dialect);
+        let has_width =
+            || Some(rows.next().ok()??).map(|it| it.fault.is_none() && rows.width() == options.columns.len());
+        let mut widths = std::iter::from_fn(has_width).take(COMPARED_ROWS_MAX).peekable();
+        widths.peek().is_some() && widths.all(|it| it)
+    };
+
+    match separators.into_iter().filter(fits).collect::<Vec<_>>()[..] {
+        [] => Ok(None),
+        [only] => Ok(Some(only)),
+        [b'\t', ..] if style.has_escapes() => Ok(Some(b'\t')),
+        [first, second, ..] => bail!(
+            "both {:?} and {:?} split its rows into the columns of --columns: give --separator",
+            char::from(first),
+            char::from(second)
+        ),
     }
 }
 

@@ -6,7 +6,11 @@ use serde::Deserializer as _;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-type Members<'a> = Vec<(String, &'a RawValue)>;
+pub(crate) type Members<'a> = Vec<(String, &'a RawValue)>;
+
+/// The ends of pointers into a wrapper of DynamoDB or MongoDB.
+const TYPED_STRINGS: [&str; 6] =
+    ["/S", "/N", "/$numberInt", "/$numberLong", "/$numberDouble", "/$numberDecimal"];
 
 /// The cells of a line; a member that is missing has no value. Notes in `seen` which columns the line has.
 pub(super) fn cells(
@@ -30,9 +34,10 @@ pub(super) fn cells(
             raw if raw.starts_with('"') => {
                 let text: String = serde_json::from_str(raw).map_err(|_| named("has half a character"))?;
                 let is_trimmed = options.trim && !column.is_as_written();
+                let is_typed = TYPED_STRINGS.iter().any(|it| column.name.ends_with(it));
                 Cell {
                     text: if is_trimmed { text.trim_ascii().to_owned() } else { text },
-                    kind: Kind::JsonString,
+                    kind: if is_typed { Kind::TypedString } else { Kind::JsonString },
                 }
             }
             raw => Cell { text: raw.to_owned(), kind: Kind::JsonValue },
@@ -72,7 +77,7 @@ fn only<'a>(members: &Members<'a>, name: &str) -> Result<Option<&'a RawValue>, &
 }
 
 /// The members of an object, with those whose name is repeated.
-fn members(text: &str) -> serde_json::Result<Members<'_>> {
+pub(crate) fn members(text: &str) -> serde_json::Result<Members<'_>> {
     struct Object;
 
     impl<'a> Visitor<'a> for Object {

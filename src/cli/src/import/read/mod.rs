@@ -1,26 +1,32 @@
-//! Reads the rows of a file as people save it: CSV, TSV, PostgreSQL's text format or JSON Lines.
+//! Reads the rows of a file as people save it: CSV, TSV, the dumps of databases, or JSON Lines.
 //!
 //! Contract: a row is read as it was meant or has a [`Fault`], and memory does not grow with the file.
 
+mod dialect;
 pub(crate) mod encoding;
 mod fields;
 mod header;
 pub(crate) mod json;
 mod lines;
+mod rivals;
+mod scan;
 mod source;
 mod table;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use lines::LongLines;
 pub(crate) use source::Source;
 
 use super::fault::{Fault, bad};
 use anyhow::bail;
+use dialect::Style;
 use encoding::Charset;
 use encoding_rs::{Encoding, UTF_8};
 use fields::Splitter;
 use header::Header;
 use lines::{BYTE_ORDER_MARK, Lines, TOO_LONG, without_end};
+use rivals::{JsonRival, TableRivals};
 use table::Table;
 
 /// The format of a file.
@@ -28,8 +34,12 @@ use table::Table;
 pub(crate) enum Format {
     Csv,
     Tsv,
+    Plain,
     Postgres,
+    Mysql,
+    MysqlQuoted,
     Jsonl,
+    EscapedJsonl,
 }
 
 /// What the user says about a file; the rest is found out.
@@ -61,6 +71,8 @@ pub(crate) enum Spelling {
     AsWritten,
     Hex,
     Base64,
+    /// It is JSON, even if it is a string in JSON Lines.
+    JsonText,
 }
 
 impl Column {
@@ -85,6 +97,8 @@ pub(crate) enum Kind {
     JsonString,
     /// Any other JSON value.
     JsonValue,
+    /// The content of a string of DynamoDB or MongoDB, which may have been a number or JSON text.
+    TypedString,
 }
 
 /// The values of the needed columns; `None` is NULL.
@@ -114,7 +128,7 @@ impl Input {
     pub(crate) fn new(source: Source, options: FileOptions, columns: Vec<Column>) -> anyhow::Result<Self> {
         let charset = Charset::of(&source, options.encoding)?;
         let is_json = match (first_line(charset.lines(&source))?.trim_ascii(), options.format) {
-            (_, Some(format)) => format == Format::Jsonl,
+            (_, Some(format)) => matches!(format, Format::Jsonl | Format::EscapedJsonl),
             ([b'[', rest @ ..], None) if matches!(rest.trim_ascii_start(), [] | [b'{', ..]) => {
                 bail!("it is one JSON array: write JSON Lines, with one object on each line")
             }
@@ -124,6 +138,9 @@ impl Input {
             bail!(
                 "it is not the JSON Lines of `hapax export`: say with --key and --operation what its columns mean"
             );
+        }
+        if options.format == Some(Format::EscapedJsonl) && columns.is_empty() {
+            bail!("--format escaped-jsonl needs --key: a file of `hapax export` has no such escapes");
         }
         let header = (!is_json).then(|| Header::find(&source, charset, &options, &columns)).transpose()?;
         Ok(Self { source, charset, header, options, columns })
@@ -135,9 +152,10 @@ impl Input {
         let reader = match &self.header {
             Some(header) => {
                 let splitter = Splitter::new(lines, header.dialect);
-                Reader::Table(Box::new(Table { splitter, header, options, columns, rows: 0 }))
+                let rivals = TableRivals::new(header, options);
+                Reader::Table(Box::new(Table { splitter, header, options, columns, rows: 0, rivals }))
             }
-            None => Reader::Json(lines),
+            None => Reader::Json(lines, JsonRival::default()),
         };
         Rows { input: self, reader, seen: vec![self.header.is_some(); columns.len()] }
     }
@@ -148,14 +166,21 @@ impl Input {
             format!("{}{}", if self.source.is_gzip() { "gzip, " } else { "" }, self.charset.encoding.name());
         let Some(Header { dialect, line, .. }) = &self.header else { return format!("{start}, JSON Lines") };
         let form = match dialect.separator {
-            _ if dialect.is_postgres => "PostgreSQL's text format".to_owned(),
+            b'\t' if dialect.style == Style::Postgres => "PostgreSQL's text format".to_owned(),
             b',' => "commas".to_owned(),
             b';' => "semicolons".to_owned(),
             b'\t' => "tabs".to_owned(),
             other => format!("separated by {}", char::from(other)),
         };
+        let style = match dialect.style {
+            Style::Postgres if dialect.separator != b'\t' => " and PostgreSQL's escapes",
+            Style::Csv | Style::Postgres => "",
+            Style::Plain => " without quoting",
+            Style::Mysql => " and MySQL's escapes",
+            Style::MysqlQuoted => ", quotes and MySQL's escapes",
+        };
         format!(
-            "{start}, {form}, {}",
+            "{start}, {form}{style}, {}",
             line.map_or("no header".to_owned(), |it| format!("header in line {it}"))
         )
     }
@@ -201,15 +226,15 @@ pub(crate) struct Rows<'a> {
 
 enum Reader<'a> {
     Table(Box<Table<'a>>),
-    Json(Lines),
+    Json(Lines, JsonRival),
 }
 
 impl Rows<'_> {
     /// The next row. An error is one of the file: no further row can be trusted.
     pub(crate) fn next(&mut self) -> anyhow::Result<Option<Row>> {
-        let lines = match &mut self.reader {
+        let (lines, rival) = match &mut self.reader {
             Reader::Table(table) => return table.next(),
-            Reader::Json(lines) => lines,
+            Reader::Json(lines, rival) => (lines, rival),
         };
         let mut text = Vec::new();
         while let Some(line) = lines.append_to(&mut text)? {
@@ -218,12 +243,22 @@ impl Rows<'_> {
             }
             if !text.trim_ascii().is_empty() {
                 let Input { columns, options, .. } = self.input;
-                let cells = json::cells(without_end(&text), columns, options, &mut self.seen);
+                let mut read = |text: &[u8]| json::cells(text, columns, options, &mut self.seen);
+                let bare = without_end(&text);
+                let cells = match options.format {
+                    Some(Format::EscapedJsonl) => {
+                        Style::Postgres.unescaped(bare).map_err(bad).and_then(|it| read(&it))
+                    }
+                    _ => read(bare),
+                };
+                if options.format.is_none() {
+                    rival.add(line.number, bare, &cells, read);
+                }
                 return Ok(Some(Row { line: line.number, text, cells }));
             }
             text.clear();
         }
-        Ok(None)
+        rival.finish().map(|()| None)
     }
 
     /// A column that no row has had so far. In JSON Lines that is the only sign of a mistyped name.

@@ -3,18 +3,21 @@
 //! Contract: every pass gets the same bytes, or an error. What can be read only once is copied to a temporary file that
 //! has no name, so no other user can open it and it vanishes with the process.
 
+use super::lines::{LongLines, ROW_BYTES_MAX, too_long};
 use anyhow::{Context as _, bail};
 use flate2::Crc;
 use flate2::bufread::MultiGzDecoder;
 use std::cell::Cell;
 use std::fs::{File, Metadata};
-use std::io::{self, BufReader, IsTerminal as _, Read};
+use std::io::{self, BufReader, IsTerminal as _, Read, Write as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::rc::Rc;
 
 /// How much is read at a time.
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
+/// More bytes without a line break are too long a line in every encoding.
+const UNBROKEN_BYTES_MAX: usize = 2 * ROW_BYTES_MAX;
 
 /// The first bytes of files that are no text, and what to do with them.
 const FOREIGN: [(&[u8], &str); 7] = [
@@ -35,6 +38,7 @@ struct Opened {
     file: File,
     at_start: Metadata,
     is_gzip: bool,
+    long_lines: LongLines,
     /// The checksum of the first complete pass.
     checksum: Cell<Option<u32>>,
     /// How far the latest pass has come.
@@ -43,25 +47,42 @@ struct Opened {
 
 impl Source {
     /// Opens a file, or standard input for `-`.
-    pub(crate) fn open(path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn open(path: &Path, long_lines: LongLines) -> anyhow::Result<Self> {
         if path == Path::new("-") {
             if io::stdin().is_terminal() {
                 bail!("standard input is a terminal: name a file, or pipe one in");
             }
-            return Self::copy_of(io::stdin().lock());
+            return Self::copy_of(io::stdin().lock(), long_lines);
         }
         let file = File::open(path)?;
-        if file.metadata()?.is_file() { Self::of(file) } else { Self::copy_of(file) }
+        if file.metadata()?.is_file() { Self::of(file, long_lines) } else { Self::copy_of(file, long_lines) }
     }
 
     /// A private copy of a stream.
-    pub(crate) fn copy_of(mut stream: impl Read) -> anyhow::Result<Self> {
+    pub(crate) fn copy_of(mut stream: impl Read, long_lines: LongLines) -> anyhow::Result<Self> {
         let mut file = tempfile::tempfile().context("cannot create a temporary file; TMPDIR says where")?;
-        io::copy(&mut stream, &mut file).context("cannot copy it to a temporary file")?;
-        Self::of(file)
+        let mut buffer = vec![0; BUFFER_BYTES];
+        let mut line = 1;
+        let mut unbroken_bytes = 0;
+        loop {
+            let part = match stream.read(&mut buffer) {
+                Ok(0) => return Self::of(file, long_lines),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                length => &buffer[..length?],
+            };
+            file.write_all(part).context("cannot copy it to a temporary file")?;
+
+            // A line that will be refused must not fill the disk first.
+            line += part.iter().filter(|byte| **byte == b'\n').count() as u64;
+            let has_break = part.contains(&b'\n') || part.contains(&b'\r');
+            unbroken_bytes = if has_break { 0 } else { unbroken_bytes + part.len() };
+            if unbroken_bytes > UNBROKEN_BYTES_MAX && (long_lines == LongLines::Refused || line == 1) {
+                return Err(too_long(line).into());
+            }
+        }
     }
 
-    fn of(file: File) -> anyhow::Result<Self> {
+    fn of(file: File, long_lines: LongLines) -> anyhow::Result<Self> {
         let mut start = [0; 16];
         let length = file.read_at(&mut start, 0)?;
         if let Some((_, what)) = FOREIGN.iter().find(|(magic, _)| start[..length].starts_with(magic)) {
@@ -72,6 +93,7 @@ impl Source {
             file,
             at_start,
             is_gzip,
+            long_lines,
             checksum: Cell::new(None),
             position: Cell::new(0),
         })))
@@ -84,6 +106,10 @@ impl Source {
             return Box::new(pass);
         }
         Box::new(Unpacked(MultiGzDecoder::new(BufReader::with_capacity(BUFFER_BYTES, pass))))
+    }
+
+    pub(super) fn long_lines(&self) -> LongLines {
+        self.0.long_lines
     }
 
     pub(super) fn is_gzip(&self) -> bool {

@@ -1,8 +1,10 @@
 //! The rows of a table below its header, as cells of the needed columns.
 
-use super::fields::{Field, Split, Splitter, unescaped};
+use super::dialect::Style;
+use super::fields::{Field, Splitter};
 use super::header::{Header, loose};
 use super::lines::without_end;
+use super::rivals::{BACKSLASHES, TableRivals};
 use super::{Cell, Cells, Column, FileOptions, Kind, Row};
 use crate::import::fault::{Fault, ambiguous, bad};
 use anyhow::bail;
@@ -15,21 +17,37 @@ pub(super) struct Table<'a> {
     pub(super) columns: &'a [Column],
     /// The rows since the header, or since the last footer.
     pub(super) rows: u64,
+    pub(super) rivals: Option<TableRivals<'a>>,
 }
 
 impl Table<'_> {
     pub(super) fn next(&mut self) -> anyhow::Result<Option<Row>> {
-        while let Some(Split { line, text, fault }) = self.splitter.next()? {
+        while let Some(row) = self.splitter.next()? {
+            let line = row.line;
             if self.header.line.is_some_and(|header| line <= header) {
                 continue;
             }
-            if fault.is_none() && self.is_no_row(line, without_end(&text))? {
+            let is_plain = self.header.dialect.style == Style::Plain;
+            if row.follows_empty_line && is_plain && self.header.names.len() > 1 {
+                bail!(
+                    "line {line} follows an empty line, so a value has a line break: dump the table as CSV"
+                );
+            }
+            if row.fault.is_none() && self.is_no_row(line, without_end(&row.text))? {
                 continue;
             }
+
             self.rows += 1;
-            return Ok(Some(Row { line, text, cells: fault.map_or_else(|| self.cells(), Err) }));
+            if let Some(rivals) = &mut self.rivals {
+                rivals.add(&row, &self.splitter)?;
+            }
+            return Ok(Some(Row {
+                line,
+                text: row.text,
+                cells: row.fault.map_or_else(|| self.cells(), Err),
+            }));
         }
-        Ok(None)
+        self.rivals.as_mut().map_or(Ok(()), TableRivals::finish).map(|()| None)
     }
 
     /// Whether a line is empty, the header again, or what psql writes around rows.
@@ -38,13 +56,18 @@ impl Table<'_> {
             let rows = std::mem::take(&mut self.rows);
             // In a table of one column, NULL is an empty line.
             if stated != rows && self.header.names.len() > 1 {
-                bail!("line {line}: the footer counts {stated} rows, but {rows} stand above it");
+                bail!(
+                    "line {line}: the footer counts {stated} rows, but {rows} stand above it; line breaks in values need the quotes of CSV"
+                );
             }
             return Ok(true);
         }
-        if text.starts_with(b"--") && text.iter().all(|byte| b"-+".contains(byte)) {
+        let is_rule = text.starts_with(b"--") && text.iter().all(|byte| b"-+".contains(byte));
+        let is_frame =
+            matches!(text, [b'+' | b'|', b'-', b'-', ..]) && text.iter().all(|byte| b"-+|".contains(byte));
+        if is_rule || is_frame {
             bail!(
-                "line {line}: this is psql's table for people, which changes values: use psql --csv or \\copy"
+                "line {line}: this is psql's table for people, or another client's, which changes values: dump it as CSV"
             );
         }
         let (names, fields) = (&self.header.names, || self.splitter.fields().map(|it| it.bytes.trim_ascii()));
@@ -75,7 +98,10 @@ impl Table<'_> {
     fn cells(&self) -> Result<Cells, Fault> {
         let (width, named) = (self.splitter.width(), self.header.named_width());
         if width < named || width > self.header.names.len() {
-            return Err(bad(format!("the row has {width} fields, but the table has {named} columns")));
+            return Err(bad(format!(
+                "the row has {width} fields, but the table has {named} columns; a separator or a line break in a value \
+                 needs the quotes of CSV"
+            )));
         }
         let cell = |(column, at): (&Column, &usize)| {
             let field = self.splitter.field(*at);
@@ -88,9 +114,9 @@ impl Table<'_> {
         let (options, dialect) = (self.options, self.header.dialect);
         let bytes = if options.trim && !column.is_as_written() { bytes.trim_ascii() } else { bytes };
         // Only quotes that are not everywhere distinguish a text from NULL.
-        let may_be_null = !is_quoted || self.header.is_all_quoted;
-        let is_null = bytes == b"\\N"
-            || bytes.is_empty() && !dialect.is_postgres
+        let may_be_null = !is_quoted || self.header.is_all_quoted && dialect.style == Style::Csv;
+        let is_null = bytes == b"\\N" && dialect.style != Style::Plain
+            || bytes.is_empty() && !dialect.style.has_escapes()
             || options.null.as_ref().is_some_and(|null| bytes == null.as_bytes());
         if is_null && may_be_null {
             return Ok(None);
@@ -99,14 +125,11 @@ impl Table<'_> {
             let name = &column.name;
             return Err(ambiguous(format!("may mean no value: give --null NULL, or --as-written {name}")));
         }
-        let may_be_postgres = dialect.separator == b'\t' && options.format.is_none();
-        if may_be_postgres && if is_quoted { self.header.line.is_none() } else { bytes.contains(&b'\\') } {
-            return Err(ambiguous(
-                "depends on the format: give --format postgres if backslashes are escapes, as \\copy writes them, \
-                 or --format tsv",
-            ));
+        let may_be_escaped = dialect.separator == b'\t' && options.format.is_none();
+        if may_be_escaped && if is_quoted { self.header.line.is_none() } else { bytes.contains(&b'\\') } {
+            return Err(ambiguous(format!("depends on the format: {BACKSLASHES}")));
         }
-        let bytes = if dialect.is_postgres { unescaped(bytes).map_err(bad)? } else { bytes.to_vec() };
+        let bytes = dialect.style.unescaped(bytes).map_err(bad)?;
         let text = String::from_utf8(bytes).map_err(|_| bad("is not text in the file's encoding"))?;
         Ok(Some(Cell { text, kind: Kind::Text }))
     }

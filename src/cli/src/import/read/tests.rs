@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 fn open(bytes: &[u8], options: FileOptions, names: &[&str]) -> anyhow::Result<Input> {
     let column = |name: &&str| Column { name: (*name).to_owned(), spelling: Spelling::Unstated };
-    Input::new(Source::copy_of(bytes)?, options, names.iter().map(column).collect())
+    Input::new(Source::copy_of(bytes, LongLines::Skipped)?, options, names.iter().map(column).collect())
 }
 
 /// Each row as `LINE:CELL|CELL` with `~` for NULL, or as `LINE!FAULT`; or the error of the file.
@@ -92,9 +92,11 @@ fn spaces_go_only_when_asked() {
 #[test]
 fn a_broken_row_is_named_and_swallows_no_other() {
     for (file, expected) in [
-        ("id,body\n1\n2,b\n", "2!the row has 1 fields, but the table has 2 columns 3:2|b"),
+        ("id,body\n1\n2,b\n", "2!the row has 1 fields, but the table has 2 columns"),
+        ("id,body\n1\n2,b\n", " 3:2|b"),
+        ("id,body\n1,\"a\"b\n2,c\n", " 3:2|c"),
         ("id,body\n1,a,\n", "2!the row has 3 fields"),
-        ("id,body\n1,\"a\"b\n2,c\n", "2!column 2 has text after its closing quote 3:2|c"),
+        ("id,body\n1,\"a\"b\n2,c\n", "2!column 2 has text after its closing quote"),
         ("id,body\n1,\"a\"b\"\n", "2!column 2 has text after its closing quote"),
         ("id,body\n1,\"a\n2,b\n", "error: line 2: a quote is not closed before the end"),
         (
@@ -140,14 +142,41 @@ fn the_text_format_of_postgres_is_not_guessed() {
         read_with(file, without_header(Some(Format::Postgres))),
         "1:1|a\tb\n\\ AB 2:2|~ 3:3| 4:4|\"q\""
     );
-    has(&read_with(file, without_header(None)), "depends on the format: give --format postgres");
-    has(&read_with(file, without_header(Some(Format::Tsv))), "1:1|a\\tb\\n");
+    has(&read_with("1\ta\\x42\n", without_header(None)), "depends on the format: give --format postgres");
+    has(&read_with("1\ta\\tb\n", without_header(Some(Format::Tsv))), "1:1|a\\tb");
     assert_eq!(read_with("1;a\n", without_header(None)), "1:1|a");
     has(&read_with("1,a,b\n", without_header(None)), "error: --columns names 2 columns, but line 1 has 3");
     assert_eq!(
         read_with("a,a\n1,b\n", FileOptions { header_line: Some(1), ..without_header(None) }),
         "2:1|b"
     );
+}
+
+#[test]
+fn a_stream_is_not_read_beyond_a_line_that_is_too_long() {
+    let endless = std::io::Read::chain(&b"id\n"[..], std::io::repeat(b'x'));
+    let error = Source::copy_of(endless, LongLines::Refused).err().unwrap();
+    has(&error.to_string(), "line 2: the line is longer than 2 MiB");
+}
+
+#[test]
+fn a_dialect_is_in_question_only_if_no_row_rules_it_out() {
+    let as_format = |format| FileOptions { format: Some(format), ..Default::default() };
+    let swallowing = "id\tbody\n1\t\"Big\n2\t55\"\n";
+    has(&read_with(swallowing, as_format(Format::Tsv)), "error: line 2: a quote takes in lines");
+    assert_eq!(read_with(swallowing, as_format(Format::Csv)), "2:1|Big\n2\t55");
+    assert_eq!(read_with(swallowing, as_format(Format::Plain)), "2:1|\"Big 3:2|55\"");
+    for (file, expected) in [
+        ("id,body\n\"a\",1\n\"b\",2\n", "2:a|1 3:b|2"),
+        ("id,body\na,\"1,5\"\n\"b\",2\n", "2:a|1,5 3:b|2"),
+        ("id,body\n1,\"a\nb,c\"\n2,\"d,e\"\n", "2:1|a\nb,c 4:2|d,e"),
+        ("id\tbody\n1\t\"{\"\"a\"\":1}\"\n", "2:1|{\"a\":1}"),
+        ("\"id\"\t\"body\"\n\"a\"\t1\n", "2:a|1"),
+        ("id,body\n\\\\host\\share,1\n", "2:\\\\host\\share|1"),
+        ("{\"id\":\"a\\\\n\"}\n{\"id\":\"\\\"\"}", "1:a\\n|~ 2:\"|~"),
+    ] {
+        assert_eq!(read(file), expected, "{file:?}");
+    }
 }
 
 #[test]
@@ -209,7 +238,9 @@ fn a_file_that_changes_is_noticed() {
     std::fs::write(&file, "id\n1\n").unwrap();
     let modified = file.as_file().metadata().unwrap().modified().unwrap();
     let columns = vec![Column { name: "id".into(), spelling: Spelling::Unstated }];
-    let input = Input::new(Source::open(file.path()).unwrap(), FileOptions::default(), columns).unwrap();
+    let input =
+        Input::new(Source::open(file.path(), LongLines::Refused).unwrap(), FileOptions::default(), columns)
+            .unwrap();
     assert_eq!(rows_of(&input).unwrap(), "2:1");
     std::fs::write(&file, "id\n2\n").unwrap();
     file.as_file().set_modified(modified).unwrap();
