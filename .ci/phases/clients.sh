@@ -56,10 +56,13 @@ phase_gateway() {
     target/checks/gateway --layer --orders "$(length GATEWAY_ORDERS)" --seed "$SEED"
 }
 
-# The commands of the guide to migrating, against a PostgreSQL and a Redis.
+# The commands of the guide to migrating, against a PostgreSQL and a Redis; the dumps of psql, sqlite3 and MariaDB.
 phase_migrating() {
     need python3
     need pg_ctlcluster postgresql
+    need mariadb mariadb-client-core
+    need mariadb-install-db mariadb-server-core
+    need sqlite3
     need redis-server
     need jq
     need curl

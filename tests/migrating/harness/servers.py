@@ -1,4 +1,4 @@
-"""A PostgreSQL and a Redis on the loopback, each with a private directory and a password.
+"""A PostgreSQL, a Redis and a MariaDB, each in a private directory and closed to other users.
 
 A server ends with its `with` block, and with this program however that ends."""
 
@@ -80,5 +80,31 @@ def redis() -> Iterator[Mapping[str, str]]:
         command = [str(server.with_name("redis-server")), "redis.conf"]
         with _serving(
             command, directory, signal.SIGKILL, lambda: run("redis-cli", "PING", env=env, check=False).stdout == "PONG\n"
+        ):
+            yield env
+
+
+@contextmanager
+def mariadb() -> Iterator[Mapping[str, str]]:
+    """Yields the environment in which `mariadb` reaches it. `INTO OUTFILE` may write to the directory `OUTFILES`."""
+    server = _installed("mariadbd", "mariadb-server-core", Path("/usr/sbin/mariadbd"))
+    client = _installed("mariadb", "mariadb-client-core")
+    with tempfile.TemporaryDirectory(prefix="hapax-mariadb-") as name:
+        directory = Path(name)
+        for inner in ("data/shop", "out"):
+            (directory / inner).mkdir(parents=True)
+        # It has no accounts and no port: only this user can reach the socket in the private directory.
+        socket = f"--socket={directory / 'socket'}"
+        options = [f"--datadir={directory / 'data'}", f"--tmpdir={directory}", f"--secure-file-priv={directory / 'out'}"]
+        options += ["--skip-networking", "--skip-grant-tables", "--skip-innodb", "--default-storage-engine=MyISAM"]
+        options += ["--character-set-server=utf8mb4", *(["--user=root"] if os.geteuid() == 0 else [])]
+        (directory / "mariadb").write_text(
+            f'#!/bin/sh\nexec "{client}" --no-defaults "{socket}" --default-character-set=utf8mb4 --database=shop "$@"\n'
+        )
+        (directory / "mariadb").chmod(0o700)
+        env = {"PATH": f"{directory}:{os.environ['PATH']}", "OUTFILES": str(directory / "out")}
+        command = [str(server), "--no-defaults", socket, *options]
+        with _serving(
+            command, directory, signal.SIGKILL, lambda: run("mariadb", "-e", "DO 1", env=env, check=False).returncode == 0
         ):
             yield env
