@@ -10,6 +10,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const CHARGES: &str = "--tenant acme/{merchant} --operation pay --key order-{id} --completed-at created --request body \
                        --result response --state status:paid=success,declined=rejected,pending=in_doubt,failed=skip";
 
+/// A row's state, request and time.
+type Attempt = (&'static str, u8, u64);
+
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
@@ -201,8 +204,7 @@ async fn of_the_rows_of_a_key_the_safest_is_kept_in_any_order() -> Result<()> {
     let hapax = cluster.command();
     let now = hours_ago(1)?;
     let old = hours_ago(9 * 24)?;
-    // Each row is a state, a request and a time.
-    let keys: [(&[(&str, u8, u64)], &str); 8] = [
+    let keys: [(&[Attempt], &str); 8] = [
         (&[("declined", 1, now), ("paid", 1, now)], "replayed"),
         (&[("paid", 1, now), ("declined", 1, now)], "replayed"),
         (&[("declined", 2, now), ("pending", 1, now), ("paid", 1, now)], "replayed"),
