@@ -175,7 +175,8 @@ impl Route {
     }
 
     /// The retention to ask for, if the policy's may be too short for the sender.
-    pub(crate) fn retention(&self) -> Option<Duration> {
+    #[must_use]
+    pub fn retention(&self) -> Option<Duration> {
         Some(self.webhook?.0.resend_span()? + RETENTION_MARGIN_MIN)
     }
 

@@ -19,9 +19,6 @@ use hapax_client::layer::caller;
 use hapax_core::{Address, Forms, Operation, Tenant};
 use std::time::Duration;
 
-/// How long Stripe can resend an event, and a day. Its route asks for that retention.
-const STRIPE_RESEND_MAX: Duration = Duration::from_hours(31 * 24);
-
 /// The routes of a gateway, or the one of a middleware, for requests of the past.
 #[derive(Debug)]
 pub struct PastRoutes {
@@ -115,8 +112,8 @@ impl PastRoutes {
     /// The operations whose sender can resend an event later than a policy remembers it by default, and for how long.
     #[must_use]
     pub fn memories(&self) -> Vec<(Operation, Duration)> {
-        let of_stripe = self.routes.iter().filter(|route| route.webhook.as_deref() == Some("stripe"));
-        of_stripe.map(|route| (route.operation.clone(), STRIPE_RESEND_MAX)).collect()
+        let memory = |route: &PastRoute| Some((route.operation.clone(), route.rules.retention()?));
+        self.routes.iter().filter_map(memory).collect()
     }
 
     /// The route that protects a request.

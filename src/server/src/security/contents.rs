@@ -1,5 +1,6 @@
 //! The files of a security directory, read at one moment.
 
+use crate::config::read_text;
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::Context as _;
@@ -24,11 +25,11 @@ impl Contents {
     pub(super) fn read(dir: &Path, regions: &[(String, [u8; 16])]) -> anyhow::Result<Self> {
         let files = Directory::new(dir).read()?;
         let path = dir.join(ACCESS_FILE);
-        let access =
-            std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let access = read_text(&path).with_context(|| format!("cannot read {}", path.display()))?;
         let authority = |(name, cluster): &(String, [u8; 16])| {
             let file = format!("regions/{name}.crt");
-            let pem = std::fs::read(dir.join(&file))
+            let pem = read_text(&dir.join(&file))
+                .map(String::into_bytes)
                 .with_context(|| format!("cannot read {file}: copy ca.crt of the region {name} there"))?;
             anyhow::Ok((file, *cluster, pem))
         };

@@ -3,7 +3,7 @@
 use super::Meaning;
 use anyhow::{anyhow, ensure};
 use clap::{ArgGroup, Args};
-use hapax_client::http_rules::{DEFAULT_OPERATION, Options};
+use hapax_client::http_rules::{DEFAULT_OPERATION, KeyPlaces, Options};
 use hapax_core::Tenant;
 use hapax_server::gateway::past::PastRoutes;
 
@@ -79,10 +79,11 @@ pub(super) fn routes(meaning: &Meaning, tenant: &str) -> anyhow::Result<PastRout
     let has_key_function = it.key_from == [FUNCTION];
     ensure!(!has_key_function || meaning.key.is_some(), "--key-from function needs --key");
 
+    let places = KeyPlaces::List(it.key_from.clone());
     let options = Options {
         operation: meaning.operation.as_deref().unwrap_or(DEFAULT_OPERATION),
         path: path_of(meaning.http.as_deref().unwrap_or_default()),
-        key_from: Some(&it.key_from[..]).filter(|places| !places.is_empty() && !has_key_function),
+        key_from: (!it.key_from.is_empty() && !has_key_function).then_some(&places),
         first_sent_from: None,
         required: true,
         webhook: it.webhook.as_deref(),
