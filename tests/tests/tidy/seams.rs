@@ -83,7 +83,6 @@ const EFFECTS: [Effect; 6] = [
             ("src/cli/src/import/load/", "its rejects, and its temporary files"),
             ("src/server/src/backup/", "writes and reads backups for the command line"),
             ("src/cli/src/pki/", "makes certificates for the command line"),
-            ("src/server/src/security/contents.rs", "reads who may do what, again every few seconds"),
             ("src/tls/src/directory.rs", "reads keys and certificates"),
         ],
     },

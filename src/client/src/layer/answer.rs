@@ -42,9 +42,11 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
     let elapsed = || settings.client.env().now().saturating_duration_since(call.begun);
     let to_status = elapsed();
     let stated = outcome::take_stated(&mut parts.headers);
+    // A webhook's 4xx releases for the sake of forged deliveries, and this is none.
+    let is_signed = settings.route.is_webhook() && settings.route.is_strict() && settings.verify.is_some();
     let judge = |whole: Option<(&Bytes, Option<&_>)>| {
         let (status, headers, is_grpc, to_end) = (parts.status, &parts.headers, call.is_grpc, elapsed());
-        let has_begun = call.execution.has_begun();
+        let has_begun = call.execution.has_begun() || (is_signed && status.is_client_error());
         settings.route.judge(&Answered {
             status,
             headers,

@@ -74,7 +74,9 @@ func (rec *recorder) noteWriteError(err error) {
 func (rec *recorder) endClaim(complete bool) *wire.Response {
 	own := rec.response
 	own.Header = ownHeaders(own.Header, rec.outer)
-	begun := rec.wentOn || rec.held.HasBegun()
+	// A webhook's 4xx releases for the sake of forged deliveries, and this is none.
+	signed := rec.route.Webhook != "" && rec.route.Strict && rec.config.verify != nil
+	begun := rec.wentOn || rec.held.HasBegun() || signed && own.Status >= http.StatusBadRequest
 	switch {
 	case rec.crash != "":
 		rec.held.Fail(rec.crash)

@@ -41,7 +41,7 @@ class IdempotencyMiddleware:
         self.app, self._is_checked, self._problem = app, False, ""
         try:
             self._table = PathTable(routes, options)
-        except BadValueError as error:
+        except ValueError as error:
             # Starlette builds its middleware in the call for `lifespan`, and servers take an exception there for lack of support.
             if not _is_loop_running():
                 raise

@@ -40,6 +40,8 @@ class Attempt {
   /** @type {string | undefined} */ #spoiledBy;
   #hasBegun = false;
   #hasCrashed = false;
+  /** A webhook's 4xx releases for the sake of forged deliveries, and this is none. */
+  #isSigned;
   /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
   format = async (message) => message;
 
@@ -55,6 +57,7 @@ class Attempt {
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     this.isShadow = run.token === "0";
     this.isWebhook = route.webhook !== undefined;
+    this.#isSigned = this.isWebhook && route.strict === true && settings.verify !== undefined;
     /** The value of `Hapax-Would`. @type {string | undefined} */
     this.would = settings.warn ? grant.shadow_of?.reply : undefined;
     this.#timer = this.isShadow ? undefined : setTimeout(() => this.#giveUp(), HANDLER_TIMEOUT_MS).unref();
@@ -153,7 +156,7 @@ class Attempt {
 
   /** @param {Message} message @param {boolean} raised @returns {Promise<Message | undefined>} */
   async #end(message, raised) {
-    const begun = this.#hasBegun || this.run._hasBegun;
+    const begun = this.#hasBegun || this.run._hasBegun || (this.#isSigned && message.status >= 400);
     const http = { ...toWire(message), elapsed_ms: this.#elapsedMs, raised, begun: begun || undefined };
     const members = { ...this.#members, http };
     try {

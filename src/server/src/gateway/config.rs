@@ -6,6 +6,7 @@
 use super::caller::{Caller, CallerConfig};
 use super::refusal_format::RefusalFormat;
 use super::route_config::RouteConfig;
+use super::route_match::Target;
 use crate::config::{ConfigError, Errors, LogSection, field_error, read};
 use axum::http::uri::{Authority, Uri};
 use hapax_client::layer::Origins;
@@ -301,7 +302,18 @@ impl GatewayConfig {
         self.log.check(&mut errors);
         for (i, route) in self.routes.iter().enumerate() {
             route.check(self, &mut errors, &|name: &str| format!("route[{i}].{name}"));
+            if let Some(why) = self.hiding(i).filter(|_| route.strict.or(self.strict) == Some(true)) {
+                errors.add(format!("route[{i}].match"), why);
+            }
         }
         errors
+    }
+
+    /// Says so if an earlier route takes every request of the one with this index.
+    pub(super) fn hiding(&self, index: usize) -> Option<String> {
+        let hidden = Target::parse(&self.routes[index].target).ok()?;
+        let covers = |route: &&RouteConfig| Target::parse(&route.target).is_ok_and(|it| it.covers(&hidden));
+        let first = self.routes[..index].iter().find(covers)?;
+        Some(format!("never applies, since `{}` comes before it", first.target))
     }
 }

@@ -86,6 +86,12 @@ struct Gateway {
 
 impl Gateway {
     async fn start(config: &GatewayConfig) -> anyhow::Result<Self> {
+        for (i, route) in config.routes.iter().enumerate() {
+            if let Some(why) = config.hiding(i) {
+                tracing::warn!(route = route.target, "a route {why}");
+            }
+        }
+
         let taken = |field: &str, address: &str| format!("{field}: cannot listen on {address}");
         // The connections use options that only real sockets have.
         let port = tokio::net::TcpListener::bind(&config.listen).await;

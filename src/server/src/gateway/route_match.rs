@@ -12,6 +12,8 @@ pub(super) struct Target {
     written: Router<()>,
     /// Decoded, and also shortened: a route, too, may be written with escapes or a slash at its end.
     decoded: Vec<Router<()>>,
+    /// Two of its paths, whose parameters only a parameter matches: with one segment for `{*rest}`, and with many.
+    samples: [String; 2],
 }
 
 impl Target {
@@ -37,7 +39,13 @@ impl Target {
         let literal = path.to_ascii_lowercase().replace("%7b", "{{").replace("%7d", "}}");
         let decoded = decode(&literal);
         let decoded = [short(&decoded), decoded].iter().filter_map(|path| router(path).ok()).collect();
-        Ok(Self { method, written, decoded })
+        let samples = [1, 16].map(|segments| sample(&path.to_ascii_lowercase(), segments));
+        Ok(Self { method, written, decoded, samples })
+    }
+
+    /// Whether it matches every request that the other does.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        self.method == other.method && other.samples.iter().all(|path| self.written.at(path).is_ok())
     }
 
     /// Whether a request may reach the route's handler: with any of `methods`, and any spelling of its path. Such a
@@ -64,9 +72,37 @@ fn router(path: &str) -> Result<Router<()>, matchit::InsertError> {
     Ok(router)
 }
 
+fn sample(path: &str, rest_segments: usize) -> String {
+    let filled = path.split('/').map(|segment| match segment.split_once('{').zip(segment.rsplit_once('}')) {
+        Some(((before, name), _)) if name.starts_with('*') => {
+            format!("{before}{}", vec!["\0"; rest_segments].join("/"))
+        }
+        Some(((before, _), (_, after))) => format!("{before}\0{after}"),
+        None => segment.to_owned(),
+    });
+    filled.collect::<Vec<_>>().join("/")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_target_covers_those_whose_every_path_it_matches() {
+        for (first, second, expected) in [
+            ("POST /{*path}", "POST /hooks/{id}", true),
+            ("POST /a/{*path}", "POST /a/b/{*rest}", true),
+            ("POST /a/{id}", "POST /A/b", true),
+            ("POST /a/{id}", "POST /a/{other}", true),
+            ("POST /a/b", "POST /a/{id}", false),
+            ("POST /a/{id}", "POST /a/{*rest}", false),
+            ("POST /a/{id}/{*rest}", "POST /a/{id}/b/{*rest}", true),
+            ("PUT /{*path}", "POST /a", false),
+        ] {
+            let [one, other] = [first, second].map(|text| Target::parse(text).expect("a target"));
+            assert_eq!(one.covers(&other), expected, "{first}, {second}");
+        }
+    }
 
     #[test]
     fn paths_match_as_in_axum() {

@@ -139,3 +139,15 @@ fn a_list_of_callers_requires_credentials_or_else_its_first_entry() {
     assert_eq!(tenant(credentials, &["authorization"]).unwrap(), alone);
     assert_eq!(tenant(credentials, &["x-account"]), None);
 }
+
+#[test]
+fn with_strict_a_hidden_route_is_refused() {
+    let catch_all = "match = \"POST /{*path}\"";
+    let hiding = FILE.replace("match = \"POST /charges/{id}/refund\"", catch_all);
+    assert!(load(&hiding).unwrap().hiding(2).unwrap().contains("POST /{*path}"));
+
+    let Err(ConfigError::Fields(errors)) = load(&format!("strict = true{hiding}")) else {
+        panic!("the configuration is not refused for a field");
+    };
+    assert!(errors.iter().any(|error| error.field == "route[2].match"));
+}

@@ -96,7 +96,11 @@ class Holder:
 
     def _record(self, execution: Execution, buffer: Buffer) -> Response | None:
         context, self._context = self._context, ""
-        http = {**buffer.to_wire(), "raised": self._may_be_raised, **({"begun": True} if execution._has_begun else {})}
+        http = {**buffer.to_wire(), "raised": self._may_be_raised}
+        # A webhook's 4xx releases for the sake of forged deliveries, and this is none.
+        is_signed = self.route.is_webhook and self.route.rules.get("strict") and self.route.verify
+        if execution._has_begun or (is_signed and http["status"] >= 400):
+            http["begun"] = True
         try:
             answer = execution._end("http/end", context=context, route=self.route.rules, http=http)
         except Unavailable as error:

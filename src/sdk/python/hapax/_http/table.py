@@ -78,6 +78,15 @@ class PathTable(Table):
                 has_key = all(name in loose.groupindex for name in route.key_names("path"))
                 require(has_key, f"routes[{path!r}]: key_from names no parameter of this path")
                 self._loose.append((loose, route))
+                self._report_if_hidden(path, route)
+
+    def _report_if_hidden(self, path: str, route: Route) -> None:
+        samples = [_PARAMETER.sub(rest, _PARAMETER.sub(lambda it: it[0] if it[2] else "\0", path)) for rest in ("\0", "\0/" * 16)]
+        first = next(name for name, (pattern, _) in zip(self._routes, self._exact, strict=True) if all(map(pattern.fullmatch, samples)))
+        if first != path:
+            problem = f"routes[{path!r}] never applies, since {first!r} comes before it"
+            require(not route.rules.get("strict"), problem)
+            warn_once(problem)
 
     def match(self, path: str) -> tuple[Route | None, dict[str, str]]:
         """The route of a decoded path, and its parameters."""

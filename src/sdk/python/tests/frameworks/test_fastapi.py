@@ -159,6 +159,9 @@ def test_a_returned_500_of_an_included_router_follows_its_status(states):
 @pytest.mark.parametrize(("options", "problem"), [
     ({"requierd": False}, "requierd"), ({"routes": {"/v1/order/{id}": {}}}, "/v1/order/"),
     ({"routes": {"/inner/orders": {}}}, "/inner/orders"),
+    ({"strict": True, "routes": {"/{rest:path}": {"required": False}, "/v1/orders/{id}": {}}}, "never applies"),
+    ({"strict": True, "routes": {"/v1/orders/{id}": {}, "/v1/{kind}/{id}": {}, "/v1/{rest:path}": {}}}, ""),
+    ({"strict": False, "routes": {"/{rest:path}": {"required": False}, "/v1/orders/{id}": {}}}, ""),
     ({"routes": {path: {} for path in ("/v1/orders/{id}", "/v1/{rest:path}", "/inner/orders/7", "/other/a/b")}}, ""),
 ])
 def test_a_mistake_stops_the_server_at_startup(caplog, options, problem):
@@ -179,3 +182,16 @@ def test_a_mistake_stops_the_server_at_startup(caplog, options, problem):
         assert problem in caplog.text
         with pytest.raises(ValueError, match=problem):
             call(app)
+
+
+def test_a_wrong_address_stops_the_server_at_startup(caplog, monkeypatch):
+    monkeypatch.setenv("HAPAX_NODES", "127.0.0.1:7431")
+    monkeypatch.setattr("hapax._http.route.shared_client", hapax.Client)
+
+    async def is_stopped():
+        lifespan = LifespanOn(uvicorn.Config(app_of(lambda: None), log_config=None))
+        await lifespan.startup()
+        return lifespan.should_exit
+
+    assert asyncio.run(is_stopped())
+    assert "not addresses" in caplog.text

@@ -71,7 +71,9 @@ final class Conclusion {
     /** The response as a node is to judge it. */
     Ending describe(Origin origin) {
         Map<String, Object> http = response.describe();
-        if (hasBegun(origin)) {
+        // A webhook's 4xx releases for the sake of forged deliveries, and this is none.
+        boolean isSigned = route.webhook != null && route.isStrict() && route.verifier != null;
+        if (hasBegun(origin) || (isSigned && response.getStatus() >= 400)) {
             http.put("begun", true);
         }
         return new HttpEnding(Map.of("context", context, "route", route.members(), "http", http));

@@ -31,6 +31,12 @@ final class PathPattern {
         return exact.contains("{" + variable + "}") || exact.contains("{*" + variable + "}");
     }
 
+    /** Whether this matches every path that the other does. */
+    boolean covers(PathPattern other) {
+        boolean isOpen = exact.get(exact.size() - 1).startsWith("{*");
+        return (isOpen || !other.text.contains("{*")) && matchesExactly(split(other.text.replaceAll("\\{\\*\\w+}", "").replace('{', '?')));
+    }
+
     boolean matchesExactly(List<String> path) {
         return match(exact, path, Comparator.naturalOrder()).isPresent();
     }

@@ -50,6 +50,25 @@ final class Routes {
                     "a webhook needs an operation of its own, but another route also has " + route.operation);
         }
         all.forEach(Route::warn);
+        for (int i = 0; i < entries.size(); i++) {
+            reportIfHidden(entries.get(i), entries.subList(0, i));
+        }
+    }
+
+    private static void reportIfHidden(Entry entry, List<Entry> earlier) {
+        if (entry.route == null) {
+            return;
+        }
+        List<Set<String>> methods =
+                UNSAFE_METHODS.stream().map(Set::of).filter(it -> entry.route.forMethods(it).isPresent()).toList();
+        for (Entry first : earlier) {
+            boolean hasMethods = first.route == null || methods.stream().allMatch(it -> first.route.forMethods(it).isPresent());
+            if (!methods.isEmpty() && hasMethods && first.path.covers(entry.path)) {
+                String problem = "the route " + entry.path + " never applies, since " + first.path + " comes before it";
+                Check.that(!entry.route.isStrict(), problem);
+                Log.warningOnce(problem);
+            }
+        }
     }
 
     /** Empty if the request is not to be protected. */

@@ -53,6 +53,8 @@ class OptionsTest extends InTomcat {
         assertRefused("also in", it -> it.keepHeaders("A").dropHeaders("a"));
         assertRefused("no room", it -> it.tenant("a/b/c/d").caller(request -> 1));
         assertRefused("not a path", it -> it.exempt("/a/*"));
+        assertRefused("never applies", it -> it.strict(true).route("/{*rest}", route -> {}).route("/hooks/{id}", hook));
+        assertRefused("never applies", it -> it.strict(true).exempt("/hooks/{any}").route("/hooks/a", hook));
         assertRefused("of its own", it -> it.webhook(Webhook.GITHUB, OnFailure.RETRY));
         assertRefused("of its own", it -> it.route("/a", hook).route("/b", hook));
         assertRefused("only a 2xx", hook.andThen(it -> it.outcomes(Map.of(400, Outcome.REJECTED))));
