@@ -24,7 +24,7 @@ var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, 
 
 // protects reports whether the middleware applies to r, and whether r must then have a key.
 func (c *config) protects(r *http.Request) (applies, needsKey bool) {
-	if r.ProtoMajor == 2 {
+	if r.ProtoMajor == 2 && c.verify == nil { // Any sender can choose the type.
 		if t := mediaType(r.Header); t == "application/grpc" || strings.HasPrefix(t, "application/grpc+") {
 			return false, false
 		}

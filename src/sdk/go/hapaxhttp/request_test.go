@@ -15,6 +15,15 @@ func TestVerifyAlsoGuardsARequestWithoutAKey(t *testing.T) {
 	testkit.Equal(t, post(handler, "/", "event", "X-Signature", "of event").Body.String(), "event")
 }
 
+func TestARequestThatCallsItselfGRPCDoesNotEvadeVerify(t *testing.T) {
+	handler := protect(testkit.Client(t, hapax.Config{}), echo, Verify(signed))
+	overHTTP2 := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.ProtoMajor = 2
+		handler.ServeHTTP(w, r)
+	})
+	testkit.Equal(t, post(overHTTP2, "/", "event", "Content-Type", "application/grpc").Code, http.StatusBadRequest)
+}
+
 func TestAFunctionFindsTheKeyOfALargeBody(t *testing.T) {
 	first := KeyFunc(func(_ *http.Request, body []byte) string { return string(body[:1]) })
 	handler := protect(testkit.Client(t, hapax.Config{}), func(http.ResponseWriter, *http.Request) {}, first, RequestBytes(maxBody+9))

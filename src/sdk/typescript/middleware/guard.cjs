@@ -86,7 +86,8 @@ class Guard {
       this.#reportIgnoredKey(view);
       return false;
     }
-    if (view.isHttp2 && /^application\/grpc\s*($|[+;])/i.test(view.header("content-type").join())) return false;
+    const isGrpc = view.isHttp2 && /^application\/grpc\s*($|[+;])/i.test(view.header("content-type").join());
+    if (isGrpc && !this.#settings.verify) return false; // Any sender can choose that type.
     return !this.#isExempt(view);
   }
 

@@ -37,6 +37,12 @@ test("verify also checks a request without a key, and may throw", async () => {
   assert.deepEqual([await (await post("signed")).text(), (await (await post("other")).json()).field], ["signed", "signature"]);
 });
 
+test("a request that calls itself gRPC does not evade verify", async () => {
+  const post = (options) =>
+    withIdempotency(options, paid)(new Order().request({ headers: { "content-type": "application/grpc", te: "trailers" } }));
+  assert.deepEqual([(await post(HOOK)).status, (await post({ ...HOOK, verify: () => false })).status], [200, 400]);
+});
+
 test("an optional key's header is reported if the first request lacks it", async (t) => {
   const warnings = warningsOf(t);
   for (const name of ["x-misspelt", "x-id", "idempotency-key"]) {

@@ -68,12 +68,16 @@ class Head:
         text = self.first("content-length")
         return int(text) if text.isdecimal() else None
 
+    @property
+    def is_grpc(self) -> bool:
+        return self.is_http2 and bool(_GRPC.match(self.first("content-type")))
+
     def first(self, name: str) -> str:
         return next(iter(self.header(name)), "")
 
     def is_protected(self, methods: Container[str]) -> bool:
         """Whether the application may run the request as one of these methods."""
-        if self.method == "OPTIONS" or (self.is_http2 and _GRPC.match(self.first("content-type"))):
+        if self.method == "OPTIONS":
             return False
         if self.method in methods:
             return True

@@ -116,6 +116,8 @@ class Route:
 
     def for_request(self, head: Head) -> "Route | None":
         """The options for a request with this method, or None if it passes."""
+        if head.is_grpc and not self.verify:  # Any sender can choose that type.
+            return None
         if head.is_protected(self.methods):
             return self
         return self._for_other_methods if self._for_other_methods and head.is_protected(AllButSafeMethods()) else None

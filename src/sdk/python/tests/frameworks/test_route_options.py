@@ -74,6 +74,12 @@ def test_verify_also_guards_a_request_without_its_optional_key(verdict, status):
     assert client_of(required=False, verify=lambda environ, body: verdict).post().status_code == status
 
 
+@pytest.mark.parametrize(("options", "status"), [({}, 200), ({"verify": lambda environ, body: False}, 400)])
+def test_a_request_that_calls_itself_grpc_does_not_evade_verify(options, status):
+    grpc = {"content_type": "application/grpc", "environ_overrides": {"SERVER_PROTOCOL": "HTTP/2"}}
+    assert client_of(**options).post(headers=KEY, **grpc).status_code == status
+
+
 @pytest.mark.parametrize(("refusal", "status", "member"), [
     (lambda environ, document: hapax.Response.json({"code": 1}, 422), 422, "code"),
     (lambda environ, document: {"code": 1}, 413, "code"), (lambda environ, document: 1 / 0, 413, "reply"),
