@@ -36,7 +36,8 @@ def send_response(call: Callable[..., Answer], rules: Answer, http: Answer, is_e
             raise
         older = _older_rules(rules)
         status = http["status"]
-        if is_end and ((rules.get("strict") and status >= 400) or (http.get("begun") and status in _RELEASING_AT_TIMES)):
+        may_release = status >= 300 if "webhook" in rules else status in _RELEASING_AT_TIMES
+        if is_end and ((rules.get("strict") and status >= 400) or (http.get("begun") and may_release)):
             older["outcomes"] = {str(status): "in_doubt", **rules.get("outcomes", {})}
         answer = call(route=older, http={name: it for name, it in http.items() if name != "begun"})
 

@@ -110,6 +110,7 @@ def test_an_older_node_serves_a_route_without_new_options(states):
     (201, {"strict": True}, "completed"), (404, {"strict": True}, "in_doubt"), (404, {"marks": True}, "in_doubt"),
     (429, {"strict": True, "outcomes": {429: "release"}}, "open"), (402, {"marks": True}, "completed"),
     (200, {**ledger.HOOK, "webhook": "svix", "any_path": True}, "completed"),
+    (400, {**ledger.HOOK, "on_failure": "in_doubt", "marks": True}, "in_doubt"),
 ])
 def test_an_older_node_ends_a_claim_without_judging_laxly(logged, states, status, options, state):
     assert (client_of(status, client=OlderNode("end"), **options).post(headers=KEY).status_code, states()) == (status, [state])
