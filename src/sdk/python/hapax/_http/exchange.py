@@ -149,7 +149,10 @@ class Exchange(Holder):
 def refuse_nesting(environ_or_scope: Mapping[str, Any]) -> None:
     """Raises RuntimeError if another middleware holds a claim for the request: this one would wait for it."""
     if (outer := environ_or_scope.get(EXCHANGE)) and outer.response:  # An outer middleware repeats the request.
-        outer.end()
+        if outer.response.status < 400:  # It may have rolled the work back, as after a deadlock.
+            outer.release("an outer middleware repeated the request after its success")
+        else:
+            outer.end()
     elif outer and outer.is_open:
         outer.release("the request met a second middleware")  # Code between the two may have had its effect.
         raise RuntimeError("this request passes two idempotency middlewares: make its route hapax.EXEMPT in the outer one")

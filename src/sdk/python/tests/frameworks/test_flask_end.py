@@ -5,8 +5,10 @@ import sqlite3
 
 import ledger
 import pytest
-from flask import Response, after_this_request, stream_with_context
+from flask import Flask, Response, after_this_request, stream_with_context
 from test_flask import KEY, app_of
+
+import hapax.flask
 
 
 def post(app, **options):
@@ -37,6 +39,23 @@ def test_the_commit_comes_before_the_record(states, hook, statement, options, st
     with contextlib.suppress(sqlite3.IntegrityError):
         assert (post(app).status_code == 200) == (state == "completed")
     assert states() == [state]
+
+
+def test_a_success_that_a_wrapper_repeats_is_in_doubt(states):
+    database = ledger.connect()
+    app = Flask(__name__)
+    app.post("/")(lambda: str(database.execute(ledger.BAD_CREDIT).rowcount))
+    inner = app.wsgi_app
+
+    def retry_commit(environ, start_response):
+        with contextlib.suppress(sqlite3.IntegrityError), database:
+            return inner(environ, start_response)
+        with database:
+            return inner(environ, start_response)
+
+    app.wsgi_app = retry_commit
+    hapax.flask.Idempotency(app, strict=True, caller=hapax.ONE_CALLER)
+    assert (post(app).status_code, states()) == (409, ["in_doubt"])
 
 
 def test_a_success_that_a_hook_replaces_is_in_doubt(states):
