@@ -173,7 +173,12 @@ class NodeExchange {
     // A success is recorded only when the work is over. Neither a stream nor a webhook's answer waits for that.
     const isEventAnswered = attempt.isWebhook && message.status < 300;
     if (isEventAnswered && !this.#handlers.isEmpty) await new Promise((resolve) => setImmediate(resolve));
-    if (!held.isEnded || (isEventAnswered && !this.#handlers.isEmpty)) {
+    const worksOn = isEventAnswered && !this.#handlers.isEmpty;
+    if (worksOn && held.isEnded && hasOuterWrapper) {
+      await this.#endAfterWrappers(attempt, held, async () => undefined);
+      return void (await end());
+    }
+    if (!held.isEnded || worksOn) {
       if (!held.isEnded) attempt.streams();
       const ended = end();
       held.flush();

@@ -217,6 +217,19 @@ function tests(express) {
     }
   });
 
+  test("the answer of a webhook that works on counts only if earlier middleware lets it through", async (t) => {
+    for (const [commit, status, state] of [
+      [(_res, _next, send) => send(), 200, "completed"],
+      [(res) => res.status(500).send("no"), 500, "open"],
+    ]) {
+      const work = signal();
+      const order = await orderFor(t, committingIn("end", commit), idempotency(HOOK), (_, res) => res.sendStatus(200) && work);
+      assert.equal((await order.post()).status, status);
+      work.resolve();
+      assert.equal(await order.event(), state);
+    }
+  });
+
   for (const [name, options, end, state] of [
     ["ends", STRICT, ({ res }) => res.end(), "completed"],
     ["fails", ONE, ({ next }) => next(new Error()), "in_doubt"],
