@@ -253,6 +253,8 @@ impl Policy {
             OutcomeClass::Rejected => self.retention_rejected_ms,
             OutcomeClass::Error => self.retention_error_ms,
         };
+        let least_ms = asked_ms.and_then(|ms| ms.checked_sub(limits::RETENTION_AT_LEAST));
+        let asked_ms = least_ms.map(|ms| ms.max(usual_ms)).or(asked_ms);
         asked_ms.unwrap_or(usual_ms).max(self.retention_min_ms).min(self.retention_max_ms)
     }
 }

@@ -36,9 +36,6 @@ func (c *Client) claimBodies(operation string, p ClaimParams) ([]wire.Body, erro
 	if err != nil {
 		return nil, invalid("the request cannot be compared", err)
 	}
-	if unwritten.IsEmpty() {
-		return []wire.Body{plain}, nil
-	}
 	return []wire.Body{withUnwritten(plain, unwritten, p.Fields), plain}, nil
 }
 

@@ -14,6 +14,7 @@ type (
 	credit   struct{ Amount int }
 	debit    struct{ Amount int }
 	booking  struct{ Op, Note any }
+	payout   struct{ To transfer }
 	transfer struct {
 		IBAN   string    `json:"-"`
 		cents  int       `json:"-"`
@@ -35,6 +36,7 @@ func TestExactRequestTellsApartWhatJSONDoesNot(t *testing.T) {
 		"the request":     {credit{10}, debit{10}, nil, hapax.ErrMismatch},
 		"in collections":  {map[int][]any{1: {[]credit{{10}}}}, map[int][]any{1: {[]debit{{10}}}}, nil, hapax.ErrMismatch},
 		"tagged":          {transfer{IBAN: "DE1"}, transfer{IBAN: "DE2"}, nil, hapax.ErrMismatch},
+		"empty at first":  {payout{}, payout{transfer{IBAN: "DE2"}}, map[string]string{"to": "/To"}, hapax.ErrMismatch},
 		"unexported":      {transfer{cents: 1}, transfer{cents: 2}, nil, hapax.ErrMismatch},
 		"embedded":        {struct{ *transfer }{&transfer{IBAN: "DE1"}}, struct{ *transfer }{&transfer{}}, nil, hapax.ErrMismatch},
 		"type in tagged":  {transfer{Op: credit{10}}, transfer{Op: debit{10}}, nil, hapax.ErrMismatch},

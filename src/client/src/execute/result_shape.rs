@@ -24,7 +24,8 @@ pub(super) fn has_renamed_member(stored: &Value, read: &Value) -> bool {
             (has_default && !lost.is_empty()) || stored.iter().any(in_member)
         }
         (Value::Array(stored), Value::Array(read)) => {
-            stored.iter().zip(read).any(|(a, b)| has_renamed_member(a, b))
+            // A set is written again in another order.
+            stored.iter().zip(read).any(|(a, b)| has_renamed_member(a, b) && !read.contains(a))
         }
         _ => false,
     }
@@ -61,6 +62,11 @@ pub(super) fn read_back<T: DeserializeOwned>(bytes: &[u8]) {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn another_order_of_a_set_is_no_rename() {
+        assert!(!has_renamed_member(&json!([{"Paid": 5}, {"Fee": 0}]), &json!([{"Fee": 0}, {"Paid": 5}])));
+    }
 
     #[test]
     fn only_a_member_that_is_lost_beside_a_new_default_is_a_rename() {

@@ -225,7 +225,8 @@ impl Route {
     }
 
     pub(crate) fn retention_ms(&self) -> Option<u64> {
-        self.retention().and_then(|span| span.as_millis().try_into().ok())
+        let least_ms = u64::try_from(self.retention()?.as_millis()).ok()?;
+        least_ms.checked_add(hapax_core::limits::RETENTION_AT_LEAST)
     }
 
     /// Resolves a key in doubt with the response that its retries get.

@@ -174,7 +174,7 @@ impl Route {
         identity
     }
 
-    /// The retention to ask for, if the policy's may be too short for the sender.
+    /// The least retention to ask for, if the policy's may be too short for the sender.
     #[must_use]
     pub fn retention(&self) -> Option<Duration> {
         Some(self.webhook?.0.resend_span()? + RETENTION_MARGIN_MIN)

@@ -43,7 +43,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
     let to_status = elapsed();
     let stated = outcome::take_stated(&mut parts.headers);
     // A webhook's 4xx releases for the sake of forged deliveries, and this is none.
-    let is_signed = settings.route.is_webhook() && settings.route.is_strict() && settings.verify.is_some();
+    let is_signed = settings.is_signed_webhook() && settings.route.is_strict();
     let judge = |whole: Option<(&Bytes, Option<&_>)>| {
         let (status, headers, is_grpc, to_end) = (parts.status, &parts.headers, call.is_grpc, elapsed());
         let has_begun = call.execution.has_begun() || (is_signed && status.is_client_error());

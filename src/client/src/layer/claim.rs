@@ -98,8 +98,8 @@ impl Local<'_> {
         if !self.settings.route.retries_failures() {
             execute = execute.mark_with_claim();
         }
-        if let Some(span) = self.settings.route.retention() {
-            execute = execute.retention(span);
+        if let Some(ms) = self.settings.route.retention_ms() {
+            execute = execute.retention(Duration::from_millis(ms));
         }
         if let Some(time) = self.first_sent {
             execute = execute.first_sent(time);

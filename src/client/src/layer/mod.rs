@@ -430,6 +430,12 @@ fn checked(operation: &str) -> Operation {
     Operation::new(operation).expect("an operation is 1 to 128 of a-z 0-9 . _ -")
 }
 
+impl Settings {
+    fn is_signed_webhook(&self) -> bool {
+        self.route.webhook.is_some() && self.verify.is_some()
+    }
+}
+
 impl std::fmt::Debug for Settings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Settings").field("operation", &self.operation).finish_non_exhaustive()

@@ -168,7 +168,8 @@ impl Shared {
             return pass(inner, Request::from_parts(parts, body)).await;
         };
         let mut report = Reporter::new(&self);
-        if grpc::is_exempt(&parts) {
+        // Any sender can call its request gRPC.
+        if grpc::is_exempt(&parts) && self.settings.verify.is_none() {
             report.handled(Handled::Grpc);
             return pass(inner, Request::from_parts(parts, body)).await;
         }
@@ -191,6 +192,11 @@ impl Shared {
     }
 
     fn protection_of(&self, request: &Parts) -> Option<Protection> {
+        // Such a handler relies on `verify`, whatever the method.
+        if self.settings.is_signed_webhook() {
+            return Some(Protection::Full);
+        }
+
         let overrides = method::overrides(request);
         let mut methods = overrides.iter().chain([&request.method]);
         let chosen = self.settings.methods.as_deref();

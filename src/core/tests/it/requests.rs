@@ -121,6 +121,8 @@ fn retentions_are_the_class_s_or_clamped() {
         (Error, None, 300_000),
         (Error, Some(1), 1000),
         (Success, Some(77_000), 77_000),
+        (Success, Some(hapax_core::limits::RETENTION_AT_LEAST + 77_000), day),
+        (Success, Some(hapax_core::limits::RETENTION_AT_LEAST + 31 * day), 31 * day),
         (Success, Some(u64::MAX), 365 * day),
     ];
     for (class, asked, given) in cases {

@@ -30,7 +30,8 @@ func (c *config) protects(r *http.Request) (applies, needsKey bool) {
 		}
 	}
 
-	var isListed, isUnsafe bool
+	isListed := c.route.Webhook != "" && c.verify != nil // Its handler relies on Verify, whatever the method.
+	var isUnsafe bool
 	for _, method := range append(methodOverrides(r), r.Method) {
 		method = strings.ToUpper(strings.TrimSpace(method))
 		isListed = isListed || slices.Contains(c.methods, method)

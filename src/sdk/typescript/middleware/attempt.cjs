@@ -79,6 +79,12 @@ class Attempt {
     clearTimeout(this.#timer);
   }
 
+  /** Whether code outside the handler reports a failure by this status. @param {number} own @param {number} sent @returns {boolean} */
+  isFailure(own, sent) {
+    const isRedirected = own < 300 && sent >= 300 && sent !== 304;
+    return sent !== own && (sent >= 400 || (isRedirected && this.#members.route.strict === true));
+  }
+
   /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
   replaced(own, sent) {
     this.#hasBegun = true;

@@ -93,6 +93,8 @@ class Guard {
 
   /** Whether `methods` names its method. @param {View} view @returns {boolean} */
   #isListed(view) {
+    // A webhook's handler relies on `verify`, whatever the method.
+    if (this.#settings.route.webhook && this.#settings.verify) return true;
     return methodsOf(view).some((method) => this.#settings.methods.includes(method));
   }
 

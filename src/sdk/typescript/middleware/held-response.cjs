@@ -29,6 +29,7 @@ class HeldResponse {
   #length = 0;
   #isEnded = false;
   #isDestroyed = false;
+  #endsAtFinish = false;
   #hidesHangUp = true;
   #hasHungUp = false;
   #headersBefore;
@@ -55,6 +56,12 @@ class HeldResponse {
   /** Whether the handler has given all of it. @returns {boolean} */
   get isEnded() {
     return this.#isEnded;
+  }
+
+  /** Lets a stream count as whole only once it is sent: earlier middleware may commit in `end`. @returns {void} */
+  endAtFinish() {
+    this.#endsAtFinish = true;
+    this.#res.once("finish", () => this.#reportEnd("whole"));
   }
 
   /** The response has begun, and will not be completed. @param {Ending} [ending] @returns {void} */
@@ -188,7 +195,7 @@ class HeldResponse {
   #endStream(args) {
     this.#count(args);
     if (!this.#hasNoBody && Number(this.#head?.headers["content-length"]) > this.#length) this.breakOff();
-    else this.#reportEnd("whole");
+    else if (!this.#endsAtFinish) this.#reportEnd("whole");
   }
 
   /** @param {any[]} args @returns {void} */

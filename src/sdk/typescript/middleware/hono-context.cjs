@@ -34,13 +34,13 @@ function afterOuterMiddleware(c, attempt) {
   return (end) => {
     const outgoing = c.env?.outgoing;
     if (!outgoing || outgoing.headersSent) return false;
-    const errorBefore = c.error;
+    const [errorBefore, own] = [c.error, c.res.status];
     const held = new HeldResponse(outgoing, () => 0);
 
     /** @param {import("./responses.cjs").Message | undefined} sent */
     async function finish(sent) {
       // A success counts only if the client gets it.
-      const isReplaced = !sent || sent.status >= 400 || c.error !== errorBefore;
+      const isReplaced = !sent || sent.status >= 400 || attempt.isFailure(own, sent.status) || c.error !== errorBefore;
       const replacement = await (isReplaced ? attempt.crash(REPLACED) : end());
       replacement?.headers.unshift(...(sent?.headers ?? []).filter(([name]) => isCorsHeader(name)));
       held.flush(replacement);

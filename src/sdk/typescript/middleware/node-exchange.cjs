@@ -180,6 +180,7 @@ class NodeExchange {
     }
     if (!held.isEnded || worksOn) {
       if (!held.isEnded) attempt.streams();
+      if (hasOuterWrapper) held.endAtFinish();
       const ended = end();
       held.flush();
       return void (await ended);
@@ -194,6 +195,7 @@ class NodeExchange {
    */
   async #endAfterWrappers(attempt, held, end) {
     const failureBefore = this.#failure;
+    const own = this.#res.statusCode;
     const output = holdOutput(this.#res);
     try {
       held.passOn();
@@ -203,7 +205,7 @@ class NodeExchange {
     }
 
     const status = await output.status;
-    if (status === undefined || status >= 400 || this.#failure !== failureBefore) attempt.spoil(REPLACED);
+    if (status === undefined || status >= 400 || attempt.isFailure(own, status) || this.#failure !== failureBefore) attempt.spoil(REPLACED);
     // The head is final, so a refusal cannot replace it. The retry gets that.
     if (await end()) this.#res.destroy();
     else output.open();
@@ -220,7 +222,7 @@ class NodeExchange {
     const routing = this.routingOf(status);
     if (this.#hasTimedOut()) attempt.spoil("the handler timed out");
     if (this.#ownStatus !== undefined && failure) attempt.spoil("the response broke off");
-    if (this.#ownStatus !== undefined && status >= 400 && status !== this.#ownStatus) attempt.replaced(this.#ownStatus, status);
+    if (this.#ownStatus !== undefined && attempt.isFailure(this.#ownStatus, status)) attempt.replaced(this.#ownStatus, status);
     if (status >= 400 && this.#isBodyLost) attempt.spoil("the client hung up before its body was parsed");
 
     return async () => {

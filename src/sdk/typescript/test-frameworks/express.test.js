@@ -217,6 +217,31 @@ function tests(express) {
     }
   });
 
+  test("with strict, a success that earlier middleware turns into a redirect is in doubt", async (t) => {
+    for (const name of ["end", "json"]) {
+      const order = await orderFor(t, committingIn(name, (res) => res.status(303).end()), idempotency(STRICT), echo);
+      const first = order.start();
+      assert.deepEqual([(await once(first, "response"))[0].resume().statusCode, await order.state()], [303, "in_doubt"]);
+    }
+  });
+
+  test("a stream counts only if earlier middleware lets it end", async (t) => {
+    for (const [commit, state] of [
+      [(_res, _next, send) => send(), "completed"],
+      [(res) => res.destroy(), "in_doubt"],
+    ]) {
+      const running = signal();
+      const order = await orderFor(t, committingIn("end", commit), idempotency(STRICT), (_, res) => {
+        res.set(EVENTS).write("data: start\n\n");
+        running.resolve(res);
+      });
+      const [response] = await once(order.start(), "response");
+      response.on("error", () => undefined).resume();
+      (await running).end();
+      assert.equal(await order.state(), state);
+    }
+  });
+
   test("the answer of a webhook that works on counts only if earlier middleware lets it through", async (t) => {
     for (const [commit, status, state] of [
       [(_res, _next, send) => send(), 200, "completed"],

@@ -24,9 +24,6 @@ type Unwritten struct {
 	Tagged map[string]json.RawMessage `json:"tagged"` // of the fields that are tagged `json:"-"` and not zero
 }
 
-// IsEmpty reports whether the JSON form has everything.
-func (u Unwritten) IsEmpty() bool { return len(u.Types)+len(u.Tagged) == 0 }
-
 // FindUnwritten returns what Marshal has left out of a request, at the pointers that count.
 func FindUnwritten(request any, counts func(pointer string) bool) (found Unwritten, err error) {
 	defer catch(&err)

@@ -151,8 +151,9 @@ class Holder:
         return None
 
     def _is_replaced_by(self, status: int) -> bool:
-        """Whether a success has become an error, or a refusal a 5xx."""
-        return self.response is not None and status >= 400 and status // 100 > self.response.status // 100
+        """Whether a success has become an error, a refusal a 5xx, or with `strict` a 2xx a redirect."""
+        is_failure = status >= 400 or (self.route.is_strict and status != 304)
+        return self.response is not None and is_failure and status // 100 > self.response.status // 100
 
     def _means_nothing_happened(self, error: BaseException | None) -> bool:
         return isinstance(error, NothingHappened) or (error is not None and self.route.retryable.matches(error))

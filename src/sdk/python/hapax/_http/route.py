@@ -118,7 +118,7 @@ class Route:
         """The options for a request with this method, or None if it passes."""
         if head.is_grpc and not self.verify:  # Any sender can choose that type.
             return None
-        if head.is_protected(self.methods):
+        if head.is_protected(self.methods) or (self.is_webhook and self.verify):  # Its handler relies on that, whatever the method.
             return self
         return self._for_other_methods if self._for_other_methods and head.is_protected(AllButSafeMethods()) else None
 

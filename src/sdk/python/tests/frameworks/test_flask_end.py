@@ -58,6 +58,13 @@ def test_a_success_that_a_wrapper_repeats_is_in_doubt(states):
     assert (post(app).status_code, states()) == (409, ["in_doubt"])
 
 
+@pytest.mark.parametrize(("status", "state"), [(302, "in_doubt"), (304, "completed")])
+def test_with_strict_a_hook_cannot_redirect_a_success(states, status, state):
+    app = app_of(str, strict=True)
+    app.after_request(lambda _: Response(status=status))
+    assert (post(app).status_code, states()) == (status, [state])
+
+
 def test_a_success_that_a_hook_replaces_is_in_doubt(states):
     app = app_of(str)
     app.after_request(lambda _: Response(status=401))

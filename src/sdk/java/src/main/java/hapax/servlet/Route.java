@@ -109,7 +109,8 @@ final class Route implements Cloneable {
 
     /** The options for a request with these methods, as sent and as overridden. Empty if none of them is protected. */
     Optional<Route> forMethods(Set<String> sent) {
-        if (!Collections.disjoint(requireNonNullElse(methods, DEFAULT_METHODS), sent)) {
+        boolean isSigned = webhook != null && verifier != null; // Its handler relies on that, whatever the method.
+        if (isSigned || !Collections.disjoint(requireNonNullElse(methods, DEFAULT_METHODS), sent)) {
             return Optional.of(this);
         } else if (methods != null || !isStrict() || SAFE_METHODS.containsAll(sent)) {
             return Optional.empty();

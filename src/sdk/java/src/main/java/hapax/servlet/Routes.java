@@ -74,9 +74,14 @@ final class Routes {
     /** Empty if the request is not to be protected. */
     Optional<Match> find(HttpServletRequest request) {
         DispatcherType dispatch = request.getDispatcherType();
-        if ((dispatch != DispatcherType.REQUEST && dispatch != DispatcherType.FORWARD) || isGrpc(request)) {
+        if (dispatch != DispatcherType.REQUEST && dispatch != DispatcherType.FORWARD) {
             return Optional.empty();
         }
+        // Any sender can call its request gRPC.
+        return match(request).filter(it -> it.route().verifier != null || !isGrpc(request));
+    }
+
+    private Optional<Match> match(HttpServletRequest request) {
         Set<String> methods = methods(request);
         List<List<String>> paths = entries.isEmpty() ? List.of() : List.of(normalisedPath(request), sentPath(request));
         Route own = null;
