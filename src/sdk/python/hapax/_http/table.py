@@ -82,7 +82,8 @@ class PathTable(Table):
 
     def _report_if_hidden(self, path: str, route: Route) -> None:
         samples = [_PARAMETER.sub(rest, _PARAMETER.sub(lambda it: it[0] if it[2] else "\0", path)) for rest in ("\0", "\0/" * 16)]
-        first = next(name for name, (pattern, _) in zip(self._routes, self._exact, strict=True) if all(map(pattern.fullmatch, samples)))
+        patterns = zip(self._routes, self._exact, strict=True)
+        first = next(name for name, (pattern, _) in patterns if all(map(pattern.fullmatch, samples)))
         if first != path:
             problem = f"routes[{path!r}] never applies, since {first!r} comes before it"
             require(not route.rules.get("strict"), problem)

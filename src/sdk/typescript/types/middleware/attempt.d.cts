@@ -40,6 +40,8 @@ export class Attempt {
     spoil(reason: string): void;
     /** Notes that the response is on its way, which may take any time. @returns {void} */
     streams(): void;
+    /** Whether code outside the handler reports a failure by this status. @param {number} own @param {number} sent @returns {boolean} */
+    isFailure(own: number, sent: number): boolean;
     /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
     replaced(own: number, sent: number): void;
     /** Notes how the response has ended, before `respond`. @param {Ending} ending @returns {void} */

@@ -10,6 +10,8 @@ export class HeldResponse {
     ending: Promise<Ending>;
     /** Whether the handler has given all of it. @returns {boolean} */
     get isEnded(): boolean;
+    /** Lets a stream count as whole only once it is sent: earlier middleware may commit in `end`. @returns {void} */
+    endAtFinish(): void;
     /** The response has begun, and will not be completed. @param {Ending} [ending] @returns {void} */
     breakOff(ending?: Ending): void;
     /** @param {() => void} act @returns {void} */

@@ -36,7 +36,8 @@ public final class OlderNodes {
         var http = new HashMap<>(Json.object(members.get("http")));
         int status = (Integer) http.get("status");
         boolean isEnd = members.containsKey("context");
-        boolean wouldRelease = http.containsKey("begun") && (route.containsKey("webhook") ? status >= 300 : RELEASING.contains(status));
+        boolean mayRelease = route.containsKey("webhook") ? status >= 300 : RELEASING.contains(status);
+        boolean wouldRelease = http.containsKey("begun") && mayRelease;
         if (isEnd && (wouldRelease || (route.containsKey("strict") && status >= 400))) {
             var outcomes = new HashMap<>(Json.object(route.getOrDefault("outcomes", Map.of())));
             outcomes.putIfAbsent(Integer.toString(status), "in_doubt");

@@ -34,7 +34,8 @@ final class PathPattern {
     /** Whether this matches every path that the other does. */
     boolean covers(PathPattern other) {
         boolean isOpen = exact.get(exact.size() - 1).startsWith("{*");
-        return (isOpen || !other.text.contains("{*")) && matchesExactly(split(other.text.replaceAll("\\{\\*\\w+}", "").replace('{', '?')));
+        String sample = other.text.replaceAll("\\{\\*\\w+}", "");
+        return (isOpen || sample.equals(other.text)) && matchesExactly(split(sample));
     }
 
     boolean matchesExactly(List<String> path) {
