@@ -6,11 +6,11 @@ use anyhow::{Result, ensure};
 use hapax_tests::regions::{EU, World};
 use hapax_tests::{Spec, http, program};
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::net::TcpSocket;
+use std::{fs, io};
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 const FILES: usize = 256;
@@ -27,6 +27,16 @@ fn accepted(pid: u32, port: &str) -> Result<usize> {
     let of_port = rows.filter(|row| row[1].ends_with(&port) && row[3] == ESTABLISHED);
     let sockets: BTreeSet<_> = of_port.map(|row| PathBuf::from(format!("socket:[{}]", row[9]))).collect();
     Ok(open.intersection(&sockets).count())
+}
+
+/// Opens connections that send nothing. Each finished task keeps its own open.
+fn flood(silent: &mut JoinSet<io::Result<TcpStream>>, port: &str, count: usize) -> Result<()> {
+    for _ in 0..count {
+        let socket = TcpSocket::new_v4()?;
+        socket.set_zero_linger()?;
+        silent.spawn(socket.connect(port.parse()?));
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,18 +61,14 @@ async fn a_node_writes_on_while_every_port_has_more_connections_than_it_may_open
     ];
     let mut silent = JoinSet::new();
     for (port, _) in &ports {
-        for _ in 0..FILES {
-            let socket = TcpSocket::new_v4()?;
-            socket.set_zero_linger()?;
-            // The finished task keeps its connection open.
-            silent.spawn(socket.connect(port.parse()?));
-        }
+        flood(&mut silent, port, FILES)?;
     }
     let pid = cluster.pid(0)?;
     for (port, share) in &ports {
         let count = hapax_tests::until("the flood to arrive", WITHIN, async || match accepted(pid, port) {
             Ok(count @ 2..) => Ok(count),
-            other => Err(format!("{port}: {other:?}")),
+            // A port drops silent connections after a while, perhaps before its turn here.
+            other => Err(format!("{port}: {other:?}; more: {:?}", flood(&mut silent, port, share + 1))),
         })
         .await?;
         ensure!(count <= *share, "{port} holds {count} sockets");
