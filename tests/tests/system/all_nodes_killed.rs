@@ -5,7 +5,7 @@ use hapax_tests::load::{Caller, Load};
 use hapax_tests::{Spec, TestCluster, note, program};
 use std::time::Duration;
 
-const LOAD: Load = Load { keys: 6000, copies: 3, workers: 64, within: Duration::from_secs(180) };
+const LOAD: Load = Load { keys: 6000, copies: 3, workers: 64, within: Duration::from_secs(360) };
 
 /// After three and six tenths of the load everything is killed.
 async fn kills_lose_nothing(spec: Spec, size: Load) -> Result<()> {

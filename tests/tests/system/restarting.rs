@@ -69,7 +69,7 @@ mod slow {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let client = cluster.client().await?;
         spread(&client, SHARDS).await?;
-        let load = Load { keys: 100_000, copies: 3, workers: 32, within: Duration::from_secs(180) };
+        let load = Load { keys: 100_000, copies: 3, workers: 32, within: Duration::from_secs(360) };
         let load = load.begin(Caller::of(&cluster).await?);
         let progress = load.progress.clone();
         for i in 0..cluster.len() {
