@@ -67,6 +67,12 @@ print_reasons() {
         left > 0 { print substr($0, 1, 300); left-- }' "$1"
 }
 
+# The first lines of these logs that name a failed test, in the words of any of our test runners.
+print_failed_tests() {
+    awk '/^test [^ ]+ \.\.\. FAILED|^FAILED [^(]|^(FAIL|ERROR): |^ *(--- FAIL: |not ok )|<<< (FAILURE|ERROR)!$/ {
+        if (++count <= 5) print substr($0, 1, 900) }' /dev/null "$@"
+}
+
 # The tests of a log that ran for long and have no result, each after `; `.
 unfinished_tests() {
     awk '/^test [^ ]+ has been running for over/ { open[$2] }

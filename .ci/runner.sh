@@ -98,7 +98,7 @@ run_phase() {
 
 # Ends what still runs, and prints failures, the table and the count, whatever has happened.
 finish() {
-    local status=$? file phase verdict rest logs=()
+    local status=$? file phase verdict rest logs=() failed_logs=()
     trap '' INT TERM HUP
     set +e
     # First the shells that wait for a phase: one that is ended here has no result.
@@ -116,6 +116,7 @@ finish() {
             printf '\n== the end of %s\n' "$phase"
             tail -n 100 "${logs[-1]}"
             print_reasons "${logs[-1]}"
+            failed_logs+=("${logs[-1]}")
             status=1
         elif [[ $verdict != ok && ${NO_SKIPS:-0} != 0 ]]; then
             printf '\n== %s must not be %s\n' "$phase" "$verdict"
@@ -129,6 +130,8 @@ finish() {
     print_table <<<"$chosen"
     printf '\ntotal: %d s\n' "$SECONDS"
     [ "$status" = 0 ] || echo 'the run FAILED'
+    # Again at the very end, which is all that some readers of a long output keep.
+    print_failed_tests "${failed_logs[@]}"
     print_count "${logs[@]}"
     rm -rf --one-file-system "$CI_WORK"
     exit "$status"

@@ -106,6 +106,12 @@ class Runner(unittest.TestCase):
         (self.top / "new").unlink()
         self.assertEqual(self.ran("full", "last"), {"last"})
 
+    def test_the_last_lines_name_the_failed_tests(self):
+        failures = ["FAILED flask: a case: no replay", "test a::b ... FAILED", "    --- FAIL: TestC (0.01s)"]
+        prints = "printf '%s\\n' " + " ".join(map(repr, failures))
+        self.ran(first=f"{prints}; false", second="echo 'FAILED as it must'", status=1)
+        self.assertEqual(self.output.splitlines()[-5:-1], ["the run FAILED", *failures])
+
     def test_a_hung_phase_ends_with_its_children(self):
         tests = "printf 'test %s has been running for over 60 seconds\\n' a::slow b::hung; echo 'test a::slow ... ok'"
         self.ran("full", "last", last=f"{tests}; {HANGS}", PHASE_TIMEOUT="2s", status=1)
