@@ -29,6 +29,8 @@ class Listed:
     names: list[str]
     shows: str
     reason: str
+    #: Whether the tests race with the product, so that they may also pass.
+    races: bool = False
 
 
 @dataclass
@@ -69,8 +71,8 @@ def judge(tests: Sequence[Test], listed: Sequence[Listed]) -> Tally:
         else:
             tally.failures.append(f"FAILED {test.name}\n{shortened(test.detail)}")
 
-    failed = {test.name for test in tests if test.verdict == "failed"}
-    tally.failures += (f"FAILED {name}\nit is listed, but passes or does not exist" for name in entries if name not in failed)
+    needed = {test.name for test in tests if test.verdict == "failed" or (test.name in entries and entries[test.name].races)}
+    tally.failures += (f"FAILED {name}\nit is listed, but passes or does not exist" for name in entries if name not in needed)
     if tally.passed == 0:
         tally.failures.append("FAILED: no test has passed")
     return tally
