@@ -82,7 +82,7 @@ class Calls {
     this.#send = security ? secure(security) : plain;
     nodes ??= process.env.HAPAX_NODES || "http://127.0.0.1:7431";
     /** @internal */
-    this._nodes = (typeof nodes === "string" ? nodes.split(",") : nodes).map((node) => new URL(node).href.replace(/\/$/, ""));
+    this._nodes = (typeof nodes === "string" ? nodes.split(",") : nodes).map(baseUrlOf);
     for (const node of this._nodes) check(node, security, open);
     demand(this._nodes.length > 0, "nodes", "at least one address");
     checkDuration("timeout_ms", timeout_ms);
@@ -217,6 +217,16 @@ async function plain(url, body, signal, headers) {
 function fromNode(reply) {
   if (!reply.answer.reply) throw notFromNode(reply.status);
   return reply;
+}
+
+/** @param {string} node @returns {string} */
+function baseUrlOf(node) {
+  try {
+    return new URL(node).href.replace(/\/$/, "");
+  } catch (error) {
+    const message = `nodes or HAPAX_NODES must be URLs such as http://127.0.0.1:7431, not ${JSON.stringify(node)}`;
+    throw Object.assign(new TypeError(message, { cause: error }), { code: "ERR_INVALID_URL" });
+  }
 }
 
 /** @param {string} node @returns {string} */

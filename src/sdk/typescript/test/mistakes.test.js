@@ -39,6 +39,11 @@ test("a client reports what it ignores", (t) => {
   assert.deepEqual(warnings.map((text) => /new Client\(\{ nodes \}\)|tennant/.exec(text)?.[0]), ["new Client({ nodes })", "tennant"]);
 });
 
+test("an address that is no URL is named, with the right form", () => {
+  const message = /http:\/\/127\.0\.0\.1:7431, not "10\.0\.0\.1:7401"/;
+  assert.throws(() => new Client({ nodes: "10.0.0.1:7401" }), { name: "TypeError", code: "ERR_INVALID_URL", message });
+});
+
 test("two classes that make the same request are reported once", async (t) => {
   class Credit {
     cents = 10;
