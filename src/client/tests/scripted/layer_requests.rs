@@ -129,6 +129,16 @@ async fn only_grpc_over_http_2_needs_no_key() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_request_that_calls_itself_grpc_is_verified() {
+    let shop = creating(|layer| layer.verify(|_, body| body == b"signed")).await;
+    let request = Request::post("/").version(Version::HTTP_2).header("content-type", "application/grpc");
+    let request = KEYED.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+
+    let answer = shop.ask(request.body("forged".into()).expect("a request")).await;
+    assert_eq!((&problem(&answer)["field"], shop.runs()), (&json!("signature"), 0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_exact_form_decides_and_a_mismatch_names_its_parts() {
     let shop = creating(|layer| layer.fingerprint_header(HeaderName::from_static("account"))).await;
     let (account, body) = ([("account", "1")], r#"{"amount":1.000000000000000001}"#);

@@ -72,4 +72,14 @@ class OlderNodesTest extends InTomcat {
             assertEquals(states.get(target), state(target), target);
         }
     }
+
+    @Test
+    void noStatusReleasesAWebhookWhoseWorkHasBegun() throws Exception {
+        options.strict(false).operation("hooks").webhook(Webhook.GITHUB, OnFailure.IN_DOUBT).keyFrom("header:Idempotency-Key");
+        serveBehind(call -> call.is("http/end"));
+        for (int status : List.of(302, 400)) {
+            assertEquals(status, post("/marked?" + status).statusCode());
+            assertEquals(409, post("/marked?" + status).statusCode());
+        }
+    }
 }

@@ -4,6 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import hapax.Answer;
 import hapax.harness.Logs;
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletRequestWrapper;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.time.Duration;
 import java.util.List;
@@ -55,6 +58,22 @@ class WarningsTest extends InTomcat {
         for (String forged : List.of("2", "throws")) {
             assertEquals(400, send(app.request("/").POST(BodyPublishers.ofString(forged))).statusCode());
         }
+    }
+
+    @Test
+    void verifyAlsoGuardsARequestThatCallsItselfGrpc() throws Exception {
+        options.required(false).route("/signed", route -> route.verify((request, body) -> false));
+        Filter http2 = (request, response, chain) -> chain.doFilter(new HttpServletRequestWrapper((HttpServletRequest) request) {
+            @Override
+            public String getProtocol() {
+                return "HTTP/2.0";
+            }
+        }, response);
+        serve((request, response) -> response.setStatus(201), http2);
+
+        assertEquals(400, post("/signed", "application/grpc", "forged").statusCode());
+        assertEquals(201, post("/other", "application/grpc", "first").statusCode());
+        assertEquals(201, post("/other", "application/grpc", "second").statusCode());
     }
 
     @Test
