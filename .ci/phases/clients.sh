@@ -6,6 +6,11 @@ phase_sdks() {
     need_languages
     need_from_pypi pydantic==2.14.4
     build_debug
+    # From here on, tests hold short leases: no build may write beside them.
+    while [ -e "$CI_WORK/clippy.due" ]; do
+        sleep 1
+    done
+    sync
     "$venv/bin/python" src/sdk/check "$program"
 }
 

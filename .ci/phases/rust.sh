@@ -50,6 +50,8 @@ phase_clippy() {
     need cc gcc
     if [ -e "$CI_WORK/tests.due" ]; then
         chrt --idle --pid 0 $$ || renice 19 $$ || true
+        # Its writes must not be idle too: the sync of a node under test may have to wait for them.
+        ionice --class best-effort --classdata 7 --pid $$ || true
     fi
     while [ -e "$CI_WORK/tests.due" ] && ! grep -qs '^ *Running ' "$CI_WORK/tests.output"; do
         sleep 1

@@ -2,8 +2,10 @@
 
 import contextlib
 import os
+import shutil
 import signal
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +16,8 @@ from .json_http import fetch
 from .processes import Server, free_ports, until
 
 STOP_TIMEOUT_S = 30
+SHARED_MEMORY = Path("/dev/shm")
+FREE_BYTES_MIN = 4 << 30
 
 
 class Cluster:
@@ -51,9 +55,19 @@ class Cluster:
     def frozen(self) -> Iterator[None]:
         self.signal(1, signal.SIGSTOP)
         try:
+            # The signal takes effect later, and the other threads serve until then.
+            threads = Path(f"/proc/{pid_of(self._directory / 'node-1/config.toml')}/task")
+            until("the node to freeze", lambda: _are_stopped(threads))
             yield
         finally:
             self.signal(1, signal.SIGCONT)
+
+
+def _are_stopped(threads: Path) -> bool:
+    try:
+        return all("State:\tT" in (it / "status").read_text() for it in threads.iterdir())
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 @contextlib.contextmanager
@@ -69,3 +83,14 @@ def running_cluster(program: str, directory: Path, count: int = 1) -> Iterator[C
         finally:
             dev.process.terminate()
             dev.process.wait(STOP_TIMEOUT_S)
+
+
+@contextlib.contextmanager
+def cluster_in_memory(program: str, directory: Path) -> Iterator[Cluster]:
+    """One node, in memory if there is room. Behind the writes of a build, a sync can outlast the 2 s that a middleware waits."""
+    has_room = os.access(SHARED_MEMORY, os.W_OK) and shutil.disk_usage(SHARED_MEMORY).free >= FREE_BYTES_MIN
+    with (
+        tempfile.TemporaryDirectory(prefix="hapax-cluster-", dir=SHARED_MEMORY if has_room else directory) as name,
+        running_cluster(program, Path(name)) as cluster,
+    ):
+        yield cluster

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from .bank import Bank
-from .cluster import Cluster, running_cluster
+from .cluster import Cluster, cluster_in_memory
 from .json_http import BROKEN, RESPONSE_TIMEOUT_S, connect, fetch, serving
 from .languages import Languages
 from .matrix_cells import CONTROLS, INTERRUPTIONS, LAX_CELL, PLACES, Cell, all_cells, sample
@@ -169,7 +169,7 @@ def _try_shop(name: str, command: list[str], program: str, cluster: Cluster, dir
 def check(program: str, languages: Languages, directory: Path, is_sample: bool = False) -> Iterator[Result]:
     rust = ("layer", "gateway", "gateway-backend") if languages.has_rust else ()
     commands = {**languages.applications("faulty-shop"), **{name: [program, "faulty-shop"] for name in rust}}
-    with running_cluster(program, directory) as cluster, ThreadPoolExecutor(SHOPS_AT_ONCE) as pool:
+    with cluster_in_memory(program, directory) as cluster, ThreadPoolExecutor(SHOPS_AT_ONCE) as pool:
         trials = [pool.submit(_try_shop, name, it, program, cluster, directory, is_sample) for name, it in commands.items()]
         for trial in trials:
             yield from trial.result()

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from .cluster import Cluster, running_cluster
+from .cluster import Cluster, cluster_in_memory
 from .json_http import fetch, serving
 from .languages import SDK, Languages
 from .processes import Result, Server, free_ports
@@ -79,7 +79,7 @@ def check(program: str, languages: Languages, directory: Path) -> Iterator[Resul
     commands, script = languages.applications("subject"), Script()
     cases = [variant for case in TABLE["cases"] for variant in variants(case)]
     with (
-        running_cluster(program, directory) as cluster,
+        cluster_in_memory(program, directory) as cluster,
         serving(script.handler) as url,
         _subjects(program, commands, cluster, url, directory) as subjects,
     ):
