@@ -72,7 +72,10 @@ class Compose(unittest.TestCase):
 
     def test_a_route_is_handed_over_and_fails_over(self):
         def ask(region, *arguments):
-            return json.loads(self.compose("run", "--rm", f"hapax-{region}", "--json", *arguments, folder="compose/regions"))
+            reply = json.loads(self.compose("run", "--rm", f"hapax-{region}", "--json", *arguments, folder="compose/regions"))
+            # A refusal is JSON too. The reply decides, and not only the status that Compose passes on.
+            self.assertTrue(reply.get("routes"), f"{arguments} in {region}: {reply}")
+            return reply
 
         def route(region):
             return ask(region, "region", "status")["routes"][0]
