@@ -5,6 +5,7 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use hapax_bench::load::draw::Mix;
 use hapax_bench::load::hapax::TENANT;
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::load::tenants::Tenants;
 use hapax_bench::load::{Marking, Options};
 use hapax_bench::scenario::nodes::{self, Role};
@@ -96,6 +97,9 @@ pub(crate) struct LoadArgs {
     /// How uneven replays are: 0 takes all keys alike, 1 the nth 1/n as often as the first
     #[arg(long, value_name = "EXPONENT", default_value_t = 0.0, value_parser = not_negative)]
     skew: f64,
+    /// Where new keys fall among the earlier ones
+    #[arg(long, value_name = "ORDER", value_enum, default_value_t)]
+    keys: KeyOrder,
     /// Size of each result, or FROM-TO
     #[arg(long, value_name = "BYTES", default_value = "256", value_parser = sizes)]
     value_bytes: RangeInclusive<usize>,
@@ -181,6 +185,7 @@ impl LoadArgs {
             mix: Mix { replays: self.replays, duplicates: self.duplicates, skew: self.skew },
             // The gateway marks every claim, so its requests are always executions.
             marking: if self.via == Via::Gateway { Marking::WithinClaim } else { self.execute.marking() },
+            key_order: self.keys,
             value_bytes: self.value_bytes.clone(),
             seed: self.seed,
             read_back: self.read_back,

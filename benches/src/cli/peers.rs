@@ -5,6 +5,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use hapax_bench::load::Options;
 use hapax_bench::load::draw::Mix;
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::peers::{self, Peer, Plan};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -73,6 +74,7 @@ impl PeersArgs {
             marking: self.execute.marking(),
             value_bytes: self.value_bytes.clone(),
             seed: 1,
+            key_order: KeyOrder::Random,
             read_back: 1000,
             tell: false,
         };

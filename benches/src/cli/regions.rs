@@ -4,6 +4,7 @@ use super::{beside, not_negative, positive, write};
 use anyhow::Result;
 use clap::Args;
 use hapax_bench::load::draw::Mix;
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::load::{Marking, Options, Report};
 use hapax_bench::regions::{Plan, Round, run};
 use hapax_bench::servers;
@@ -60,6 +61,7 @@ impl RegionsArgs {
             marking: Marking::Never,
             value_bytes: 256..=256,
             seed: 1,
+            key_order: KeyOrder::Random,
             read_back: 100,
             tell: false,
         };

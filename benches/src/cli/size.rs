@@ -3,6 +3,7 @@
 use super::{beside, not_negative, positive, tell, write};
 use anyhow::Result;
 use clap::{Args, ValueEnum as _, value_parser};
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::size::{self, Findings, Listener, Plan, Step};
 use hapax_core::limits::RESULT_BYTES;
 use std::io::Write as _;
@@ -17,6 +18,9 @@ pub(crate) struct SizeArgs {
     /// Which steps; all where absent
     #[arg(long, value_name = "STEPS", value_delimiter = ',', value_enum)]
     only: Vec<Step>,
+    /// Where new keys fall among the earlier ones
+    #[arg(long, value_name = "ORDER", value_enum, default_value_t)]
+    keys: KeyOrder,
     /// Size of each result
     #[arg(long, value_name = "BYTES", default_value_t = 64, value_parser = value_parser!(u32).range(..=RESULT_BYTES as i64))]
     value_bytes: u32,
@@ -78,6 +82,7 @@ impl SizeArgs {
         Plan {
             steps: if self.only.is_empty() { Step::value_variants().to_vec() } else { self.only.clone() },
             records: self.records,
+            key_order: self.keys,
             value_bytes: self.value_bytes as usize,
             fills_by_claims: self.fill_by_claims,
             fill_workers: self.fill_workers.into(),

@@ -4,6 +4,7 @@ use super::report::Figures;
 use crate::load::draw::Mix;
 use crate::load::fill::{Filled, fill};
 use crate::load::hapax::Hapax;
+use crate::load::key_order::KeyOrder;
 use crate::load::run::{keys, read_back, run_on};
 use crate::load::store::Store;
 use crate::load::work::Work;
@@ -52,9 +53,23 @@ impl Bench {
     /// # Errors
     /// When the nodes cannot be started or reached.
     pub async fn start(program: &Path, spec: Spec, workers: usize, value_bytes: usize) -> Result<Self> {
+        Self::start_with(program, spec, workers, value_bytes, KeyOrder::Random).await
+    }
+
+    /// The same, with keys in this order.
+    ///
+    /// # Errors
+    /// When the nodes cannot be started or reached.
+    pub async fn start_with(
+        program: &Path,
+        spec: Spec,
+        workers: usize,
+        value_bytes: usize,
+        key_order: KeyOrder,
+    ) -> Result<Self> {
         let nodes = TestCluster::start(program, spec).await?;
         let load = Load { workers, replays: 0.0, rate: None, lasts: Duration::ZERO };
-        let work = keys(&options(load, value_bytes, 0))?;
+        let work = keys(&Options { key_order, ..options(load, value_bytes, 0) })?;
         let mut bench = Self { nodes, stores: Vec::new(), work, value_bytes, seed: 1 };
         bench.connect().await?;
         Ok(bench)
@@ -187,6 +202,7 @@ fn options(load: Load, value_bytes: usize, seed: u64) -> Options {
         marking: Marking::Never,
         value_bytes: value_bytes..=value_bytes,
         seed,
+        key_order: KeyOrder::Random,
         read_back: 0,
         tell: false,
     }

@@ -22,6 +22,7 @@ pub mod gateway;
 pub mod hapax;
 pub mod http;
 pub mod import;
+pub mod key_order;
 mod marked_claims;
 pub mod progress;
 pub mod report;

@@ -1,6 +1,7 @@
 //! One run: warm-up, measured span, read back.
 
 use super::draw::{Draw, Mix};
+use super::key_order::KeyOrder;
 use super::progress::Progress;
 use super::report::Report;
 use super::store::{Claimed, Store};
@@ -55,6 +56,8 @@ pub struct Options {
     pub mix: Mix,
     /// How new keys are marked.
     pub marking: Marking,
+    /// Where new keys fall.
+    pub key_order: KeyOrder,
     /// The sizes of results.
     pub value_bytes: RangeInclusive<usize>,
     /// Draws the calls.
@@ -80,7 +83,7 @@ pub async fn run<S: Store>(stores: &[S], servers: &Servers, options: &Options) -
 pub fn keys(options: &Options) -> Result<Arc<Work>> {
     let run = Draw::new(options.mix, options.seed, u64::from(std::process::id())).caller();
     let run = u64::from_le_bytes(run[..8].try_into().context("eight bytes")?) ^ now_ns();
-    Ok(Arc::new(Work::new(run, options.value_bytes.clone(), options.workers)))
+    Ok(Arc::new(Work::new(run, options.value_bytes.clone(), options.workers).in_order(options.key_order)))
 }
 
 /// As [`run`], on keys that earlier runs have used: replays ask for those too. No more workers take part than the keys

@@ -1,5 +1,6 @@
 //! The keys of a run and what is kept under them.
 
+use super::key_order::KeyOrder;
 use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::{Rng, RngCore, SeedableRng};
@@ -13,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 pub struct Work {
     /// Sets this run's keys apart from those of every other.
     run: u64,
+    order: KeyOrder,
     value_bytes: RangeInclusive<usize>,
     /// How many keys each worker has used.
     used: Vec<AtomicU64>,
@@ -22,11 +24,24 @@ pub struct Work {
 }
 
 impl Work {
-    /// For so many workers.
+    /// For so many workers, with random keys.
     #[must_use]
     pub fn new(run: u64, value_bytes: RangeInclusive<usize>, workers: usize) -> Self {
         let used = (0..workers).map(|_| AtomicU64::new(0)).collect();
-        Self { run, value_bytes, used, unknown: Mutex::default(), any_unknown: AtomicBool::new(false) }
+        Self {
+            run,
+            order: KeyOrder::Random,
+            value_bytes,
+            used,
+            unknown: Mutex::default(),
+            any_unknown: AtomicBool::new(false),
+        }
+    }
+
+    /// The same, with keys in this order.
+    #[must_use]
+    pub fn in_order(self, order: KeyOrder) -> Self {
+        Self { order, ..self }
     }
 
     /// For how many workers.
@@ -46,15 +61,13 @@ impl Work {
     /// The name of a worker's `n`th key.
     #[must_use]
     pub fn key(&self, worker: usize, n: u64) -> String {
-        format!("{:016x}-{worker:04x}-{n:012x}", self.run)
+        self.order.name(self.run, worker, n)
     }
 
     /// The worker and the number of a key; `None` for a key of another run.
     #[must_use]
     pub fn parse(&self, key: &str) -> Option<(usize, u64)> {
-        let mut parts = key.split('-').map(|part| u64::from_str_radix(part, 16).ok());
-        let (run, worker, n) = (parts.next()??, parts.next()??, parts.next()??);
-        (run == self.run).then_some((usize::try_from(worker).ok()?, n))
+        self.order.parse(self.run, key)
     }
 
     /// What is kept under it.

@@ -5,7 +5,7 @@ use crate::curves::bench::as_f64;
 use crate::curves::report::number;
 use crate::curves::shape::{MIB, MS};
 use crate::load::import::Importing;
-use crate::servers::usage::disk_bytes;
+use crate::servers::usage::{Usage, disk_bytes};
 use anyhow::{Context as _, Result, ensure};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -27,8 +27,10 @@ pub(super) async fn run(session: &mut Session<'_>) -> Result<()> {
         if !is_measured && at != "full" {
             continue;
         }
-        fill(session, at, records).await.context("fill")?;
+        let before = session.bench.servers().read()?;
+        let added = fill(session, at, records).await.context("fill")?;
         wait_until_idle(session).await?;
+        written(session, at, &before, added)?;
         let smaller: Vec<_> = sizes[..position].iter().map(|(at, _)| *at).collect();
         if session.has(Step::Rate) {
             rate(session, at, &smaller).await.context("rate")?;
@@ -41,7 +43,8 @@ pub(super) async fn run(session: &mut Session<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn fill(session: &mut Session<'_>, at: &'static str, records: u64) -> Result<()> {
+/// Returns how many records it has added.
+async fn fill(session: &mut Session<'_>, at: &'static str, records: u64) -> Result<u64> {
     let importing =
         if session.plan.fills_by_claims { None } else { Importing::of(session.bench.store()?).await? };
     let (listener, whole) = (&mut *session.listener, number(as_f64(records), 0));
@@ -58,6 +61,15 @@ async fn fill(session: &mut Session<'_>, at: &'static str, records: u64) -> Resu
         number(as_f64(filled.keys), 0)
     );
     session.found(at, &line, [("records", held), ("fill_records", as_f64(filled.keys)), ("fill_s", seconds)]);
+    Ok(filled.keys)
+}
+
+/// What all nodes have sent to the disk for each added record: logs, tables and merges.
+fn written(session: &mut Session<'_>, at: &'static str, before: &Usage, added: u64) -> Result<()> {
+    let bytes = session.bench.servers().read()?.since(before).all_servers().written_bytes;
+    let each = as_f64(bytes) / as_f64(added.max(1));
+    let line = format!("all nodes together wrote {} bytes for each added record", number(each, 0));
+    session.found(at, &line, [("written_bytes_per_added_record", each)]);
     Ok(())
 }
 

@@ -10,6 +10,7 @@ mod tasks;
 use crate::curves::bench::{Bench, Load, as_f64};
 use crate::curves::report::Figures;
 use crate::load::Report;
+use crate::load::key_order::KeyOrder;
 use crate::servers;
 use anyhow::{Context as _, Result};
 use hapax_nodes::Spec;
@@ -45,6 +46,8 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// How many records the cluster is filled with.
     pub records: u64,
+    /// Where their keys fall.
+    pub key_order: KeyOrder,
     /// The size of their results.
     pub value_bytes: usize,
     /// Whether the fill claims and completes, even if the cluster takes imports.
@@ -107,7 +110,7 @@ struct Session<'a> {
 pub async fn run(plan: &Plan, listener: &mut dyn Listener) -> Result<Findings> {
     let spec = Spec { spread_leaders: true, ..servers::hapax(plan.nodes, plan.shards, plan.dir.clone()) };
     let workers = plan.fill_workers.max(plan.workers);
-    let bench = Bench::start(&plan.program, spec, workers, plan.value_bytes).await?;
+    let bench = Bench::start_with(&plan.program, spec, workers, plan.value_bytes, plan.key_order).await?;
     let mut session = Session { plan, bench, findings: Findings::default(), listener };
     session.leaders_spread().await?;
     growth::run(&mut session).await?;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use hapax_bench::load::draw::Mix;
 use hapax_bench::load::fill::fill;
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::load::run::{keys, run_on};
 use hapax_bench::load::store::{Claimed, Failure, Store};
 use hapax_bench::load::{Marking, Options, Report, run};
@@ -123,6 +124,7 @@ fn options() -> Options {
         marking: Marking::Never,
         value_bytes: 10..=50,
         seed: 3,
+        key_order: KeyOrder::Random,
         read_back: 200,
         tell: false,
     }

@@ -1,6 +1,7 @@
 //! Real peers under a short load, where they are installed and their drivers built in.
 
 use hapax_bench::load::draw::Mix;
+use hapax_bench::load::key_order::KeyOrder;
 use hapax_bench::load::{Marking, Options};
 use hapax_bench::peers::{Peer, Plan, run};
 use std::time::Duration;
@@ -21,6 +22,7 @@ fn plan(peers: Vec<Peer>) -> Plan {
             marking: Marking::Never,
             value_bytes: 0..=3000,
             seed: 5,
+            key_order: KeyOrder::Random,
             read_back: 50,
             tell: false,
         },

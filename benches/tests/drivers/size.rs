@@ -9,7 +9,7 @@ const SIZE: &str =
 #[test]
 fn both_fills_end_at_each_size_and_other_steps_are_skipped() {
     let Some(program) = node() else { return };
-    for fill in ["", "--fill-by-claims"] {
+    for fill in ["", "--fill-by-claims --keys ascending"] {
         let (found, text) = report(&program, &format!("{SIZE} --nodes 1 --records 1000 --only space {fill}"));
         assert_eq!(["empty", "tenth", "full"].map(|at| &found[at]["records"]), [10.0, 100.0, 1000.0]);
         let full = &found["full"];
@@ -17,6 +17,7 @@ fn both_fills_end_at_each_size_and_other_steps_are_skipped() {
             full["memory_bytes_per_further_record"].is_f64() && full["read_back"].as_f64() > Some(0.0),
             "{text}"
         );
+        assert!(full["written_bytes_per_added_record"].is_f64(), "{text}");
         assert!(full.get("ops_per_s").is_none() && found.get("backup").is_none(), "{text}");
     }
 }
