@@ -133,6 +133,15 @@ groups:
           action: "Every acknowledged write waits for a sync: look at the disk and at what shares it."
           runbook: docs/runbooks/disk-slow.md
 
+      - alert: HapaxRecordsNotWritten
+        expr: hapax_records_pending_bytes > 0 and changes(hapax_records_batches_total[2m]) == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has written no record of shard {{ $labels.shard }} for minutes"
+          action: "Its changes pile up in memory and in the log, until it refuses claims: look at the disk's space and speed."
+          runbook: docs/runbooks/records-not-written.md
+
       - alert: HapaxFiltersFull
         expr: hapax_records_filters_full > 0
         for: 15m

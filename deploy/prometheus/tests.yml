@@ -277,6 +277,26 @@ tests:
               action: "See /readyz and the log of the node for the reason of each."
               runbook: docs/runbooks/replica-stopped.md
 
+  - name: a replica whose changes are not written alerts, and one that is busy or idle does not
+    interval: 15s
+    input_series:
+      - {series: 'hapax_records_pending_bytes{job="hapax", instance="a", shard="0"}', values: "5000x40"}
+      - {series: 'hapax_records_batches_total{job="hapax", instance="a", shard="0"}', values: "0+3x40"}
+      - {series: 'hapax_records_pending_bytes{job="hapax", instance="a", shard="1"}', values: "5000x40"}
+      - {series: 'hapax_records_batches_total{job="hapax", instance="a", shard="1"}', values: "0+3x8 24x32"}
+      - {series: 'hapax_records_pending_bytes{job="hapax", instance="a", shard="2"}', values: "0x30 5000 0x9"}
+      - {series: 'hapax_records_batches_total{job="hapax", instance="a", shard="2"}', values: "7x31 8x9"}
+    alert_rule_test:
+      - {alertname: HapaxRecordsNotWritten, eval_time: 5m, exp_alerts: []}
+      - alertname: HapaxRecordsNotWritten
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax, instance: a, shard: "1"}
+            exp_annotations:
+              summary: "a has written no record of shard 1 for minutes"
+              action: "Its changes pile up in memory and in the log, until it refuses claims: look at the disk's space and speed."
+              runbook: docs/runbooks/records-not-written.md
+
   - name: filters that stay full alert
     interval: 1m
     input_series:

@@ -101,6 +101,7 @@ const EFFECTS: [Effect; 6] = [
                 "src/server/src/process/",
                 "ends the process; starts the threads for the disk, the log and standard input",
             ),
+            ("src/store/src/records/engine/merger.rs", "beside fjall's own threads; never simulated"),
             ("src/cli/src/dev/", "runs real processes"),
             ("src/cli/src/commands/run/", "runs the command of `hapax run`"),
         ],

@@ -137,6 +137,11 @@ impl Catalog {
         Ok(())
     }
 
+    /// Frees the files that merges have replaced. That costs a table, which is cheapest in this space.
+    pub(super) fn release_replaced(&self) -> Result<(), StoreError> {
+        self.space.release_replaced()
+    }
+
     /// Removes a replica's row, durably.
     pub(super) fn remove(&self, engine: &dyn RecordEngine, id: GroupId) -> Result<(), StoreError> {
         self.space.write(&[(key(id), None)])?;

@@ -4,7 +4,8 @@
 //! complete prefix of the applied changes; each sync covers the batches of all shards; a position is reported durable
 //! only after the sync and the update of the durable positions. While disk space is low, the writer writes only what is
 //! small and helps to free space (see `room`), and delays the rest: the log has everything, and refuses more. After any
-//! error of the engine the writer ends, waiting callers get the error, and the process must end.
+//! error of the engine the writer ends, waiting callers get the error, and the process must end. A shard whose merges are
+//! behind is passed over, so that it delays no other.
 //!
 //! It creates no threads or timers: the caller supplies a thread and a clock.
 
@@ -56,6 +57,8 @@ struct Sweep {
 /// How long the writer waits if a shard is pinned by a reader, or if there is nothing to do, ms.
 const PINNED_BACKOFF_MS: u64 = 10;
 const IDLE_INTERVAL_MS: u64 = 1_000;
+/// How long a shard's batch waits before the writer looks at its merges again, ms.
+const BACKLOG_BACKOFF_MS: u64 = 50;
 /// The length of a pause between rows of a batch, unless the writer must hurry.
 const BATCH_PAUSE_MAX: Duration = Duration::from_millis(1);
 /// The approximate number of bytes that a sweep writes for each reclaimed row.
@@ -204,15 +207,7 @@ impl RecordWriter {
         // The engine merges one space after another.
         let largest = shards.iter().map(|shard| shard.space().merge_bytes()).max();
         self.shared.merges.expect(largest.unwrap_or(0));
-        let written = shards.iter().find(|shard| shard.written().position.is_some());
-        match written.filter(|_| room.is_there()) {
-            Some(shard) => match shard.space().release_replaced() {
-                // A snapshot has just replaced that space.
-                Err(StoreError::Closed) => Ok(()),
-                released => released,
-            },
-            None => Ok(()),
-        }
+        if room.is_there() { self.shared.catalog.release_replaced() } else { Ok(()) }
     }
 
     /// Writes a shard's batch if it is due, and returns when the next one will be.
@@ -226,6 +221,11 @@ impl RecordWriter {
         let left_ms = self.due_in(&pending, now_ms.saturating_sub(since));
         if left_ms > 0 && !closing {
             return Ok(Due::In(left_ms));
+        }
+        // The other shards must not wait with this one. A shutdown waits for merges, but not for disk space.
+        if shard.space().is_backlogged() {
+            let gives_up = closing && self.shared.merges.is_short();
+            return Ok(if gives_up { Due::No } else { Due::In(BACKLOG_BACKOFF_MS) });
         }
         // Checked before each batch: the previous one may have used up the space.
         if !self.has_room_for(shard, &pending, now_ms) {

@@ -15,6 +15,7 @@ mod log_room;
 mod log_short;
 mod log_support;
 mod log_unreadable;
+mod records_backlog;
 mod records_codec;
 mod records_damage;
 mod records_doubts;

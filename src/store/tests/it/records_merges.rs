@@ -76,7 +76,7 @@ fn keep_a_mib(replica: &mut Replica, round: u64) {
     replica.sync();
 }
 
-fn tables(dir: &Path) -> usize {
+pub(crate) fn tables(dir: &Path) -> usize {
     let keyspaces = std::fs::read_dir(dir.join("fjall/keyspaces")).expect("a directory").flatten();
     let tables = keyspaces.map(|it| std::fs::read_dir(it.path().join("tables")).map_or(0, Iterator::count));
     tables.max().unwrap_or(0)

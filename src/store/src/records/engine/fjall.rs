@@ -5,8 +5,8 @@
 //!   in a memtable until that is large enough to become a table.
 //! - A large batch becomes a table directly, bypassing journal and memtable: its rows are written once instead of twice
 //!   and need no skip list. To keep batches in order, the memtable is turned into a table first. Such a batch is
-//!   durable as soon as it is written. If too many tables pile up, it goes through the journal, whose writes wait for
-//!   compactions.
+//!   durable as soon as it is written. If too many tables pile up, it waits (see `backlog`). A thread of the store keeps
+//!   the merges going (see `merger`).
 //! - Compactions reclaim space with a filter, up to the log time of the tables (see `floor`). The filter returns
 //!   `Remove` (a tombstone), never `Destroy`, which would make an older version of the row reappear.
 //! - After damage to a journal block, fjall would open silently and cut everything after it; it would also delete
@@ -25,12 +25,14 @@
 //! - Ingestion flushes the memtable by itself, without notifying the database's housekeeping, so the journal would grow
 //!   without limit. The memtable is therefore handed to the flush threads first.
 
+use super::backlog::{self, Way};
 use super::floor::Floor;
 use super::guard::guarded;
 use super::inspect::inspect;
+use super::merger::{Merged, Merger};
 use super::merges::{Merge, Merges};
 use super::meta;
-use super::{BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows};
+use super::{ADDRESSES_END, BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows};
 use crate::disk::is_unreadable;
 use crate::records::compaction::{self, Decision};
 use crate::records::error::StoreError;
@@ -56,25 +58,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// table.
 const MERGED_TABLES: u8 = 16;
 
-/// The size of the tables that a merge writes, and a sixteenth of the size of the first merged level.
-const TABLE_BYTES: u64 = 32 << 20;
-
-/// The maximum number of bytes in one merge of deeper levels: fjall limits the part from the target level to 50 tables,
-/// and the part from the level above is about a tenth of that.
-const MERGED_BYTES_MAX: u64 = 50 * TABLE_BYTES / 10 * 11;
-
-/// With this many unmerged tables, large batches go through the journal too, whose writes are throttled.
-const WAITING_TABLES_MAX: usize = 26;
-
-/// With this many unmerged tables, batches wait for merges. The journal would block its writes from 30 on, even while a
-/// merge waits for disk space.
-const WAITING_TABLES_FULL: usize = 28;
+/// The maximum number of tables in one merge of deeper levels: fjall limits the part from the target level to 50, and the
+/// part from the level above is about a tenth of that.
+const DEEP_TABLES_MAX: u64 = 55;
 
 /// The fjall engine.
 pub struct FjallEngine {
+    /// Dropped first: the database waits for its merges when it is closed, so waiting merges must end before.
+    merger: Merger,
     database: Database,
     memtable_bytes: u64,
     table_bytes_min: usize,
+    merged_table_bytes: u64,
     floors: Floors,
     merges: Arc<Merges>,
 }
@@ -118,8 +113,12 @@ impl FjallEngine {
                 Some(Arc::new(ReclaimFactory { name, floor, merges }))
             }));
         let database = open_database(dir, builder, needed)?;
-        let EngineConfig { memtable_bytes, table_bytes_min, .. } = *config;
-        Ok(Self { database, memtable_bytes, table_bytes_min, floors, merges })
+        let merger = match config.worker_threads {
+            0 => Merger::idle(Arc::clone(&merges)),
+            _ => Merger::start(database.clone(), Arc::clone(&merges))?,
+        };
+        let EngineConfig { memtable_bytes, table_bytes_min, merged_table_bytes, .. } = *config;
+        Ok(Self { merger, database, memtable_bytes, table_bytes_min, merged_table_bytes, floors, merges })
     }
 }
 
@@ -148,25 +147,18 @@ pub(super) fn open_database(
     })
 }
 
-impl Drop for FjallEngine {
-    /// The database waits for its merges when it is closed, so waiting merges must end first.
-    fn drop(&mut self) {
-        self.merges.close();
-    }
-}
-
 /// The maximum number of bytes that the next merge may write in a space with these level sizes.
 ///
 /// All new tables are merged into the first non-empty level below, unless that is the only one and is full: then they
 /// start a new level. Deeper levels are merged in parts.
-fn largest_merge(levels: &[u64]) -> u64 {
-    const FULL_BYTES: u64 = MERGED_TABLES as u64 * TABLE_BYTES;
+fn largest_merge(levels: &[u64], table_bytes: u64) -> u64 {
+    let full_bytes = u64::from(MERGED_TABLES) * table_bytes;
     let Some((new, merged)) = levels.split_first() else { return 0 };
     let mut merged = merged.iter().copied().filter(|bytes| *bytes > 0);
     let first = merged.next().unwrap_or(0);
     let has_deeper = merged.next().is_some();
-    let met = if has_deeper || first <= FULL_BYTES { first } else { 0 };
-    let part = if has_deeper || first > FULL_BYTES { MERGED_BYTES_MAX } else { 0 };
+    let met = if has_deeper || first <= full_bytes { first } else { 0 };
+    let part = if has_deeper || first > full_bytes { DEEP_TABLES_MAX * table_bytes } else { 0 };
     (new + met).max(part).min(levels.iter().sum())
 }
 
@@ -210,7 +202,9 @@ impl RecordEngine for FjallEngine {
                 .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .compaction_strategy(Arc::new(
-                    Leveled::default().with_l0_threshold(MERGED_TABLES).with_table_target_size(TABLE_BYTES),
+                    Leveled::default()
+                        .with_l0_threshold(MERGED_TABLES)
+                        .with_table_target_size(self.merged_table_bytes),
                 ))
         };
         let is_new = !self.database.keyspace_exists(name);
@@ -221,10 +215,12 @@ impl RecordEngine for FjallEngine {
             meta::sync_entry(keyspace.path()).map_err(|error| StoreError::io("create a keyspace", error))?;
         }
         Ok(Arc::new(FjallSpace {
+            merged: self.merger.add(name, &keyspace),
             database: self.database.clone(),
             keyspace,
             floor: floor(&self.floors, name),
             table_bytes_min: self.table_bytes_min,
+            merged_table_bytes: self.merged_table_bytes,
             merges: Arc::clone(&self.merges),
             is_in_memtable: AtomicBool::new(true),
             commit: Mutex::default(),
@@ -248,6 +244,7 @@ impl RecordEngine for FjallEngine {
             self.database.delete_keyspace(keyspace).map_err(|error| failed("drop a keyspace", error))
         })?;
         self.floors.lock().remove(name);
+        self.merger.remove(name);
         Ok(())
     }
 
@@ -258,6 +255,7 @@ impl RecordEngine for FjallEngine {
     }
 
     fn check(&self) -> Result<(), StoreError> {
+        self.merges.check()?;
         guarded("look at the database", || {
             self.database.persist(PersistMode::Buffer).map_err(|error| failed("look at the database", error))
         })
@@ -273,12 +271,14 @@ impl RecordEngine for FjallEngine {
 
 /// One keyspace, with a single writer.
 struct FjallSpace {
+    merged: Arc<Merged>,
     database: Database,
     keyspace: Keyspace,
     floor: Arc<Floor>,
     merges: Arc<Merges>,
     /// The minimum size of a batch that becomes a table, bytes.
     table_bytes_min: usize,
+    merged_table_bytes: u64,
     /// Whether the memtable may contain rows, as it may after a start.
     is_in_memtable: AtomicBool,
     /// Held while a batch is written.
@@ -304,7 +304,7 @@ impl EngineSpace for FjallSpace {
     fn write_rows(&self, rows: &mut dyn Iterator<Item = BatchRow>, bytes: usize) -> Result<(), StoreError> {
         guarded("write a batch", || {
             let _one_at_a_time = self.commit.lock();
-            let is_table = self.becomes_table(bytes).map_err(|error| failed("write a batch", error))?;
+            let is_table = self.becomes_table(bytes)?;
             *self.before_batch.lock() = Some(self.database.snapshot());
             let written = if is_table { self.write_table(rows) } else { self.write_journaled(rows) };
             // After a failed write, it is unknown which rows are visible: views keep showing the state before it.
@@ -313,6 +313,10 @@ impl EngineSpace for FjallSpace {
             }
             written.map_err(|error| failed("write a batch", error))
         })
+    }
+
+    fn is_backlogged(&self) -> bool {
+        self.way(0) == Way::Wait
     }
 
     fn view(&self) -> Result<Arc<dyn EngineView>, StoreError> {
@@ -335,6 +339,7 @@ impl EngineSpace for FjallSpace {
     }
 
     fn compact(&self) -> Result<(), StoreError> {
+        let _no_steps = self.merged.hold();
         guarded("compact a keyspace", || {
             let compacted = self
                 .write_tables()
@@ -352,7 +357,7 @@ impl EngineSpace for FjallSpace {
     fn merge_bytes(&self) -> u64 {
         let levels: Vec<u64> =
             self.keyspace.tree.current_version().iter_levels().map(|level| level.size()).collect();
-        largest_merge(&levels)
+        largest_merge(&levels, self.merged_table_bytes)
     }
 
     fn release_replaced(&self) -> Result<(), StoreError> {
@@ -387,11 +392,13 @@ impl EngineSpace for FjallSpace {
 
 impl FjallSpace {
     /// Hands the memtable to the flush threads, which also delete journals and files that no view needs any more. They
-    /// only do this if there is something to flush, so the applied position is rewritten unchanged.
+    /// only do this if there is something to flush, so one reserved row is rewritten unchanged.
     fn flush(&self) -> fjall::Result<()> {
         let _one_at_a_time = self.commit.lock();
-        if let Some(position) = self.keyspace.get(keys::META)? {
-            self.keyspace.insert(keys::META, position)?;
+        // The iterator is a view, which would keep the files.
+        let row = self.keyspace.range(ADDRESSES_END..).next().map(fjall::Guard::into_inner).transpose()?;
+        if let Some((key, value)) = row {
+            self.keyspace.insert(key, value)?;
             self.keyspace.rotate_memtable()?;
             self.is_in_memtable.store(false, Ordering::Relaxed);
         }
@@ -402,7 +409,7 @@ impl FjallSpace {
     /// rewritten as a table of its own, which flushes all changes before it.
     fn write_tables(&self) -> fjall::Result<()> {
         let _one_at_a_time = self.commit.lock();
-        if let Some(position) = self.keyspace.get(keys::META)? {
+        if let Some(position) = self.keyspace.get(keys::META)?.filter(|_| !self.is_backlogged()) {
             let row = (Bytes::from_static(keys::META), Some(Bytes::from(position)));
             self.write_table(&mut std::iter::once(row))?;
             self.look_at_tables();
@@ -416,24 +423,22 @@ impl FjallSpace {
         }
     }
 
-    /// Whether a batch bypasses the journal. Waits if merges are far behind, unless they are waiting for disk space:
-    /// the written data is what allows space to be freed.
-    fn becomes_table(&self, bytes: usize) -> fjall::Result<bool> {
+    fn way(&self, bytes: usize) -> Way {
+        backlog::way(self.keyspace.tree.l0_run_count(), bytes >= self.table_bytes_min, self.merges.is_short())
+    }
+
+    /// Whether a batch bypasses the journal. Waits while merges are far behind.
+    fn becomes_table(&self, bytes: usize) -> Result<bool, StoreError> {
         loop {
-            // Tables that do not overlap, such as those of a snapshot, count as one: a read checks only one of them.
-            let waiting = self.keyspace.tree.l0_run_count();
-            if waiting < WAITING_TABLES_MAX {
-                return Ok(bytes >= self.table_bytes_min);
+            match self.way(bytes) {
+                Way::Table => return Ok(true),
+                Way::Journal => return Ok(false),
+                Way::Wait => self.merges.pause(),
             }
-            if self.merges.is_short() {
-                return Ok(true);
-            }
-            if waiting < WAITING_TABLES_FULL {
-                return Ok(false);
-            }
+
             // Returns an error if the engine has failed.
-            self.database.persist(PersistMode::Buffer)?;
-            self.merges.pause();
+            self.merges.check()?;
+            self.database.persist(PersistMode::Buffer).map_err(|error| failed("write a batch", error))?;
         }
     }
 
@@ -655,7 +660,7 @@ mod tests {
 
     #[test]
     fn the_next_merge_writes_the_new_tables_and_the_level_that_they_meet() {
-        let largest = |levels: [u64; 7]| largest_merge(&levels.map(|mib| mib * MIB)) / MIB;
+        let largest = |levels: [u64; 7]| largest_merge(&levels.map(|mib| mib * MIB), 32 * MIB) / MIB;
         assert_eq!(largest([0; 7]), 0);
         assert_eq!(largest([90, 0, 0, 0, 0, 0, 0]), 90);
         assert_eq!(largest([90, 0, 0, 0, 0, 0, 400]), 490, "never more than there is");
@@ -663,6 +668,6 @@ mod tests {
         assert_eq!(largest([400, 0, 0, 0, 0, 500, 70_000]), 1760, "a part of a deep level");
         assert_eq!(largest([1500, 0, 0, 0, 0, 500, 70_000]), 2000);
         assert_eq!(largest([1500, 0, 0, 0, 0, 0, 70_000]), 1760, "the new tables begin a level of their own");
-        assert_eq!(largest_merge(&[]), 0);
+        assert_eq!(largest_merge(&[], MIB), 0);
     }
 }

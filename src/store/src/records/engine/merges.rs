@@ -9,6 +9,7 @@
 //! oldest may use the space of the next one; the others wait for it, so one of them always finishes.
 
 use crate::disk::SpaceNeeded;
+use crate::records::error::StoreError;
 use parking_lot::{Condvar, Mutex};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -47,6 +48,10 @@ struct State {
     has_replaced: bool,
     /// The spaces whose merges did not finish.
     failed: BTreeSet<String>,
+    /// Whether the store's own thread takes a step. That lasts until the new tables have taken effect.
+    is_stepping: bool,
+    /// The error that has ended that thread.
+    error: Option<StoreError>,
     is_closed: bool,
 }
 
@@ -96,6 +101,30 @@ impl Merges {
         Merge { merges, space, number, is_finished: false, is_short: false, unnoted_bytes: 0 }
     }
 
+    /// Allows a step beyond those that fjall takes by itself, once the tables that earlier merges replaced are gone. They go
+    /// only while no merge runs, so steps without a pause would fill the disk. An urgent step needs only room for itself.
+    pub(super) fn begin_step(&self, is_urgent: bool) -> Option<Step<'_>> {
+        let free_bytes = if is_urgent { self.free_bytes() } else { 0 };
+        let mut state = self.state.lock();
+        let has_room = is_urgent && free_bytes >= self.least_bytes.saturating_add(state.next_bytes);
+        state.is_stepping =
+            !state.is_closed && (has_room || (!state.has_replaced && state.running.is_empty()));
+        state.is_stepping.then(|| Step(self))
+    }
+
+    /// Notes the error of a step. One that the closing has interrupted is none.
+    pub(super) fn fail(&self, error: StoreError) {
+        if !self.is_closed() {
+            tracing::error!(%error, "a merge of the record store has failed");
+            self.state.lock().error = Some(error);
+        }
+    }
+
+    /// Returns the error of a step, if one has failed.
+    pub(super) fn check(&self) -> Result<(), StoreError> {
+        self.state.lock().error.clone().map_or(Ok(()), Err)
+    }
+
     /// The spaces whose merges did not finish: some of their data may be unreadable.
     pub(in crate::records) fn failed(&self) -> Vec<String> {
         self.state.lock().failed.iter().cloned().collect()
@@ -105,7 +134,7 @@ impl Merges {
     /// replaced can then be deleted.
     pub(super) fn take_replaced(&self) -> bool {
         let mut state = self.state.lock();
-        let can_go = state.has_replaced && state.running.is_empty();
+        let can_go = state.has_replaced && state.running.is_empty() && !state.is_stepping;
         if can_go {
             (state.has_replaced, state.written_bytes) = (false, 0);
             self.report(&state);
@@ -119,6 +148,10 @@ impl Merges {
         self.closed.notify_all();
     }
 
+    pub(super) fn is_closed(&self) -> bool {
+        self.state.lock().is_closed
+    }
+
     /// Whether a merge is waiting for space.
     pub(in crate::records) fn is_short(&self) -> bool {
         !self.state.lock().waiting.is_empty()
@@ -129,9 +162,13 @@ impl Merges {
         self.closed.wait_for(&mut self.state.lock(), SPACE_CHECK_INTERVAL);
     }
 
+    fn free_bytes(&self) -> u64 {
+        if self.least_bytes == 0 { u64::MAX } else { (self.free_bytes)() }
+    }
+
     /// Whether merge `number` may write this much; waits a while before it returns false.
     fn has_room(&self, number: u64, bytes: u64) -> io::Result<bool> {
-        let free_bytes = if self.least_bytes == 0 { u64::MAX } else { (self.free_bytes)() };
+        let free_bytes = self.free_bytes();
         let mut state = self.state.lock();
         let is_oldest = state.running.first() == Some(&number);
         let for_others = if is_oldest { 0 } else { state.next_bytes };
@@ -149,6 +186,15 @@ impl Merges {
         }
         self.closed.wait_for(&mut state, SPACE_CHECK_INTERVAL);
         Ok(false)
+    }
+}
+
+/// A running step of the store's own thread.
+pub(super) struct Step<'a>(&'a Merges);
+
+impl Drop for Step<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().is_stepping = false;
     }
 }
 
@@ -265,6 +311,24 @@ mod tests {
             merge.finish();
             assert_eq!(needed.bytes(), 40 * MIB, "although what the one before has replaced is there");
         }
+    }
+
+    #[test]
+    fn a_step_waits_for_replaced_tables_to_go_unless_it_is_urgent_and_has_room() {
+        let free = Free::new(14 * MIB);
+        let (merges, _) = on_disk(&free);
+        merges.expect(10 * MIB);
+        let step = merges.begin_step(false).expect("nothing is replaced");
+        merges.begin("s").finish();
+        assert!(!merges.take_replaced(), "the new tables have not taken effect");
+        drop(step);
+
+        assert!(merges.begin_step(false).is_none());
+        assert!(merges.begin_step(true).is_some());
+        free.bytes.store(14 * MIB - 1, Ordering::Relaxed);
+        assert!(merges.begin_step(true).is_none());
+        assert!(merges.take_replaced());
+        assert!(merges.begin_step(false).is_some());
     }
 
     #[test]

@@ -15,11 +15,13 @@
 //! Keys are either addresses in canonical form (first byte 0 or 1) or reserved keys (first byte [`RESERVED_FROM`] or
 //! above), which are never reclaimed.
 
+mod backlog;
 mod fjall;
 mod floor;
 mod guard;
 pub(super) mod inspect;
 mod memory;
+mod merger;
 mod merges;
 mod meta;
 pub(super) mod names;
@@ -109,6 +111,11 @@ pub trait EngineSpace: Send + Sync + Debug {
     /// error it is unknown what was written.
     fn write_rows(&self, rows: &mut dyn Iterator<Item = BatchRow>, bytes: usize) -> Result<(), StoreError>;
 
+    /// Whether a batch would now wait for merges.
+    fn is_backlogged(&self) -> bool {
+        false
+    }
+
     /// Writes one atomic batch from a slice.
     ///
     /// # Errors
@@ -156,7 +163,8 @@ pub trait EngineSpace: Send + Sync + Debug {
         0
     }
 
-    /// Frees the disk space of files replaced by merges, if any have finished since.
+    /// Frees the disk space of the files that merges of any space have replaced since. It adds a table to this space, so
+    /// call it on a small one.
     ///
     /// # Errors
     /// As for [`EngineSpace::write_rows`].
@@ -212,10 +220,13 @@ pub struct EngineConfig {
     /// A batch of at least about this many bytes becomes a table of its own, bypassing journal and memtable (fjall).
     /// Must be larger than a chunk of a snapshot, because many chunks are written one after another.
     pub table_bytes_min: usize,
+    /// The size of the tables that a merge writes, and a sixteenth of the size of the first merged level (fjall). A space
+    /// keeps the size with which it was created.
+    pub merged_table_bytes: u64,
     /// The size of all journals together, bytes, at least 64 MiB (fjall).
     pub journal_bytes: u64,
-    /// The number of threads that flush and compact (fjall). With 0 neither happens, for opening a store only to
-    /// inspect it.
+    /// The number of threads that flush and compact, beside one that only compacts (fjall). With 0 neither happens, for
+    /// opening a store only to inspect it.
     pub worker_threads: usize,
     /// The number of tables whose files are kept open (fjall).
     pub open_files: usize,
@@ -227,6 +238,7 @@ impl Default for EngineConfig {
             block_cache_bytes: 64 << 20,
             memtable_bytes: 16 << 20,
             table_bytes_min: 4 << 20,
+            merged_table_bytes: 32 << 20,
             journal_bytes: 128 << 20,
             worker_threads: 2,
             open_files: 900,

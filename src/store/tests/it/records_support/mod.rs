@@ -35,6 +35,7 @@ pub(crate) fn config(kind: EngineKind) -> RecordConfig {
         block_cache_bytes: 4 << 20,
         memtable_bytes: 64 << 10,
         table_bytes_min: 8 << 10,
+        merged_table_bytes: 32 << 20,
         journal_bytes: 64 << 20,
         worker_threads: 1,
         open_files: 16,

@@ -51,7 +51,11 @@ const PROVOKED: [(&str, &[&str]); 12] = [
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.
-const ONLY_UNIT_TESTED: [(&str, &str); 2] = [
+const ONLY_UNIT_TESTED: [(&str, &str); 3] = [
+    (
+        "HapaxRecordsNotWritten",
+        "it needs a disk that takes the log but no table; the store's tests stop a shard's writer",
+    ),
     ("HapaxFiltersFull", "the least budget has room for over 50 million records"),
     (
         "HapaxTwoClustersServe",
