@@ -156,6 +156,9 @@ pub struct NodeLimits {
     /// Log entries kept below the applied index, so that a follower that was away for a while catches up from the log
     /// instead of a snapshot.
     pub log_kept_entries: u64,
+    /// The size of all logs of the node, for which fewer entries are kept; 0 for no such bound. A follower that answers, and
+    /// the feed of a route, keep their entries beyond it.
+    pub log_bytes: u64,
     /// Sockets of the peer port; each node has two connections.
     pub peer_port: PortLimits,
     /// Sockets of the port for other regions.
@@ -172,6 +175,7 @@ impl Default for NodeLimits {
             payload_bytes_per_node: 256 << 20,
             peer_queue_bytes: 64 << 20,
             log_kept_entries: 20_000,
+            log_bytes: 1 << 30,
             peer_port: PortLimits::of(256),
             region_port: PortLimits::of(256),
         }

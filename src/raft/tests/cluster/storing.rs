@@ -82,6 +82,29 @@ fn size_of_records(cluster: &Cluster, i: usize) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_log_of_large_entries_is_purged_long_before_their_count_is_reached() {
+    let limits = NodeLimits { log_bytes: 1 << 20, ..NodeLimits::default() };
+    let cluster = Cluster::form_with(Setup { shards: 1, limits, ..Setup::of(3) }).await;
+    let leader = cluster.leader_of(0).unwrap();
+    let result = "r".repeat(20_000);
+    for n in 0..60 {
+        let key = format!("k{n}");
+        let token = token_of(&cluster.ask(leader, claim(&key, 1, 0)).await);
+        assert!(matches!(
+            cluster.ask(leader, complete(&key, token, &result)).await.reply,
+            Reply::Completed(_)
+        ));
+    }
+
+    for node in 0..3 {
+        purged(&cluster, node, 0, 60).await;
+        let status = cluster.replica(node, 0).unwrap();
+        assert!(status.purged_index + 16 <= status.applied_index, "{status:?}");
+    }
+    cluster.check_agreement().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_the_log_no_longer_reaches_comes_back_by_a_snapshot() {
     let mut cluster = Cluster::form_with(keeps_little(3, 1)).await;
     let leader = cluster.leader_of(0).unwrap();

@@ -235,6 +235,9 @@ impl Config {
         for (field, value, min, max) in bounded {
             errors.between(field, value, min, max);
         }
+        if limits.log_bytes != 0 {
+            errors.between("limits.log_bytes", limits.log_bytes, 64 << 20, 1 << 50);
+        }
         errors.that(
             self.storage.segment_bytes.is_multiple_of(65_536),
             "storage.segment_bytes",

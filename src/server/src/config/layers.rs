@@ -126,6 +126,7 @@ fn load_table(mut table: Table, layers: &Layers) -> Result<(Config, Vec<String>)
         apply(kind, &flag.value, &flag.name, &flag.path)?;
     }
     fill_shards(&mut table);
+    fill_log_bytes(&mut table);
     warnings.extend(super::inherit::fill_rules(&mut table));
     let mut config: Config = table.try_into().map_err(|error: toml::de::Error| field_error(&error))?;
     config.fill();
@@ -155,6 +156,15 @@ fn fill_shards(table: &mut Table) {
         && let Ok(nodes) = i64::try_from(nodes.len())
     {
         cluster.entry("shards").or_insert(Value::Integer(nodes.max(1)));
+    }
+}
+
+/// Lets a count of log entries that the operator has chosen win over the default bound in bytes.
+fn fill_log_bytes(table: &mut Table) {
+    if let Some(Value::Table(limits)) = table.get_mut("limits")
+        && limits.contains_key("log_entries_per_shard")
+    {
+        limits.entry("log_bytes").or_insert(Value::Integer(0));
     }
 }
 

@@ -244,6 +244,10 @@ pub struct LimitsSection {
     /// A shard keeps this many log entries for lagging followers: 16 to 10000000. A follower that needs older ones gets
     /// a snapshot.
     pub log_entries_per_shard: u64,
+    /// The logs of all replicas of the node keep fewer entries to stay within this size, in bytes: 64 MiB to 1024 TiB, or 0
+    /// for no bound. They keep more for a follower that catches up, and for a standby. If only `log_entries_per_shard` is
+    /// set, this is 0.
+    pub log_bytes: u64,
     /// At most this many callers may wait for one record: 1 to 65536.
     pub waiters_per_address: u32,
     /// At most this many callers may wait on this node: 1 to 10000000.
@@ -260,6 +264,7 @@ impl Default for LimitsSection {
             payload_bytes_per_node: 256 << 20,
             queue_calls_per_shard: 16_384,
             log_entries_per_shard: 20_000,
+            log_bytes: 1 << 30,
             waiters_per_address: 1024,
             waiters_per_node: 100_000,
         }

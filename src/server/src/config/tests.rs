@@ -101,6 +101,16 @@ fn what_is_dumped_can_be_fed_back() {
 }
 
 #[test]
+fn a_chosen_count_of_log_entries_wins_over_the_default_bytes() {
+    let log_bytes = |flags| load_text(FILE, &[], flags).map(|config| config.limits.log_bytes).ok();
+    let count = || flag("limits.log_entries_per_shard", "20000");
+    assert_eq!(log_bytes(vec![]), Some(1 << 30));
+    assert_eq!(log_bytes(vec![count()]), Some(0));
+    assert_eq!(log_bytes(vec![count(), flag("limits.log_bytes", "2GiB")]), Some(2 << 30));
+    assert_eq!(log_bytes(vec![flag("limits.log_bytes", "1MiB")]), None);
+}
+
+#[test]
 fn each_variable_is_named_after_its_field() {
     let variables = Config::variables();
     for name in ["HAPAX_NODE_NAME", "HAPAX_CLUSTER_REPLICATION", "HAPAX_HTTP_LISTEN", "HAPAX_LOG_LEVEL"] {

@@ -63,6 +63,7 @@ pub(super) fn node_config(
             waiters_per_address: count(config.limits.waiters_per_address),
             waiters_per_node: count(config.limits.waiters_per_node),
             log_kept_entries: config.limits.log_entries_per_shard,
+            log_bytes: config.limits.log_bytes,
             ..tuning.limits
         },
     }

@@ -254,6 +254,20 @@ impl GroupLog {
         Ok((!mem.slots.is_empty()).then_some(mem.first))
     }
 
+    /// How many of the newest entries fit in `bytes_max` on disk; `None` if all do, or more than `count_max`.
+    #[must_use]
+    pub fn newest_within(&self, bytes_max: u64, count_max: u64) -> Option<u64> {
+        let mem = self.group.mem.lock();
+        let mut bytes = 0;
+        for (count, slot) in (0..=count_max).zip(mem.slots.iter().rev()) {
+            bytes += slot.located.map_or(0, |at| u64::from(at.len));
+            if bytes > bytes_max {
+                return Some(count);
+            }
+        }
+        None
+    }
+
     /// Reads entries from index `from` up to but not including `to_exclusive` or the end of the log. Returns at least
     /// one entry if there is one, and stops once the payloads reach `bytes_max`.
     ///

@@ -4,12 +4,16 @@
 //! triggers one regularly and purges well below what is durable, so that a follower that was briefly away still finds
 //! its entries. While the disk is short of space it keeps no log for followers, which can get a snapshot, except what a
 //! follower needs after the snapshot that it is being sent (`purgeable`).
+//!
+//! The log is also bounded in bytes, of which each replica of the node has an equal share. That bound takes no entry from a
+//! follower that answers: it would need a snapshot only because the entries are large.
 
 use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,6 +23,9 @@ const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a follower may leave heartbeats unanswered.
 const FOLLOWER_SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The entries that are kept however large they are.
+const KEPT_ENTRIES_MIN: u64 = 16;
 
 /// When the record store was last flushed in order to purge the log.
 #[derive(Debug, Default)]
@@ -35,7 +42,8 @@ impl Purge {
             let index = |id: &Option<crate::base::types::RaftLogId>| id.as_ref().map_or(0, |id| id.index);
             (index(&metrics.last_applied), index(&metrics.snapshot), index(&metrics.purged))
         };
-        let kept = if is_short { 0 } else { context.config.limits.log_kept_entries };
+        let by_count = if is_short { 0 } else { context.config.limits.log_kept_entries };
+        let kept = by_bytes(context, replica).map_or(by_count, |by_bytes| by_bytes.min(by_count));
         let has_rested = !is_short || self.flushed_at.is_none_or(|at| at.elapsed() >= FLUSH_INTERVAL);
         if applied.saturating_sub(snapshot) > kept / 2 && has_rested {
             self.flushed_at = Some(Instant::now());
@@ -44,10 +52,12 @@ impl Purge {
             }
         }
         let durable = replica.state().records.durable().map_or(0, |position| position.index);
-        let purgeable_upto =
-            purgeable(replica, if is_short { context.config.limits.log_kept_entries / 20 } else { kept });
-        let mut upto = snapshot.min(durable).saturating_sub(kept).min(purgeable_upto);
-        upto = upto.min(replica.state().retained_log.purgeable_for_feeds(applied, kept));
+        let reach = Reach { purged, covered: snapshot.min(durable) };
+        let mut upto = reach.unneeded(kept, by_count, followers(replica).into_values());
+
+        let for_snapshots = if is_short { context.config.limits.log_kept_entries / 20 } else { by_count };
+        upto = upto.min(purgeable(replica, for_snapshots));
+        upto = upto.min(replica.state().retained_log.purgeable_for_feeds(applied, by_count));
         if is_short {
             upto = upto.min(applied).min(before_newest_stamp(context, replica));
         }
@@ -59,16 +69,53 @@ impl Purge {
     }
 }
 
-/// The index up to which a group's log may be purged for its followers' sake, if `kept` entries are kept in any case.
-fn purgeable(replica: &Replica, kept: u64) -> u64 {
+/// The part of a log that the record store no longer needs.
+#[derive(Clone, Copy, Debug)]
+struct Reach {
+    purged: u64,
+    /// The last index whose effects are durable.
+    covered: u64,
+}
+
+impl Reach {
+    /// The index up to which it may be purged if it keeps `kept` entries, and up to `kept_max` for the followers with these
+    /// last indexes. One that the log no longer reaches needs a snapshot anyway.
+    fn unneeded(self, kept: u64, kept_max: u64, followers: impl IntoIterator<Item = u64>) -> u64 {
+        let slowest = followers.into_iter().filter(|last| *last >= self.purged).min().unwrap_or(u64::MAX);
+        self.covered.saturating_sub(kept).min(slowest).max(self.covered.saturating_sub(kept_max))
+    }
+}
+
+/// How many entries the replica's share of the bytes allows it to keep; `None` if it has no more than that.
+fn by_bytes(context: &Context, replica: &Replica) -> Option<u64> {
+    let limits = &context.config.limits;
+    if limits.log_bytes == 0 {
+        return None;
+    }
+
+    // Between two purges a log grows to 1.75 times what is kept, and its segments also hold dead records.
+    let share = limits.log_bytes / 3 / context.records.replicas().len().max(1) as u64;
+    let log = context.log.group(replica.placement().log_group());
+    log.newest_within(share, limits.log_kept_entries).map(|entries| entries.max(KEPT_ENTRIES_MIN))
+}
+
+/// The last index of each follower that answers; none unless this replica leads.
+fn followers(replica: &Replica) -> BTreeMap<u64, u64> {
     let metrics = replica.raft().metrics();
     let metrics = metrics.borrow_watched();
-    let matched = |follower: u64| {
-        let answered = metrics.heartbeat.as_ref()?.get(&follower)?.as_ref()?.elapsed();
-        let matched = metrics.replication.as_ref()?.get(&follower)?.as_ref().map_or(0, |id| id.index);
-        (answered < FOLLOWER_SILENCE_TIMEOUT).then_some(matched)
+    let answers = |follower: &u64| {
+        let answered_at = metrics.heartbeat.as_ref().and_then(|all| all.get(follower)?.as_ref());
+        answered_at.is_some_and(|at| at.elapsed() < FOLLOWER_SILENCE_TIMEOUT)
     };
-    replica.state().retained_log.purgeable(metrics.last_log_index.unwrap_or(0), kept, matched)
+    let answering = metrics.replication.iter().flatten().filter(|(follower, _)| answers(follower));
+    answering.map(|(follower, matched)| (*follower, matched.as_ref().map_or(0, |id| id.index))).collect()
+}
+
+/// The index up to which a group's log may be purged for its followers' sake, if `kept` entries are kept in any case.
+fn purgeable(replica: &Replica, kept: u64) -> u64 {
+    let followers = followers(replica);
+    let last = replica.raft().metrics().borrow_watched().last_log_index.unwrap_or(0);
+    replica.state().retained_log.purgeable(last, kept, |follower| followers.get(&follower).copied())
 }
 
 /// The index before the last stamped entry. That entry is kept: from it, a cold start finds out whether a quorum can
@@ -76,4 +123,19 @@ fn purgeable(replica: &Replica, kept: u64) -> u64 {
 fn before_newest_stamp(context: &Context, replica: &Replica) -> u64 {
     let log = context.log.group(replica.placement().log_group());
     newest_stamped(&log).ok().flatten().map_or(0, |newest| newest.index.saturating_sub(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_follower_that_answers_keeps_its_entries_up_to_the_count() {
+        let unneeded =
+            |followers: &[u64]| Reach { purged: 100, covered: 1_000 }.unneeded(50, 800, followers.to_vec());
+        assert_eq!(unneeded(&[]), 950);
+        assert_eq!(unneeded(&[1_000, 600]), 600);
+        assert_eq!(unneeded(&[1_000, 150]), 200, "the count still bounds the log");
+        assert_eq!(unneeded(&[1_000, 99]), 950, "it needs a snapshot anyway");
+    }
 }
