@@ -1,7 +1,7 @@
 //! The identity of a data directory, and the lock on it.
 //!
-//! Contract: a directory belongs to one node of one cluster for ever. Its identity is written once, atomically, with a
-//! checksum. A directory of another cluster or node, of a newer format, or with a damaged identity is rejected, each
+//! Contract: a directory belongs to one node of one cluster for ever. Its identity is written atomically, with a
+//! checksum, and only its format version ever changes. A directory of another cluster or node, of a newer format, or with a damaged identity is rejected, each
 //! with its own error. Node ids are random and supplied by the caller, so a wiped disk gets a new one. While a
 //! [`DataDir`] exists, no other process can open the same directory.
 //!
@@ -19,7 +19,10 @@ use crate::disk::{self, Disk, DiskLock};
 const FILE_NAME: &str = "identity";
 const LOCK_NAME: &str = "lock";
 const MAGIC: &[u8; 8] = b"HAPAXID\n";
-const FORMAT_VERSION: u32 = 1;
+/// The format of a new directory, which every release reads.
+const FORMAT_OLDEST: u32 = 1;
+/// The format of a directory whose records may be packed, and sealed into windows.
+const FORMAT_OF_WINDOWS: u32 = 2;
 const IDENTITY_BYTES: usize = 40;
 
 /// The cluster and node that own a data directory.
@@ -103,6 +106,7 @@ pub struct Expected {
 pub struct DataDir {
     path: PathBuf,
     identity: Identity,
+    format: u32,
     is_new: bool,
     _lock: Box<dyn DiskLock>,
 }
@@ -119,9 +123,11 @@ impl DataDir {
             io::ErrorKind::WouldBlock => IdentityError::InUse(path.to_owned()),
             _ => io_error("lock the data directory")(error),
         })?;
-        let (identity, is_new) = match read(disk, path)? {
-            Some(identity) => (identity, false),
-            None => (create(disk, path, expected)?, true),
+        let found = read_with_format(disk, path)?;
+        let is_new = found.is_none();
+        let (identity, format) = match found {
+            Some(found) => found,
+            None => (create(disk, path, expected)?, FORMAT_OLDEST),
         };
         if identity.cluster_id != expected.cluster_id {
             let (found, expected) = (identity.cluster_id, expected.cluster_id);
@@ -130,13 +136,35 @@ impl DataDir {
         if let Some(node_id) = expected.node_id.filter(|node_id| *node_id != identity.node_id) {
             return Err(IdentityError::WrongNode { found: identity.node_id, expected: node_id });
         }
-        Ok(Self { path: path.to_owned(), identity, is_new, _lock: lock })
+        Ok(Self { path: path.to_owned(), identity, format, is_new, _lock: lock })
     }
 
     /// The owner of the directory.
     #[must_use]
     pub fn identity(&self) -> Identity {
         self.identity
+    }
+
+    /// Whether its records may have windows. Releases before 0.3.0 refuse such a directory, and leave it unchanged.
+    #[must_use]
+    pub fn has_windows(&self) -> bool {
+        self.format >= FORMAT_OF_WINDOWS
+    }
+
+    /// Allows windows, durably and for good.
+    ///
+    /// # Errors
+    /// [`IdentityError::Io`]; none may be written then.
+    pub fn allow_windows(&mut self, disk: &dyn Disk) -> Result<(), IdentityError> {
+        // A process that was killed may have replaced the file without syncing its name.
+        let durable = if self.has_windows() {
+            disk.sync_dir(&self.path)
+        } else {
+            disk::replace_file(disk, &self.path.join(FILE_NAME), &encode(self.identity, FORMAT_OF_WINDOWS))
+        };
+        durable.map_err(io_error("raise the format of the data directory"))?;
+        self.format = FORMAT_OF_WINDOWS;
+        Ok(())
     }
 
     /// The path of the directory.
@@ -157,6 +185,10 @@ impl DataDir {
 /// # Errors
 /// [`IdentityError::Damaged`], [`IdentityError::Version`] or [`IdentityError::Io`].
 pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Identity>, IdentityError> {
+    Ok(read_with_format(disk, dir)?.map(|(identity, _)| identity))
+}
+
+fn read_with_format(disk: &dyn Disk, dir: &Path) -> Result<Option<(Identity, u32)>, IdentityError> {
     let path = dir.join(FILE_NAME);
     let bytes = match disk::read_file(disk, &path, IDENTITY_BYTES) {
         Ok(bytes) => bytes,
@@ -189,7 +221,7 @@ fn create(disk: &dyn Disk, dir: &Path, expected: Expected) -> Result<Identity, I
     if identity.node_id == 0 {
         return Err(IdentityError::Zero("node id"));
     }
-    disk::replace_file(disk, &dir.join(FILE_NAME), &encode(identity))
+    disk::replace_file(disk, &dir.join(FILE_NAME), &encode(identity, FORMAT_OLDEST))
         .map_err(io_error("write the identity file"))?;
     if let Some(parent) = dir.parent() {
         disk.sync_dir(parent).map_err(io_error("sync the directory above the data directory"))?;
@@ -197,10 +229,10 @@ fn create(disk: &dyn Disk, dir: &Path, expected: Expected) -> Result<Identity, I
     Ok(identity)
 }
 
-fn encode(identity: Identity) -> Vec<u8> {
+fn encode(identity: Identity, format: u32) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(IDENTITY_BYTES);
     bytes.put_slice(MAGIC);
-    bytes.put_u32_le(FORMAT_VERSION);
+    bytes.put_u32_le(format);
     bytes.put_u32_le(0);
     bytes.put_u64_le(identity.cluster_id);
     bytes.put_u64_le(identity.node_id);
@@ -209,7 +241,7 @@ fn encode(identity: Identity) -> Vec<u8> {
     bytes
 }
 
-fn decode(bytes: &[u8], path: PathBuf) -> Result<Identity, IdentityError> {
+fn decode(bytes: &[u8], path: PathBuf) -> Result<(Identity, u32), IdentityError> {
     if bytes.len() != IDENTITY_BYTES {
         return Err(IdentityError::Damaged(path));
     }
@@ -219,11 +251,11 @@ fn decode(bytes: &[u8], path: PathBuf) -> Result<Identity, IdentityError> {
         return Err(IdentityError::Damaged(path));
     }
     let version = rest.get_u32_le();
-    if version != FORMAT_VERSION {
-        return Err(IdentityError::Version { found: version, supported: FORMAT_VERSION });
+    if !(FORMAT_OLDEST..=FORMAT_OF_WINDOWS).contains(&version) {
+        return Err(IdentityError::Version { found: version, supported: FORMAT_OF_WINDOWS });
     }
     rest.advance(4);
-    Ok(Identity { cluster_id: rest.get_u64_le(), node_id: rest.get_u64_le() })
+    Ok((Identity { cluster_id: rest.get_u64_le(), node_id: rest.get_u64_le() }, version))
 }
 
 #[cfg(test)]
@@ -233,9 +265,9 @@ mod tests {
     #[test]
     fn the_bytes_of_an_identity_are_frozen() {
         let identity = Identity { cluster_id: 0x1122, node_id: 0x0102_0304_0506_0708 };
-        let bytes = encode(identity);
+        let bytes = encode(identity, FORMAT_OLDEST);
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "484150415849440a0100000000000000221100000000000008070605040302010000000081554b24");
-        assert_eq!(decode(&bytes, PathBuf::new()).expect("whole"), identity);
+        assert_eq!(decode(&bytes, PathBuf::new()).expect("whole"), (identity, 1));
     }
 }

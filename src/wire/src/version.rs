@@ -33,6 +33,8 @@ pub const VERSION_OF_INSPECTION: u16 = 4;
 pub const VERSION_OF_HTTP_HINTS: u16 = 4;
 /// The first version with routes between regions.
 pub const VERSION_OF_REGIONS: u16 = 4;
+/// The last version whose nodes may be unable to read windows in their own data directory.
+pub const VERSION_BEFORE_WINDOWS: u16 = 4;
 /// The oldest version that this code speaks.
 pub const VERSION_OLDEST: u16 = 1;
 

@@ -18,8 +18,8 @@ use tokio::time::{Instant, sleep, timeout};
 const DISK_MIB: u64 = 512;
 /// Fewer than 16, so that a start takes less of a run; more than one, so that they share the log.
 const SHARDS: u32 = 4;
-/// What the configuration says beyond the defaults: segments that fit the small disk.
-const STORAGE: &str = "segment_bytes = 50331648\nreserve_bytes = 16777216";
+/// What the configuration says beyond the defaults: segments that fit the small disk, and windows that are sealed all the time.
+const STORAGE: &str = "segment_bytes = 50331648\nreserve_bytes = 16777216\nwindow_bytes = 16384";
 /// Calls that must have ended well between two cuts.
 const CALLS_BETWEEN: u32 = 100;
 /// The load goes on for up to so long after those, ms: some cuts come behind a batch of the record store, which is written

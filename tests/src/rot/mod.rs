@@ -24,7 +24,8 @@ use std::time::Duration;
 const PARTS: u32 = 4;
 const LOAD: Load = Load { keys: 300, copies: 1, workers: 16, within: Duration::from_secs(120) };
 /// Little log is kept, so that the records have what nothing else has; elections are short, so that many bits are tried.
-const CONFIG: &str = "\n[limits]\nlog_entries_per_shard = 16\n\n\
+/// Windows are small, so that there are some.
+const CONFIG: &str = "window_bytes = 16384\n\n[limits]\nlog_entries_per_shard = 16\n\n\
                       [timing]\nheartbeat_ms = 30\nelection_min_ms = 150\nelection_max_ms = 300\n";
 /// How long a node may take to serve or to refuse.
 const SETTLES_WITHIN: Duration = Duration::from_secs(60);

@@ -2,9 +2,12 @@
 
 use anyhow::{Result, ensure};
 use hapax_tests::http::metric;
+use hapax_tests::ledger::Ledger;
+use hapax_tests::load::{Caller, Load};
 use hapax_tests::previous::Ways;
 use hapax_tests::upgrade::{reads_what_was_omitted, roll, serves};
 use hapax_tests::{Spec, TestCluster, note, program, until};
+use std::sync::Arc;
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,4 +68,37 @@ mod slow {
         }
         cluster.finish()
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_held_node_keeps_its_directory_as_it_is_and_converts_it_once_the_hold_ends() -> Result<()> {
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).extra("window_bytes = 16384\n"))?;
+    let config = std::fs::read_to_string(cluster.config_file(0))?;
+    std::fs::write(
+        cluster.config_file(0),
+        config.replace("[cluster]\n", "[cluster]\nprotocol_version = 4\n"),
+    )?;
+    cluster.launch(0)?;
+    cluster.ready(0).await?;
+    let ledger = Arc::new(Ledger::new("orders.place"));
+    let load = Load { keys: 400, copies: 1, workers: 16, within: Duration::from_secs(120) };
+    load.run(Caller::of(&cluster).await?, Arc::clone(&ledger), Arc::default()).await?;
+    ensure!(cluster.stop(0).await?.success());
+
+    // Releases up to 0.2.0 read the format 1, and refuse any other.
+    let format = || std::fs::read(cluster.data_dir(0).join("identity")).map(|identity| identity[8]);
+    let keyspaces = std::fs::read_dir(cluster.data_dir(0).join("records/fjall/keyspaces"))?;
+    ensure!(format()? == 1 && !keyspaces.flatten().any(|it| it.path().join("windows").exists()));
+
+    std::fs::write(cluster.config_file(0), config)?;
+    cluster.launch(0)?;
+    until("the conversion", Duration::from_secs(60), async || match cluster.metrics(0).await {
+        Ok(text) if metric(&text, "hapax_records_windows", &["shard=\"0\""]) > 0.0 => Ok(()),
+        other => Err(format!("{:?}", other.err())),
+    })
+    .await?;
+    ensure!(format()? == 2);
+    cluster.ready(0).await?;
+    ledger.check_on_every_node(&cluster).await?;
+    cluster.finish()
 }

@@ -14,7 +14,7 @@ use hapax_server::backup::Backup;
 use hapax_store::disk::{Disk, RealDisk};
 use hapax_store::identity;
 use hapax_store::log::{Log, LogConfig};
-use hapax_store::records::{EngineKind, RecordConfig, RecordStore};
+use hapax_store::records::{EngineConfig, EngineKind, RecordConfig, RecordStore};
 use hapax_wire::ids::NodeId;
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt as _;
@@ -105,7 +105,9 @@ impl VerifyDataArgs {
         ensure!(!log.is_new(), "the log is empty");
         let dir = copy.path().join("records");
         let kind = if dir.join("fjall").exists() { EngineKind::Fjall } else { EngineKind::Sled };
-        let config = RecordConfig { kind, ..RecordConfig::default() };
+        // The records are checked as they are, and not converted meanwhile.
+        let engine = EngineConfig { windows: None, ..EngineConfig::default() };
+        let config = RecordConfig { kind, engine, ..RecordConfig::default() };
         let open = || RecordStore::open(Arc::clone(&disk), &dir, config.clone());
         let opened = match open() {
             // A crash can tear the end of the engine's journal; the log has those entries.

@@ -215,11 +215,12 @@ impl Config {
 
     fn check_bounds(&self, errors: &mut Errors) {
         let limits = &self.limits;
-        let bounded: [(&str, u64, u64, u64); 15] = [
+        let bounded: [(&str, u64, u64, u64); 16] = [
             ("storage.segment_bytes", self.storage.segment_bytes, 48 << 20, 1 << 30),
             ("storage.reserve_bytes", self.storage.reserve_bytes, 0, 1 << 50),
             ("storage.cache_bytes_per_shard", self.storage.cache_bytes_per_shard, 64 << 10, 1 << 30),
             ("storage.memory_bytes", self.storage.memory_bytes, 128 << 20, 1 << 50),
+            ("storage.window_bytes", self.storage.window_bytes, 16 << 10, 1 << 30),
             ("limits.connections", limits.connections.into(), 1, 1_000_000),
             ("limits.calls_per_connection", limits.calls_per_connection.into(), 1, 65_536),
             ("limits.reply_bytes_per_connection", limits.reply_bytes_per_connection, 2 << 20, 1 << 30),

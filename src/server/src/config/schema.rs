@@ -119,7 +119,8 @@ pub struct ClusterSection {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spread_leaders: bool,
     /// The node speaks at most this version of the protocol between nodes, from 2 to the newest, which is the default.
-    /// Set it during an upgrade, so that the cluster does nothing that the previous program could not follow. Version 2
+    /// Set it during an upgrade, so that the cluster does nothing that the previous program could not follow. With any
+    /// version up to 4, the records also stay in a format that 0.2.0 reads, and get no windows. Version 2
     /// cannot be combined with `join`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol_version: Option<u16>,
@@ -175,9 +176,12 @@ pub struct StorageSection {
     /// Each shard caches this much of its log in memory for followers that lag slightly, in bytes: 64 KiB to 1 GiB. All
     /// shards together cache at most 256 MiB.
     pub cache_bytes_per_shard: u64,
-    /// The Bloom filters, record caches and memtables of all replicas on this node share this much memory, in bytes: 128 MiB
-    /// to 1024 TiB. They use only what they need: a filter takes up to 4 bytes for each record.
+    /// The filters, record caches and memtables of all replicas on this node share this much memory, in bytes: 128 MiB
+    /// to 1024 TiB. They use only what they need: filters take about 2.5 bytes for each record, and up to 4 with sled.
     pub memory_bytes: u64,
+    /// A replica seals its newest records into a window once they have this size, in bytes: 16 KiB to 1 GiB. Lower it only
+    /// to see in a short test what a large store does. sled has no windows.
+    pub window_bytes: u64,
 }
 
 impl Default for StorageSection {
@@ -188,6 +192,7 @@ impl Default for StorageSection {
             reserve_bytes: 256 << 20,
             cache_bytes_per_shard: 4 << 20,
             memory_bytes: 1 << 30,
+            window_bytes: 128 << 20,
         }
     }
 }

@@ -19,7 +19,8 @@ use hapax_raft::base::security::Security;
 use hapax_raft::shard::replica::rebuild_sources;
 use hapax_store::log::{GroupId, Log, LogPosition};
 use hapax_store::records::{
-    EngineKind, OnFatal, RecordConfig, RecordStore, RecordWriter, SetAside, StoreError, Unreadable,
+    EngineConfig, EngineKind, OnFatal, RecordConfig, RecordStore, RecordWriter, SetAside, StoreError,
+    Unreadable, WindowConfig,
 };
 use hapax_wire::ids::NodeId;
 use std::path::PathBuf;
@@ -48,11 +49,12 @@ pub(super) struct Opened {
 pub(super) async fn open(
     config: &Config,
     world: &World,
+    windows: Option<WindowConfig>,
     log: &Log,
     node: NodeId,
     (health, security): (&NodeHealth, &Arc<Security>),
 ) -> anyhow::Result<Opened> {
-    let location = StoreLocation::of(config, world, log);
+    let location = StoreLocation::of(config, world, windows, log);
     let (peers, is_only_copy) = others(config, world, node, security)?;
     let mut was_damaged = location.ends_the_process()? && is_had_elsewhere(&peers, log).await;
     if was_damaged {
@@ -114,7 +116,7 @@ struct StoreLocation<'a> {
 }
 
 impl<'a> StoreLocation<'a> {
-    fn of(config: &Config, world: &'a World, log: &Log) -> Self {
+    fn of(config: &Config, world: &'a World, windows: Option<WindowConfig>, log: &Log) -> Self {
         let kind = world.engine.clone().unwrap_or(match config.storage.engine {
             Engine::Fjall => EngineKind::Fjall,
             Engine::Sled => EngineKind::Sled,
@@ -128,6 +130,7 @@ impl<'a> StoreLocation<'a> {
             dir: config.node.data_dir.join("records"),
             config: RecordConfig {
                 kind,
+                engine: EngineConfig { windows, ..world.tuning.records.engine.clone() },
                 reserve_bytes,
                 memory_bytes: usize::try_from(config.storage.memory_bytes).unwrap_or(usize::MAX),
                 space_needed: log.space_needed(),

@@ -3,15 +3,17 @@
 use super::health::NodeHealth;
 use super::records::{self, Opened};
 use super::world::{Ended, World};
-use crate::config::Config;
+use crate::config::{Config, Engine};
 use anyhow::Context as _;
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::security::Security;
-use hapax_store::identity::{DataDir, Expected};
+use hapax_store::identity::{DataDir, Expected, IdentityError};
 use hapax_store::log::{Log, LogConfig, LogError, LogWriter};
-use hapax_store::records::RecordStore;
+use hapax_store::records::{RecordStore, WindowConfig};
 use hapax_wire::ids::NodeId;
+use hapax_wire::version::VERSION_BEFORE_WINDOWS;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -42,11 +44,12 @@ impl Storage {
             node_id: None,
             fresh_node_id: fresh_node_id(&world.env),
         };
-        let dir = DataDir::open(disk, path, expected).context("node.data_dir")?;
+        let mut dir = DataDir::open(disk, path, expected).context("node.data_dir")?;
         let (log, log_writer) = open_log(config, world).await.context("cannot open the log")?;
         let node = NodeId::from_u64(dir.identity().node_id);
+        let windows = windows(config, world, &mut dir)?;
         let opened = tokio::select! {
-            opened = records::open(config, world, &log, node, (health, security)) => opened?,
+            opened = records::open(config, world, windows, &log, node, (health, security)) => opened?,
             () = stop.raised() => return Ok(None),
         };
         let Opened { store: records, writer, was_damaged } = opened;
@@ -68,6 +71,40 @@ impl Storage {
         // The lock is released last: no other process may open a directory that is still being written.
         drop(dir);
         Ok(())
+    }
+}
+
+/// The windows of the record store, if it may have any. The directory is marked first, so that an older program refuses it.
+fn windows(config: &Config, world: &World, dir: &mut DataDir) -> anyhow::Result<Option<WindowConfig>> {
+    if config.storage.engine != Engine::Fjall || world.engine.is_some() {
+        return Ok(None);
+    }
+
+    let is_held = config.cluster.protocol_version.is_some_and(|version| version <= VERSION_BEFORE_WINDOWS);
+    if is_held && !dir.has_windows() {
+        tracing::warn!(
+            "cluster.protocol_version keeps the records in the format of 0.2.0, which is larger and slows down as it \
+             grows; remove it once you will not roll back"
+        );
+        return Ok(None);
+    }
+    if is_held {
+        tracing::warn!(
+            "cluster.protocol_version is set, but this node has run without it: 0.2.0 cannot read its data"
+        );
+    }
+
+    match dir.allow_windows(world.disk.as_ref()) {
+        Ok(()) => Ok(Some(WindowConfig::of(config.storage.window_bytes))),
+        // A node must start on a full disk: that is how space is freed.
+        Err(IdentityError::Io { error, .. })
+            if !dir.has_windows()
+                && matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+        {
+            tracing::warn!("the disk is full: the records keep the format of 0.2.0 until the next start");
+            Ok(None)
+        }
+        Err(error) => Err(error).context("node.data_dir"),
     }
 }
 

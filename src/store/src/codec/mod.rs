@@ -3,7 +3,7 @@
 //! | module | encodes |
 //! |---|---|
 //! | [`batch`] | the payload of a log entry |
-//! | [`record`] | a record as the value of its address |
+//! | [`record`] | a record as the value of its address; `packed` has the short form |
 //! | [`meta`] | the applied position of a shard's records |
 //!
 //! Contract: every later version can read what an earlier one wrote; golden tests pin the bytes. Input may come from a
@@ -12,6 +12,7 @@
 
 pub mod batch;
 pub mod meta;
+mod packed;
 pub mod record;
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
@@ -125,6 +126,14 @@ fn seal(out: &mut [u8], key: &[u8]) {
 /// repaired from a peer, while an intact value of another version is valid data that must not be touched. Every version
 /// must therefore keep its checksum in this position.
 fn unseal<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<&'a [u8], CodecError> {
+    match unseal_any(bytes, key, what)? {
+        (VERSION, body) => Ok(body),
+        (found, _) => Err(CodecError::Version { what, found }),
+    }
+}
+
+/// Verifies the checksum, and returns the version and the bytes after both.
+fn unseal_any<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<(u8, &'a [u8]), CodecError> {
     let Some((head, body)) = bytes.split_first_chunk::<SEAL_BYTES>() else {
         return Err(CodecError::Short(what));
     };
@@ -132,16 +141,34 @@ fn unseal<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<&'a [u8
     if u32::from_le_bytes(sum) != checksum(bytes, key) {
         return Err(CodecError::Checksum(what));
     }
-    if found != VERSION {
-        return Err(CodecError::Version { what, found });
-    }
-    Ok(body)
+    Ok((found, body))
 }
 
 fn checksum(bytes: &[u8], key: &[u8]) -> u32 {
     let sum = crc32c::crc32c(key);
     let sum = crc32c::crc32c_append(sum, &bytes[..1]);
     crc32c::crc32c_append(sum, &bytes[SEAL_BYTES..])
+}
+
+/// Encodes a value as a sealed row: `[version: u8][crc32c: u32][value]`.
+pub(crate) fn encode_sealed(value: &impl Encode, key: &[u8]) -> Vec<u8> {
+    let mut out = unsealed(0);
+    encode_plain(value, &mut out);
+    seal(&mut out, key);
+    out
+}
+
+/// Decodes such a row. Its size has no limit of its own, because the checksum shows that this code wrote it.
+pub(crate) fn decode_sealed<T: Decode<()>>(
+    bytes: &[u8],
+    key: &[u8],
+    what: &'static str,
+) -> Result<T, CodecError> {
+    let body = unseal(bytes, key, what)?;
+    match bincode::decode_from_slice(body, CONFIG.with_no_limit()) {
+        Ok((value, used)) if used == body.len() => Ok(value),
+        _ => Err(CodecError::Undecodable(what)),
+    }
 }
 
 /// Encodes numbers as a sealed row: `[version: u8][crc32c: u32][u64]…`, little-endian.

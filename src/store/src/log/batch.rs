@@ -108,7 +108,7 @@ impl Records {
             Op::Remove { group } => self.push(Record::of(Kind::Remove, group, NOWHERE, Bytes::new())),
             Op::Quarantine { group, reason } => self.push_quarantine(group, reason),
             Op::Judged(judged) => self.push_judged(*judged),
-            Op::Advance(_) | Op::EmptyWrite | Op::Tidy | Op::Fail(_) | Op::Stop => {}
+            Op::Advance(_) | Op::EmptyWrite | Op::Tidy | Op::Renew | Op::Fail(_) | Op::Stop => {}
         }
     }
 

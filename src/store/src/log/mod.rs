@@ -35,7 +35,7 @@ mod writer;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 
@@ -111,6 +111,7 @@ impl Log {
             space_needed: SpaceNeeded::default(),
             disk_full: AtomicBool::new(false),
             short: AtomicBool::new(false),
+            stale_before: AtomicU64::new(0),
         });
         let is_new = recovered.segments.is_empty();
         let writer = restore(&shared, pool, recovered)?;
@@ -200,6 +201,12 @@ impl Log {
     #[must_use]
     pub fn waits_for_room(&self) -> bool {
         self.alive.0.counters.waits_for_room.load(Ordering::Relaxed)
+    }
+
+    /// Removes the bytes of purged entries from the disk, in the background: the live records move into new files, and all
+    /// present files are deleted. Does nothing while disk space is low.
+    pub fn renew(&self) {
+        let _closed = self.alive.0.queue.push(Op::Renew, None, 0, None);
     }
 
     /// The log's statistics.

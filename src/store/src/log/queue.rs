@@ -53,6 +53,8 @@ pub(super) enum Op {
     EmptyWrite,
     /// No record: prompts the writer to move live records out of old segments.
     Tidy,
+    /// No record: the writer leaves all present files, see [`super::Log::renew`].
+    Renew,
     /// Too many reads have failed: the log ends with this error.
     Fail(LogError),
     /// The last operation.

@@ -4,7 +4,7 @@
 //! records in a write. Copying keeps pace with the foreground: at most as many bytes as are queued (but always some),
 //! so it at most doubles a write. If most of the log is live, copying would free too little, and the log grows instead.
 //! While disk space is low, all old segments are emptied (a vote of a hundred bytes keeps a whole segment alive), and
-//! copying does not wait for traffic.
+//! copying does not wait for traffic. The same holds for the segments that a renewal has left behind.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ fn to_empty(shared: &Shared, current: Option<u64>) -> Option<u64> {
     let is_crowded = count > shared.config.live_segments_max && shared.segments.live_bytes() < capacity / 2;
     let current = current.unwrap_or(u64::MAX);
     let is_in_the_way = || shared.is_short() && oldest < current && shared.segments.is_sparse_before(current);
-    (is_crowded || is_in_the_way()).then_some(oldest)
+    (is_crowded || shared.is_stale(oldest) || is_in_the_way()).then_some(oldest)
 }
 
 impl Rewriter {

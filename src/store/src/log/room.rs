@@ -64,10 +64,25 @@ impl LogWriter {
         }
     }
 
-    /// Queues another round of moving if disk space is low and old segments still have movable records.
+    /// Leaves the current segment, and drops the free files: the next write begins a file that never held an entry. Returns
+    /// whether it did; it needs room for that file.
+    pub(super) fn renew(&mut self) -> Result<bool, LogError> {
+        if self.shared.segments.count() == 0 || self.shared.look_for_shortage() || !self.pool.renew()? {
+            return Ok(false);
+        }
+        self.current = None;
+        self.shared.stale_before.store(self.pool.next_id(), Ordering::Relaxed);
+        Ok(true)
+    }
+
+    /// Queues another round of moving if old segments must go, and still have movable records.
     pub(super) fn plan_tidy(&mut self) {
         let current = self.current.as_ref().map(|current| current.id);
-        if !self.tidying && self.shared.is_short() && self.rewriter.has_more(&self.shared, current) {
+        let is_stale = self.shared.segments.oldest().is_some_and(|(oldest, _)| self.shared.is_stale(oldest));
+        if !self.tidying
+            && (is_stale || self.shared.is_short())
+            && self.rewriter.has_more(&self.shared, current)
+        {
             self.tidying = self.shared.queue.push(Op::Tidy, None, 0, None).is_ok();
         }
     }
@@ -76,7 +91,7 @@ impl LogWriter {
     pub(super) fn give_up(&mut self) -> Result<(), LogError> {
         self.advancing = false;
         for (id, file) in self.shared.segments.take_below(self.first_segment) {
-            self.pool.retire(id, file)?;
+            self.pool.retire(id, file.filter(|_| !self.shared.is_stale(id)))?;
         }
         self.note_free();
         Ok(())

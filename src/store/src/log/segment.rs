@@ -247,6 +247,22 @@ impl Pool {
         }
     }
 
+    /// Replaces all free files by a new one; returns whether the disk had room for that.
+    pub(super) fn renew(&mut self) -> Result<bool, LogError> {
+        let Some(new) = self.make(self.segment_bytes)? else { return Ok(false) };
+        for Spare { id, .. } in std::mem::replace(&mut self.free, vec![new]) {
+            self.disk
+                .remove(&FileName::Free(id).path(&self.dir))
+                .map_err(LogError::io("remove a free segment"))?;
+        }
+        Ok(true)
+    }
+
+    /// No file has this id or a higher one yet.
+    pub(super) fn next_id(&self) -> u64 {
+        self.last_id + 1
+    }
+
     /// Creates a free file with its space reserved; returns whether the disk had room.
     pub(super) fn prepare(&mut self) -> Result<bool, LogError> {
         let made = self.make(self.segment_bytes)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -36,6 +36,8 @@ pub(super) struct Shared {
     pub(super) disk_full: AtomicBool,
     /// Whether disk space was low at the last check.
     pub(super) short: AtomicBool,
+    /// Segments before this one are emptied, and their files are not used again.
+    pub(super) stale_before: AtomicU64,
 }
 
 /// The reason why a record could not be read back.
@@ -54,6 +56,11 @@ pub(super) enum ReadBack {
 const FAILED_READS_MAX: u64 = 8;
 
 impl Shared {
+    /// Whether a renewal has left a segment behind.
+    pub(super) fn is_stale(&self, segment: u64) -> bool {
+        segment < self.stale_before.load(Ordering::Relaxed)
+    }
+
     /// Reads an entry's payload from disk.
     pub(super) fn read_entry(&self, group: GroupId, index: u64, at: Located) -> Result<Bytes, ReadBack> {
         let Some(segment) = self.segments.get(at.segment) else { return Err(ReadBack::Moved) };

@@ -329,7 +329,9 @@ impl LogWriter {
         if let Some(error) = failed {
             return Err(error);
         }
-        if work.needed && !self.write(&work.records)? {
+        let renews = work.batch.ops.iter().any(|queued| matches!(queued.op, Op::Renew));
+        let is_renewed = renews && self.renew()?;
+        if (work.needed || is_renewed) && !self.write(&work.records)? {
             return Ok(false);
         }
         if work.gives_up {

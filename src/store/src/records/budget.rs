@@ -1,4 +1,4 @@
-//! The node's memory for Bloom filters, record caches and memtables.
+//! The node's memory for filters, record caches and memtables.
 //!
 //! Contract:
 //! - Filters come first: they [take](Budget::take) what their records need, up to seven eighths of the budget. What a
@@ -51,6 +51,16 @@ impl Budget {
     /// What filters may still take, bytes.
     pub(crate) fn free_bytes(&self) -> usize {
         self.filter_bytes_max().saturating_sub(self.filter_bytes.load(Ordering::Relaxed))
+    }
+
+    /// What the filters of windows may still take, bytes. They leave room for the Bloom filters of the heads.
+    pub(crate) fn free_for_windows_bytes(&self) -> usize {
+        self.free_bytes().saturating_sub(self.bytes / 32)
+    }
+
+    /// Like [`Budget::take`], for the filter of a window.
+    pub(crate) fn take_for_window(self: &Arc<Self>, bytes: usize) -> Option<Taken> {
+        (bytes <= self.free_for_windows_bytes()).then(|| self.take(bytes)).flatten()
     }
 
     /// Takes memory for a filter; `None` if that much is not free.

@@ -4,7 +4,7 @@
 //! the same answers whether it reclaims early, late or never.
 
 use super::engine::RESERVED_FROM;
-use crate::codec::record::{decode_record, encode_record_at, peek_review_at};
+use crate::codec::record::{RowForm, decode_record, peek_review_at};
 use hapax_core::{LogTime, Record, State};
 
 /// What to do with a row, or with a record in memory.
@@ -32,7 +32,7 @@ pub(crate) fn decide(key: &[u8], value: &[u8], before: LogTime) -> Decision {
     match decide_record(&record, before) {
         Decision::Keep => Decision::Keep,
         Decision::Drop => Decision::Drop,
-        Decision::Shrink(spent) => Decision::Shrink(encode_record_at(key, &spent)),
+        Decision::Shrink(spent) => Decision::Shrink(RowForm::of(value).encode(key, &spent)),
     }
 }
 

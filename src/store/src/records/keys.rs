@@ -11,6 +11,9 @@ pub(crate) const META: &[u8] = &[0xFD];
 /// When the counted records end, by state. Older versions neither read nor write it.
 pub(crate) const DUE: &[u8] = &[0xFA];
 
+/// The list of windows, in a space that has them.
+pub(crate) const WINDOWS: &[u8] = &[0xF9];
+
 /// The number of the last batch, and the record counts after it.
 pub(crate) const LEDGER: &[u8] = &[0xFB];
 
@@ -20,7 +23,12 @@ const RING: u8 = 0xFC;
 /// One row for each address that is in doubt, or would be after its lease lapses: see `doubt`.
 const DOUBT: u8 = 0xFE;
 
-const _: () = assert!(DUE[0] >= RESERVED_FROM && LEDGER[0] >= RESERVED_FROM && RING >= RESERVED_FROM);
+const _: () = assert!(
+    WINDOWS[0] >= RESERVED_FROM
+        && DUE[0] >= RESERVED_FROM
+        && LEDGER[0] >= RESERVED_FROM
+        && RING >= RESERVED_FROM
+);
 
 /// The key of a slot in the ring.
 pub(crate) fn ring(slot: u16) -> Bytes {

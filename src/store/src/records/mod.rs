@@ -18,7 +18,7 @@
 //!
 //! | module | contains |
 //! |---|---|
-//! | [`engine`] | the interface to fjall, sled and memory |
+//! | [`engine`] | the interface to fjall, sled and memory; the windows of fjall |
 //! | `store`, `shard`, `writer` | the node's store, one of its shards, and the background writer |
 //! | `overlay`, `cache`, `scan` | pending changes, recently used records, and pages that merge both with the engine |
 //! | `filter` | addresses that the engine certainly does not hold |
@@ -61,7 +61,7 @@ mod unreadable;
 mod writer;
 
 pub use config::{OnFatal, RecordConfig};
-pub use engine::{EngineConfig, EngineKind, MemoryEngine, is_guarded};
+pub use engine::{EngineConfig, EngineKind, MemoryEngine, WindowConfig, WindowStats, is_guarded};
 pub use error::StoreError;
 pub use removal::{SetAside, WholeLog};
 pub use scan::{PageSize, ScanPage};

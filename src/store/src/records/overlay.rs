@@ -197,6 +197,11 @@ impl Overlay {
         self.changed_bytes + self.writing_bytes
     }
 
+    /// The number of those changes.
+    pub(crate) fn pending_rows(&self) -> usize {
+        self.changed.len() + self.writing.as_ref().map_or(0, |job| job.len())
+    }
+
     /// The size of the changes not yet passed to the writer, bytes.
     pub(crate) fn changed_bytes(&self) -> usize {
         self.changed_bytes

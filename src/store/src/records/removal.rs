@@ -12,6 +12,8 @@
 //! | a space that cannot be merged | the names of such spaces | its files are linked into a directory of its own, like an engine that is set aside |
 //! | an engine that was set aside, or a space that has lost its name | the log and the open shards | every replica is durable in the new store |
 //!
+//! A space removes its own replaced files: see `engine::windows`.
+//!
 //! An engine that cannot be opened is not removed but renamed ([`RecordStore::set_aside`]), and can be renamed back.
 
 use super::catalog::{CATALOG, Generation, space_name};

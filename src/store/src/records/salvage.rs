@@ -14,6 +14,7 @@ use super::durable_positions;
 use super::engine::EngineKind;
 use super::engine::inspect::{Journal, MARKER, copy_reserved, journals};
 use super::engine::sled::rows;
+use super::engine::windows;
 use super::error::StoreError;
 use super::removal;
 use super::store::{RecordStore, engine_dir};
@@ -129,7 +130,7 @@ fn cut(journal: &Journal) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Copies a database, or one keyspace of it. Tables never change, so they are hard-linked; of the given journals, only
+/// Copies a database, or one keyspace of it. Tables and windows never change, so they are hard-linked; of the given journals, only
 /// the rows that show how far the records reach are copied. Matching files by name is safe: no keyspace directory
 /// contains a journal or a marker.
 pub(super) fn copy_whole(from: &Path, to: &Path, journals: &[Journal]) -> io::Result<()> {
@@ -139,7 +140,7 @@ pub(super) fn copy_whole(from: &Path, to: &Path, journals: &[Journal]) -> io::Re
         let target = to.join(path.file_name().unwrap_or_default());
         if path.is_dir() {
             copy_whole(&path, &target, &[])?;
-        } else if from.file_name().is_some_and(|name| name == "tables") {
+        } else if from.file_name().is_some_and(|name| name == "tables" || name == windows::DIR_NAME) {
             fs::hard_link(&path, &target)?;
         } else if path.file_name().is_some_and(|name| name == "version") {
             // It is the same for every database, and may be damaged: see `write_marker`.

@@ -11,7 +11,7 @@ use super::catalog::{Catalog, space_name};
 use super::config::RecordConfig;
 use super::crash_loop::CrashLoop;
 use super::durable_positions::{DurablePosition, DurablePositions, REPLICAS_MAX};
-use super::engine::{EngineKind, Merges, RecordEngine, open_engine};
+use super::engine::{EngineKind, Merges, RecordEngine, open_engine_within};
 use super::error::StoreError;
 use super::removal::{Replacement, WholeLog};
 use super::room::{self, Room};
@@ -89,14 +89,16 @@ impl RecordStore {
         attempts.begin()?;
         let merges = Arc::new(merges_of(&disk, dir, &config));
         let (path, needed) = (engine_dir(dir, &config.kind), durable_positions.spaces());
-        let opened = open_engine(&config.kind, &path, &config.engine, &merges, &needed)
-            .and_then(|engine| Ok((Catalog::open(engine.as_ref())?, engine)));
+        let budget = Budget::new(config.memory_bytes);
+        let opened =
+            open_engine_within(&config.kind, &path, &config.engine, &merges, &needed, Arc::clone(&budget))
+                .and_then(|engine| Ok((Catalog::open(engine.as_ref())?, engine)));
         attempts.end()?;
         let ((catalog, leftovers), engine) = opened?;
         let shared = Arc::new(Shared {
             disk: Arc::clone(&disk),
             dir: dir.to_owned(),
-            budget: Budget::new(config.memory_bytes),
+            budget,
             config,
             engine,
             merges,
@@ -251,6 +253,15 @@ impl RecordStore {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.shared.engine.size_bytes()
+    }
+
+    /// Removes the rows that the engine's journal still holds from the disk, once they are in tables. Blocks while it writes
+    /// 64 MB; does nothing while disk space is low.
+    ///
+    /// # Errors
+    /// Any error of the engine; the process must end.
+    pub fn renew_journal(&self) -> Result<(), StoreError> {
+        self.shared.check_fatal(self.shared.engine.renew_journal())
     }
 
     /// Asks the writer to write and sync everything applied so far, and to end.

@@ -140,3 +140,22 @@ fn a_failing_disk_is_told_as_such() {
         assert!(matches!(error, IdentityError::Io { .. }), "{op:?}: {error}");
     }
 }
+
+#[test]
+fn windows_are_allowed_durably_and_the_owner_stays_whenever_the_power_goes() {
+    for (call, seed) in (0..8).flat_map(|call| (0..16).map(move |seed| (call, seed))) {
+        let disk = SimDisk::new();
+        let mut dir = open(&disk, EXPECTED).expect("opened");
+        assert!(!dir.has_windows());
+        disk.power_off_at(disk.ops() + call);
+        let is_allowed = dir.allow_windows(&disk).is_ok();
+        assert_eq!(dir.has_windows(), is_allowed);
+        assert!(is_allowed || call < 7);
+        drop(dir);
+
+        disk.crash(seed);
+        let dir = open(&disk, Expected { fresh_node_id: 100, ..EXPECTED }).expect("opened");
+        assert_eq!(dir.identity().node_id, 99);
+        assert!(dir.has_windows() || !is_allowed, "call {call}, seed {seed}");
+    }
+}

@@ -9,13 +9,13 @@ use hapax_core::record::{
 };
 use hapax_core::{
     Batch, Blob, Command, FieldDigest, Fields, Fingerprint, Label, LogTime, Metadata, Money, Nonce, Omitted,
-    Outcome, OutcomeClass, Payload, Principal, Reason, Record, Revision, Revisions, State, Token, Trace,
-    Verb, content_digest,
+    Outcome, OutcomeClass, Payload, Principal, Reason, Record, Revision, Revisions, State, Terms, Token,
+    Trace, Verb, content_digest,
 };
 use hapax_store::codec::CodecError;
 use hapax_store::codec::batch::{command_bytes_max, decode_batch, encode_batch};
 use hapax_store::codec::meta::{decode_meta, encode_meta};
-use hapax_store::codec::record::{decode_record, encode_record};
+use hapax_store::codec::record::{RowForm, decode_record, encode_record};
 use hapax_store::log::LogPosition;
 use hapax_store::records::AppliedMeta;
 use proptest::prelude::*;
@@ -202,6 +202,131 @@ fn records_have_their_golden_bytes_in_every_state() {
     golden("records_2.txt", &newer);
     for ((_, state), (_, bytes)) in newer_states().into_iter().zip(&newer) {
         assert_eq!(decode_record(address(1).canonical(), bytes), Ok(record(state)));
+    }
+}
+
+/// A record as most are: the first attempt of a JSON request under the default policy, with a result of 64 bytes.
+fn usual() -> Record {
+    let fingerprint = Fingerprint::paired(&[1; 32], &[2; 32]);
+    let metadata = Metadata { content_type: Some("application/json".to_owned()), ..Metadata::default() };
+    let outcome = Outcome { class: OutcomeClass::Success, result: vec![b'x'; 64].into(), metadata };
+    let (day_ms, completed_at) = (86_400_000, LogTime(1_800_000_000_000));
+    let expires_at = completed_at.after(day_ms);
+    let state = State::Completed(Completed { digest: outcome.digest(), outcome, completed_at, expires_at });
+    let token = Token::of_grant(0, 5_000_000, 9).expect("in range");
+    let (max_hold_ms, abandoned_ms, retention_success_ms) = [day_ms; 3].into();
+    Record {
+        fingerprint,
+        exact: Some([2; 16]),
+        fields: Fields::default(),
+        incarnation: token,
+        token,
+        attempt: 1,
+        principal: Principal::default(),
+        first_trace: None,
+        value: None,
+        label: None,
+        resolution: None,
+        terms: Terms { max_hold_ms, abandoned_ms, retention_success_ms, memory_ms: 7 * day_ms, ..terms() },
+        ..record(state)
+    }
+}
+
+#[test]
+fn packed_records_have_their_golden_bytes_and_no_flipped_bit_passes() {
+    let spent = usual().settle(LogTime(1_800_100_000_000)).expect("remembered").into_owned();
+    let unusual = states().into_iter().chain(newer_states()).map(|(name, state)| (name, record(state)));
+    let all: Vec<_> = [("usual", usual()), ("usual_spent", spent)].into_iter().chain(unusual).collect();
+    let key = address(1).canonical().to_vec();
+    let values: Vec<_> =
+        all.iter().map(|(name, record)| (*name, RowForm::Packed.encode(&key, record))).collect();
+    golden("records_packed.txt", &values);
+    assert_eq!([values[0].1.len(), values[1].1.len()], [132, 82]);
+
+    for ((name, record), (_, bytes)) in all.into_iter().zip(values) {
+        assert_eq!(decode_record(&key, &bytes), Ok(record), "{name}");
+        for bit in 0..bytes.len() * 8 {
+            let mut flipped = bytes.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(
+                decode_record(&key, &flipped),
+                Err(CodecError::Checksum("a record")),
+                "{name}, bit {bit}"
+            );
+        }
+    }
+}
+
+/// The usual record, with the fields that the bits of `unusual` name changed.
+fn varied(unusual: u32, [a, b, c]: [u64; 3]) -> Record {
+    let full = record(states().remove(3).1);
+    let imported = filled(3).into_iter().find_map(|command| match command.verb {
+        Verb::Import(import) => Some(import.record),
+        _ => None,
+    });
+    let imported = imported.expect("an import");
+    let mut it = usual();
+    let State::Completed(mut done) = it.state.clone() else { unreachable!("it is completed") };
+    let mut class = Some(OutcomeClass::Success);
+    let mut is_spent = false;
+    for bit in (0..29).filter(|bit| unusual >> bit & 1 == 1) {
+        match bit {
+            0 => it.fingerprint = Fingerprint::EMPTY,
+            1 => it.exact = None,
+            2 => it.exact = Some([9; 16]),
+            3 => it.nonce = Nonce::try_from([0xff; 16]).expect("valid"),
+            4 => it.token = Token::from(a),
+            5 => it.attempt = 0,
+            6 => {
+                it.terms = Terms {
+                    max_hold_ms: a,
+                    abandoned_ms: b,
+                    retention_success_ms: c,
+                    memory_ms: a,
+                    ..terms()
+                }
+            }
+            7 => it.principal = full.principal.clone(),
+            8 => it.fields = Fields::default().with_exact([4; 32]),
+            9 => it.first_trace = full.first_trace.clone(),
+            10 => it.value = full.value,
+            11 => it.label = Some(Label::default()),
+            12 => it.resolution = full.resolution.clone(),
+            13 => it.release_reason = Some(Reason::default()),
+            14 => it.history = imported.history.clone(),
+            15 => it.imported = Some(Matching::Any),
+            16 => it.is_protected = true,
+            17 => it.may_give_up = true,
+            18 => done.completed_at = LogTime(b),
+            19 => done.expires_at = LogTime(c),
+            20 => done.outcome.result = omitted().result,
+            21 => done.outcome.metadata.content_type = None,
+            22 => done.outcome.metadata = outcome().metadata,
+            23 => done.outcome.metadata.status = Some(0),
+            24 => done.outcome.class = OutcomeClass::Error,
+            25 => done.digest = done.outcome.digest(),
+            26 => class = None,
+            27 => class = Some(OutcomeClass::Rejected),
+            _ => is_spent = true,
+        }
+    }
+    let spent =
+        Spent { class, digest: done.digest, completed_at: done.completed_at, forgotten_at: done.expires_at };
+    Record { state: if is_spent { State::Spent(spent) } else { State::Completed(done) }, ..it }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn packing_loses_nothing(
+        bits in any::<[u32; 2]>(),
+        numbers in proptest::array::uniform3(prop_oneof![
+            any::<u64>(), Just(0), Just(u64::MAX), (0u64..500, 0usize..3).prop_map(|(n, unit)| n * [1_000, 60_000, 86_400_000][unit]),
+        ]),
+    ) {
+        let record = varied(bits[0] & bits[1], numbers);
+        prop_assert_eq!(decode_record(b"k", &RowForm::Packed.encode(b"k", &record)), Ok(record));
     }
 }
 

@@ -5,12 +5,17 @@ use crate::log_support::{IdleWrite, Node, small};
 use crate::records_support::{
     Home, ID, Replica, apply_entry, at, batch, claim, complete, respawn, respawned, token,
 };
+use crate::windows_support::{TINY, parts};
 use hapax_core::{Batch, ShardState};
 use hapax_store::disk::SimDisk;
-use hapax_store::records::{EngineKind, MemoryEngine, RecordStore};
+use hapax_store::records::{EngineKind, MemoryEngine, RecordStore, WindowConfig};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
+
+/// Set for a child that seals and rewrites all the time.
+const TINY_WINDOWS: &str = "HAPAX_TEST_TINY_WINDOWS";
+const KILLED_WINDOWS: WindowConfig = WindowConfig { head_bytes: 8 << 10, part_bytes: 8 << 10, ..TINY };
 
 /// The log is a function of the index, so that parent and child know it without sharing it.
 fn entry(index: u64) -> Batch {
@@ -27,7 +32,10 @@ fn entry(index: u64) -> Batch {
 #[test]
 #[ignore = "other tests run it as a process of its own"]
 fn child_works_until_it_is_killed() {
-    let Some(home) = respawned() else { return };
+    let Some(mut home) = respawned() else { return };
+    if std::env::var_os(TINY_WINDOWS).is_some() {
+        home.config.engine.windows = Some(KILLED_WINDOWS);
+    }
     let (store, mut writer) = home.open().expect("it opens");
     let shard = store.shard(ID).expect("it opens");
     let mut state = crate::records_support::state_of(ID, &shard.applied());
@@ -87,11 +95,11 @@ fn open_again(home: &Home, durable: u64) -> Replica {
     }
 }
 
-fn kill_again_and_again(kind: EngineKind, kills: u64) {
-    let home = Home::real(kind);
+fn kill_again_and_again(home: &Home, kills: u64, environment: &[(&str, &str)]) {
     let mut last = 0;
     for kill in 0..kills {
-        let mut child = respawn("records_kill::child_works_until_it_is_killed", &home)
+        let mut child = respawn("records_kill::child_works_until_it_is_killed", home)
+            .envs(environment.iter().copied())
             .stdout(Stdio::piped())
             .spawn()
             .expect("a child");
@@ -107,7 +115,7 @@ fn kill_again_and_again(kind: EngineKind, kills: u64) {
         child.kill().expect("killed");
         child.wait().expect("reaped");
         assert_eq!(told as u64, wanted, "the child ended by itself");
-        let replica = open_again(&home, last);
+        let replica = open_again(home, last);
         assert!(replica.state.index >= last, "kill {kill}: {last} was durable");
         let (state, digest) = references(replica.state.index)[&replica.state.index];
         assert_eq!(replica.state, state, "kill {kill}");
@@ -118,10 +126,17 @@ fn kill_again_and_again(kind: EngineKind, kills: u64) {
 
 #[test]
 fn fjall_survives_kills() {
-    kill_again_and_again(EngineKind::Fjall, 10);
+    kill_again_and_again(&Home::real(EngineKind::Fjall), 10, &[]);
+}
+
+#[test]
+fn windows_survive_kills() {
+    let home = Home::real(EngineKind::Fjall);
+    kill_again_and_again(&home, 25, &[(TINY_WINDOWS, "1")]);
+    assert!(!parts(&home, "table").is_empty(), "nothing was sealed");
 }
 
 #[test]
 fn sled_survives_kills() {
-    kill_again_and_again(EngineKind::Sled, 10);
+    kill_again_and_again(&Home::real(EngineKind::Sled), 10, &[]);
 }

@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 /// The replica that never restarts: a map.
 #[derive(Default)]
-struct Reference {
-    records: BTreeMap<Address, Arc<Record>>,
+pub(crate) struct Reference {
+    pub(crate) records: BTreeMap<Address, Arc<Record>>,
 }
 
 impl Records for Reference {
@@ -38,12 +38,12 @@ impl Records for Reference {
 }
 
 impl Reference {
-    fn settled(&self, now: LogTime) -> BTreeMap<Address, Record> {
+    pub(crate) fn settled(&self, now: LogTime) -> BTreeMap<Address, Record> {
         let settle = |(a, r): (&Address, &Arc<Record>)| Some((a.clone(), r.settle(now)?.into_owned()));
         self.records.iter().filter_map(settle).collect()
     }
 
-    fn token(&self, key: u64) -> Token {
+    pub(crate) fn token(&self, key: u64) -> Token {
         self.records.get(&address(key)).map_or(Token::from(12345), |record| record.token)
     }
 }
@@ -71,7 +71,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// The command that a verb's number stands for, with the token that the record has now.
-fn command_of(reference: &Reference, key: u64, verb: u8, nonce: u64) -> Command {
+pub(crate) fn command_of(reference: &Reference, key: u64, verb: u8, nonce: u64) -> Command {
     let token = reference.token(key);
     match verb {
         0..=2 => claim(key, nonce, 1_000),

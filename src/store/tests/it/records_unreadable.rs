@@ -35,7 +35,8 @@ fn tables(home: &Home) -> Vec<PathBuf> {
 
 /// Two replicas on a disk that has damaged a byte of a table of the first, which is `at` so many hundredths of it.
 fn damaged(place: u64) -> Home {
-    let home = Home::real(EngineKind::Fjall);
+    // With these keys, no filter of fjall sends a read to the damaged block first.
+    let home = crate::windows_support::held();
     let (store, writer) = home.open().expect("opens");
     let mut replica = Replica::new(store, writer, ID).expect("opens");
     for round in 0..8 {

@@ -3,10 +3,11 @@
 //! Input: what it is, then the value from behind its checksum on, which is made to fit. What is taken must be the
 //! same after another round, and can be looked at for any time.
 
-use hapax_core::{LogTime, Record, ViewLevel, content_digest};
+use hapax_core::{Address, LogTime, Record, ViewLevel, content_digest};
 use hapax_store::codec::batch::{batch_time, decode_batch, encode_batch};
 use hapax_store::codec::meta::{decode_meta, encode_meta};
-use hapax_store::codec::record::{decode_record, encode_record};
+use hapax_store::codec::record::{RowForm, decode_record, encode_record};
+use std::sync::Arc;
 
 /// Under which key a meta row stands is no part of the input.
 const PLACE: &[u8] = b"meta";
@@ -21,14 +22,18 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let records = rows.iter().map(|(address, record)| of(0, &encode_record(address, record), 5));
     let meta = of(1, &encode_meta(&store.shard.applied(), PLACE), 5);
     let batches = history.iter().map(|batch| of(2, &encode_batch(batch), 1));
-    records.chain([meta]).chain(batches).collect()
+    let packed =
+        |(address, record): &(Address, Arc<Record>)| RowForm::Packed.encode(address.canonical(), record);
+    let packed = rows.iter().map(packed).filter(|value| value[0] == 2).map(|value| of(4, &value, 5));
+    records.chain(packed).chain([meta]).chain(batches).collect()
 }
 
 /// Runs the target.
 pub(super) fn stored_value(input: &[u8]) -> usize {
     let Some((kind, rest)) = input.split_first() else { return 0 };
-    let taken = match kind % 4 {
-        0 => record(rest),
+    let taken = match kind % 5 {
+        0 => record(1, rest),
+        4 => record(2, rest),
         1 => meta(rest),
         2 => batch(rest),
         _ => unsealed(rest),
@@ -38,7 +43,11 @@ pub(super) fn stored_value(input: &[u8]) -> usize {
 
 /// Puts a version and the checksum in front of what stands at the fifth byte and behind.
 pub(super) fn seal(value: &mut [u8], place: &[u8]) {
-    value[0] = 1;
+    seal_as(1, value, place);
+}
+
+fn seal_as(version: u8, value: &mut [u8], place: &[u8]) {
+    value[0] = version;
     let sum = crc32c::crc32c_append(crc32c::crc32c_append(crc32c::crc32c(place), &value[..1]), &value[5..]);
     value[1..5].copy_from_slice(&sum.to_le_bytes());
 }
@@ -49,10 +58,13 @@ fn sealed(body: &[u8], place: &[u8]) -> Vec<u8> {
     value
 }
 
-fn record(body: &[u8]) -> Option<()> {
+fn record(version: u8, body: &[u8]) -> Option<()> {
     let address = super::samples::address(5);
-    let decoded = decode_record(address.canonical(), &sealed(body, address.canonical()));
-    let record = decoded.ok()?;
+    let mut value = [&[0; 5], body].concat();
+    seal_as(version, &mut value, address.canonical());
+    let record = decode_record(address.canonical(), &value).ok()?;
+    let packed = RowForm::Packed.encode(address.canonical(), &record);
+    assert_eq!(decode_record(address.canonical(), &packed).as_ref(), Ok(&record));
     let again = decode_record(address.canonical(), &encode_record(&address, &record));
     assert_eq!(again.as_ref(), Ok(&record));
     look(&record);

@@ -136,7 +136,7 @@ fn of_health(families: &mut Families, health: &Health) {
     families.labelled(Kind::Gauge, "hapax_settings_differ", help, differing);
 }
 
-const SHARD_FIGURES: [Figure; 12] = [
+const SHARD_FIGURES: [Figure; 14] = [
     ("hapax_shard_term", "Shows the replica's current Raft term.", |it| float(it.status.term)),
     ("hapax_shard_last_index", "Shows the index of the last entry in the replica's log.", |it| {
         float(it.status.last_index)
@@ -183,9 +183,17 @@ const SHARD_FIGURES: [Figure; 12] = [
     ("hapax_records_cache_bytes", "Shows the size of the replica's record cache, in bytes.", |it| {
         float(it.records.cache_bytes as u64)
     }),
-    ("hapax_records_filter_bytes", "Shows the size of the replica's Bloom filter, in bytes.", |it| {
+    ("hapax_records_filter_bytes", "Shows the size of the replica's filters in memory, in bytes.", |it| {
         float(it.records.filter_bytes as u64)
     }),
+    ("hapax_records_windows", "Shows into how many windows the replica's records are sealed.", |it| {
+        float(it.records.windows as u64)
+    }),
+    (
+        "hapax_records_head_bytes",
+        "Shows the size on disk of the replica's records that are still to be sealed or converted into windows, in bytes.",
+        |it| float(it.records.head_bytes),
+    ),
 ];
 
 /// Whether a family has series for each replica, and is not about leadership, lag, missing replicas or claims in doubt.
@@ -206,10 +214,10 @@ fn of_shards(families: &mut Families, groups: &[GroupStats]) {
 fn of_filters(families: &mut Families, groups: &[GroupStats]) {
     let count =
         |is_so: fn(&ShardStats) -> bool| float(groups.iter().filter(|it| is_so(&it.records)).count() as u64);
-    let help = "Shows how many replicas of this node need more memory for their Bloom filter than \
+    let help = "Shows how many replicas of this node need more memory for their filters than \
              storage.memory_bytes leaves them.";
     families.single(Kind::Gauge, "hapax_records_filters_full", help, count(|it| it.is_filter_full));
-    let help = "Shows how many replicas of this node have not read all their keys into their Bloom filter yet; \
+    let help = "Shows how many replicas of this node have not read all their keys into their filters yet; \
              they look every new key up on the disk.";
     families.single(
         Kind::Gauge,

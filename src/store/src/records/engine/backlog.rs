@@ -3,7 +3,7 @@
 //! Tables that do not overlap, such as those of a snapshot, count as one: a read checks only one of them.
 
 /// With this many, large batches go through the journal too, whose writes are throttled.
-const THROTTLED_TABLES_MIN: usize = 26;
+pub(super) const THROTTLED_TABLES_MIN: usize = 26;
 
 /// With this many, batches wait for merges. The journal would block its writes from 30 on, even while a merge waits for
 /// disk space.
@@ -12,6 +12,9 @@ const BLOCKED_TABLES_MIN: usize = 28;
 /// With this many, batches also wait for a merge that has no disk space. fjall stores the count in one byte, and does not
 /// open again once that overflows.
 const WAITING_TABLES_MAX: usize = 190;
+
+/// With this many, the list of windows is not written either. It passes the batches, since it may be what frees the space.
+pub(super) const LIST_TABLES_MAX: usize = 240;
 
 /// The way of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

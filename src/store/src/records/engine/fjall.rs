@@ -1,7 +1,7 @@
 //! The default engine: one log-structured merge tree for each shard, with a shared journal.
 //!
 //! Its characteristics:
-//! - A space is one keyspace. A small batch is one journal record with a checksum; recovery drops a torn one. It stays
+//! - A space is one keyspace; if it has `windows`, the keyspace is their head. A small batch is one journal record with a checksum; recovery drops a torn one. It stays
 //!   in a memtable until that is large enough to become a table.
 //! - A large batch becomes a table directly, bypassing journal and memtable: its rows are written once instead of twice
 //!   and need no skip list. To keep batches in order, the memtable is turned into a table first. Such a batch is
@@ -25,15 +25,24 @@
 //! - Ingestion flushes the memtable by itself, without notifying the database's housekeeping, so the journal would grow
 //!   without limit. The memtable is therefore handed to the flush threads first.
 
+mod head;
+
+pub(super) use head::SMALL_JOB_BYTES;
+
 use super::backlog::{self, Way};
 use super::floor::Floor;
 use super::guard::guarded;
 use super::inspect::inspect;
+use super::journal;
 use super::merger::{Merged, Merger};
 use super::merges::{Merge, Merges};
 use super::meta;
+use super::windows::{Rewriter, WindowConfig, WindowedSpace, head_key};
 use super::{ADDRESSES_END, BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows};
+use crate::codec::record::tombstone;
 use crate::disk::is_unreadable;
+use crate::records::budget::Budget;
+use crate::records::catalog::CATALOG;
 use crate::records::compaction::{self, Decision};
 use crate::records::error::StoreError;
 use crate::records::keys;
@@ -66,6 +75,11 @@ const DEEP_TABLES_MAX: u64 = 55;
 pub struct FjallEngine {
     /// Dropped first: the database waits for its merges when it is closed, so waiting merges must end before.
     merger: Merger,
+    rewriter: Rewriter,
+    /// Held while a space is opened or dropped. One with windows is open only once, and a dropped one is not created again.
+    opening: Mutex<()>,
+    windows: Option<WindowConfig>,
+    budget: Arc<Budget>,
     database: Database,
     memtable_bytes: u64,
     table_bytes_min: usize,
@@ -93,11 +107,12 @@ impl FjallEngine {
     /// # Errors
     /// [`StoreError::Damaged`] if it cannot be recovered; [`StoreError::Version`] if it has another format;
     /// [`StoreError::Io`] on a disk error.
-    pub fn open(
+    pub(super) fn open(
         dir: &Path,
         config: &EngineConfig,
         merges: Arc<Merges>,
         needed: &[String],
+        budget: Arc<Budget>,
     ) -> Result<Self, StoreError> {
         let floors = Floors::default();
         let for_filters = (Arc::clone(&floors), Arc::clone(&merges));
@@ -117,8 +132,26 @@ impl FjallEngine {
             0 => Merger::idle(Arc::clone(&merges)),
             _ => Merger::start(database.clone(), Arc::clone(&merges))?,
         };
+        let windows = config.windows.filter(|_| config.worker_threads > 0);
+        let rewriter = match windows {
+            None => Rewriter::idle(Arc::clone(&merges)),
+            Some(_) => Rewriter::start(Arc::clone(&merges))?,
+        };
         let EngineConfig { memtable_bytes, table_bytes_min, merged_table_bytes, .. } = *config;
-        Ok(Self { merger, database, memtable_bytes, table_bytes_min, merged_table_bytes, floors, merges })
+        let opening = Mutex::default();
+        Ok(Self {
+            merger,
+            rewriter,
+            opening,
+            windows,
+            budget,
+            database,
+            memtable_bytes,
+            table_bytes_min,
+            merged_table_bytes,
+            floors,
+            merges,
+        })
     }
 }
 
@@ -196,6 +229,10 @@ fn reads_garbage(error: &std::io::Error) -> bool {
 
 impl RecordEngine for FjallEngine {
     fn space(&self, name: &str) -> Result<Arc<dyn EngineSpace>, StoreError> {
+        let _only_once = self.opening.lock();
+        if let Some(space) = self.rewriter.get(name) {
+            return Ok(space);
+        }
         let options = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(self.memtable_bytes)
@@ -214,7 +251,7 @@ impl RecordEngine for FjallEngine {
         if is_new {
             meta::sync_entry(keyspace.path()).map_err(|error| StoreError::io("create a keyspace", error))?;
         }
-        Ok(Arc::new(FjallSpace {
+        let head = FjallSpace {
             merged: self.merger.add(name, &keyspace),
             database: self.database.clone(),
             keyspace,
@@ -225,7 +262,14 @@ impl RecordEngine for FjallEngine {
             is_in_memtable: AtomicBool::new(true),
             commit: Mutex::default(),
             before_batch: Mutex::default(),
-        }))
+        };
+        if self.windows.is_none() && !WindowedSpace::is_head(&head) {
+            return Ok(Arc::new(head));
+        }
+
+        let space = WindowedSpace::open(name, head, self.windows, Arc::clone(&self.budget))?;
+        self.rewriter.add(&space);
+        Ok(space)
     }
 
     fn space_names(&self) -> Result<Vec<String>, StoreError> {
@@ -233,9 +277,11 @@ impl RecordEngine for FjallEngine {
     }
 
     fn drop_space(&self, name: &str) -> Result<(), StoreError> {
+        let _not_opened_meanwhile = self.opening.lock();
         if !self.database.keyspace_exists(name) {
             return Ok(());
         }
+        self.rewriter.remove(name);
         guarded("drop a keyspace", || {
             let keyspace = self
                 .database
@@ -261,16 +307,29 @@ impl RecordEngine for FjallEngine {
         })
     }
 
+    fn renew_journal(&self) -> Result<(), StoreError> {
+        let _none_dropped_meanwhile = self.opening.lock();
+        let has_room = self.merges.job_room().1 >= journal::RENEWAL_BYTES && !self.merges.is_short();
+        if self.windows.is_none() || !has_room || !self.database.keyspace_exists(CATALOG) {
+            return Ok(());
+        }
+        guarded("renew the journal", || {
+            let catalog = self.database.keyspace(CATALOG, KeyspaceCreateOptions::default);
+            let renewed = catalog.and_then(|catalog| journal::renew(&self.database, &catalog));
+            renewed.map_err(|error| failed("renew the journal", error))
+        })
+    }
+
     fn size_bytes(&self) -> u64 {
         guarded("measure the database", || {
             self.database.disk_space().map_err(|error| failed("measure the database", error))
         })
-        .unwrap_or(0)
+        .map_or(0, |bytes| bytes + self.rewriter.size_bytes())
     }
 }
 
 /// One keyspace, with a single writer.
-struct FjallSpace {
+pub(super) struct FjallSpace {
     merged: Arc<Merged>,
     database: Database,
     keyspace: Keyspace,
@@ -539,10 +598,23 @@ impl CompactionFilter for ReclaimFilter {
     fn filter_item(&mut self, item: ItemAccessor<'_>, ctx: &Context) -> filter::CompactionFilterResult {
         let value = item.value()?;
         let key_bytes = item.key().len();
+        let numbered = head_key::split(item.key()).map(|(_, address)| address);
         let judge = |has_room: bool| {
+            // Its older versions have moved too, so none can reappear.
+            if self.floor.has_moved(item.key()) {
+                return (filter::Verdict::Destroy, 0);
+            }
             let before = if has_room { self.floor.time() } else { self.floor.newest() };
-            match compaction::decide(item.key(), &value, before) {
+            match compaction::decide(numbered.unwrap_or(item.key()), &value, before) {
                 Decision::Keep => (filter::Verdict::Keep, key_bytes + value.len()),
+                // A window may contain an older version of the row.
+                Decision::Drop if let Some(address) = numbered => {
+                    // The keys of one head are few, and must not hold up the merge that frees their results.
+                    (
+                        filter::Verdict::ReplaceValue(tombstone(address).into()),
+                        if has_room { key_bytes } else { 0 },
+                    )
+                }
                 // The levels below may contain older versions of the row.
                 Decision::Drop => (filter::Verdict::Remove, if ctx.is_last_level { 0 } else { key_bytes }),
                 Decision::Shrink(smaller) => {
@@ -562,19 +634,25 @@ impl CompactionFilter for ReclaimFilter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::record::encode_record_at;
+    use crate::codec::record::encode_record;
     use crate::disk::SpaceNeeded;
     use crate::records::overlay::tests::{address, record};
     use std::time::Duration;
 
     const MIB: u64 = 1 << 20;
 
+    /// Without windows: these tests are about the keyspace.
+    fn open_in(dir: &tempfile::TempDir, merges: Arc<Merges>) -> Result<FjallEngine, StoreError> {
+        let config = EngineConfig { windows: None, ..EngineConfig::default() };
+        FjallEngine::open(dir.path(), &config, merges, &[], Budget::new(0))
+    }
+
     /// Which other views were forgotten depended on their numbers.
     #[test]
     fn a_view_from_before_the_first_change_does_no_harm_to_others() {
         for skipped in 1..16 {
             let dir = tempfile::tempdir().expect("a directory");
-            let open = || FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]);
+            let open = || open_in(&dir, Arc::default());
             // Creating a space is also a change, which is not counted after a start.
             drop(open().and_then(|engine| engine.space("records")).expect("opens"));
             let engine = open().expect("opens");
@@ -602,7 +680,7 @@ mod tests {
     fn a_merge_without_room_does_not_hold_up_the_writer() {
         let dir = tempfile::tempdir().expect("a directory");
         let merges = Arc::new(Merges::new(Box::new(|| 0), 1, SpaceNeeded::default()));
-        let engine = FjallEngine::open(dir.path(), &EngineConfig::default(), merges, &[]).expect("opens");
+        let engine = open_in(&dir, merges).expect("opens");
         let space = engine.space("records").expect("opens");
         let keyspace = engine.database.keyspace("records", KeyspaceCreateOptions::default).expect("open");
         let (done, ended) = std::sync::mpsc::channel();
@@ -622,12 +700,11 @@ mod tests {
     #[test]
     fn what_has_ended_since_the_newest_table_is_not_reclaimed() {
         let dir = tempfile::tempdir().expect("a directory");
-        let engine =
-            FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]).expect("opens");
+        let engine = open_in(&dir, Arc::default()).expect("opens");
         let space = engine.space("records").expect("opens");
         let address = address();
         let position = |to| (Bytes::from_static(keys::META), Some(Bytes::from_static(to)));
-        let released = encode_record_at(address.canonical(), &record(1));
+        let released = encode_record(&address, &record(1));
         let row = (Bytes::copy_from_slice(address.canonical()), Some(Bytes::from(released)));
         space.write(&[row, position(b"1")]).expect("written");
         space.compact().expect("a table");
@@ -645,8 +722,7 @@ mod tests {
     #[test]
     fn a_memtable_becomes_a_table_once_it_exceeds_its_share() {
         let dir = tempfile::tempdir().expect("a directory");
-        let engine =
-            FjallEngine::open(dir.path(), &EngineConfig::default(), Arc::default(), &[]).expect("opens");
+        let engine = open_in(&dir, Arc::default()).expect("opens");
         let space = engine.space("records").expect("opens");
         let keyspace = engine.database.keyspace("records", KeyspaceCreateOptions::default).expect("open");
         let value = Bytes::from(vec![7; 10_000]);

@@ -8,8 +8,9 @@
 //! because that may be what frees the space. If the journal is then damaged before the next tables are written, the
 //! replica diverges.
 
+use super::windows::Moved;
 use hapax_core::LogTime;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The log times up to which a space may be reclaimed; they never go backwards.
@@ -21,6 +22,8 @@ pub(super) struct Floor {
     newest: AtomicU64,
     /// Log times not yet covered by tables, oldest first: the first since the last tables, and the newest.
     waiting: Mutex<Vec<Reached>>,
+    /// The rows that windows have taken over, by a list that is in a table.
+    moved: RwLock<Option<Moved>>,
 }
 
 /// A log time, and the number of the last change written by then.
@@ -38,6 +41,15 @@ impl Floor {
     /// The limit for a merge without disk space.
     pub(super) fn newest(&self) -> LogTime {
         LogTime(self.newest.load(Ordering::Relaxed))
+    }
+
+    pub(super) fn set_moved(&self, moved: Moved) {
+        *self.moved.write() = Some(moved);
+    }
+
+    /// Whether the row with this key is never read again.
+    pub(super) fn has_moved(&self, key: &[u8]) -> bool {
+        self.moved.read().as_ref().is_some_and(|moved| moved.covers(key))
     }
 
     /// Records a log time by which all changes up to `change` were written.

@@ -11,7 +11,8 @@
 use crate::disk::SpaceNeeded;
 use crate::records::error::StoreError;
 use parking_lot::{Condvar, Mutex};
-use std::collections::BTreeSet;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -22,6 +23,25 @@ const SPACE_CHECK_BYTES: u64 = 1 << 20;
 
 /// The interval between checks of a full disk.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The length of a pause within a job of the windows.
+const JOB_PAUSE_MAX: Duration = Duration::from_millis(1);
+
+/// The node counts as short of space at about this many times `least_bytes`.
+const SHORT_FACTOR: u64 = 16;
+
+thread_local! {
+    /// Whether the merges of this thread have had their room checked in advance.
+    static HAS_ROOM: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs merges on this thread that never wait for space. The caller has checked that there is room for them.
+pub(super) fn without_waiting<T>(merge: impl FnOnce() -> T) -> T {
+    HAS_ROOM.set(true);
+    let merged = merge();
+    HAS_ROOM.set(false);
+    merged
+}
 
 type FreeBytes = Box<dyn Fn() -> u64 + Send + Sync>;
 
@@ -40,8 +60,8 @@ struct State {
     next_bytes: u64,
     /// The bytes written by merges whose old tables still exist.
     written_bytes: u64,
-    /// The running merges, by number.
-    running: BTreeSet<u64>,
+    /// The spaces of the running merges, by number.
+    running: BTreeMap<u64, String>,
     /// The running merges that wait for space.
     waiting: BTreeSet<u64>,
     begun: u64,
@@ -96,7 +116,7 @@ impl Merges {
             // The tables replaced by the last merges may exist for long, if a view needs them.
             state.written_bytes = 0;
         }
-        state.running.insert(number);
+        state.running.insert(number, space.to_owned());
         let (merges, space) = (Arc::clone(self), space.to_owned());
         Merge { merges, space, number, is_finished: false, is_short: false, unnoted_bytes: 0 }
     }
@@ -162,7 +182,24 @@ impl Merges {
         self.closed.wait_for(&mut self.state.lock(), SPACE_CHECK_INTERVAL);
     }
 
-    fn free_bytes(&self) -> u64 {
+    /// Pauses a job of the windows.
+    pub(super) fn rest(&self) {
+        self.closed.wait_for(&mut self.state.lock(), JOB_PAUSE_MAX);
+    }
+
+    /// What a job of the windows may write, and what it may write without making the node short of space.
+    pub(super) fn job_room(&self) -> (u64, u64) {
+        let free_bytes = self.free_bytes();
+        let short_bytes = self.least_bytes.saturating_mul(SHORT_FACTOR).saturating_add(self.needed.bytes());
+        (free_bytes.saturating_sub(self.least_bytes), free_bytes.saturating_sub(short_bytes))
+    }
+
+    /// Whether a merge of this space is running.
+    pub(super) fn is_merging(&self, space: &str) -> bool {
+        self.state.lock().running.values().any(|name| name == space)
+    }
+
+    pub(super) fn free_bytes(&self) -> u64 {
         if self.least_bytes == 0 { u64::MAX } else { (self.free_bytes)() }
     }
 
@@ -170,9 +207,9 @@ impl Merges {
     fn has_room(&self, number: u64, bytes: u64) -> io::Result<bool> {
         let free_bytes = self.free_bytes();
         let mut state = self.state.lock();
-        let is_oldest = state.running.first() == Some(&number);
+        let is_oldest = state.running.keys().next() == Some(&number);
         let for_others = if is_oldest { 0 } else { state.next_bytes };
-        if free_bytes >= self.least_bytes.saturating_add(for_others) {
+        if free_bytes >= self.least_bytes.saturating_add(for_others) || HAS_ROOM.get() {
             state.waiting.remove(&number);
             state.written_bytes += bytes;
             self.report(&state);

@@ -20,6 +20,7 @@ mod fjall;
 mod floor;
 mod guard;
 pub(super) mod inspect;
+mod journal;
 mod memory;
 mod merger;
 mod merges;
@@ -27,16 +28,20 @@ mod meta;
 pub(super) mod names;
 pub(super) mod sled;
 pub(super) mod unreadable;
+pub(super) mod windows;
 
 pub use self::fjall::FjallEngine;
 pub use self::guard::is_guarded;
 pub use self::memory::MemoryEngine;
 pub use self::merges::Merges;
 pub use self::sled::SledEngine;
+pub use self::windows::{WindowConfig, WindowStats};
 
+use super::budget::Budget;
 use super::error::StoreError;
+use crate::codec::record::RowForm;
 use bytes::Bytes;
-use hapax_core::LogTime;
+use hapax_core::{Address, LogTime, Record};
 use std::fmt::Debug;
 use std::ops::Bound;
 use std::path::Path;
@@ -91,6 +96,14 @@ pub trait RecordEngine: Send + Sync + Debug {
         Ok(())
     }
 
+    /// For engines with a journal that keeps old rows until it is full: replaces it, in the background, if the disk has room.
+    ///
+    /// # Errors
+    /// As for [`EngineSpace::write_rows`].
+    fn renew_journal(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Bytes on disk (or in memory, if there is no disk), for metrics.
     fn size_bytes(&self) -> u64;
 }
@@ -110,6 +123,11 @@ pub trait EngineSpace: Send + Sync + Debug {
     /// [`StoreError::Pinned`] if an engine without versions has an open view: nothing was written. After any other
     /// error it is unknown what was written.
     fn write_rows(&self, rows: &mut dyn Iterator<Item = BatchRow>, bytes: usize) -> Result<(), StoreError>;
+
+    /// How its records are to be encoded.
+    fn row_form(&self) -> RowForm {
+        RowForm::Plain
+    }
 
     /// Whether a batch would now wait for merges.
     fn is_backlogged(&self) -> bool {
@@ -157,6 +175,11 @@ pub trait EngineSpace: Send + Sync + Debug {
         0
     }
 
+    /// The bytes that [`EngineSpace::compact`] rewrites at once, and of which the live ones exist twice meanwhile.
+    fn rewritten_bytes(&self) -> u64 {
+        self.size_bytes()
+    }
+
     /// For engines that merge: the maximum number of bytes that the next merge of this space may write. Fast, but may
     /// wait for the disk.
     fn merge_bytes(&self) -> u64 {
@@ -184,6 +207,42 @@ pub trait EngineSpace: Send + Sync + Debug {
     fn parts(&self, _keys_max: usize) -> Vec<Bytes> {
         Vec::new()
     }
+
+    /// Whether a window may have a row for an address. Never waits for the disk. A row that leaves the
+    /// [unsealed rows](EngineView::unsealed_rows) is covered by every later call.
+    fn may_have_sealed(&self, _address: &[u8]) -> bool {
+        false
+    }
+
+    /// For a space with windows: about how many rows are not in those. Never waits for the disk.
+    fn unsealed_rows(&self) -> Option<u64> {
+        None
+    }
+
+    /// The state of its windows. Never waits for the disk.
+    fn window_stats(&self) -> WindowStats {
+        WindowStats::default()
+    }
+
+    /// A way to fill the space, while it is empty, that is faster than batches; `None` if there is none.
+    fn loader(&self) -> Option<Box<dyn Loader>> {
+        None
+    }
+}
+
+/// Fills an empty space with records. They exist only after [`Loader::finish`].
+pub trait Loader: Send {
+    /// Adds a record; addresses must ascend.
+    ///
+    /// # Errors
+    /// Any error of the engine.
+    fn add(&mut self, address: &Address, record: &Record) -> Result<(), StoreError>;
+
+    /// Makes the records visible and durable. They are those of this log time.
+    ///
+    /// # Errors
+    /// Any error of the engine.
+    fn finish(self: Box<Self>, time: LogTime) -> Result<(), StoreError>;
 }
 
 /// A consistent view of one space.
@@ -196,6 +255,11 @@ pub trait EngineView: Send + Sync {
 
     /// The rows between two bounds. The iterator keeps the view alive.
     fn rows(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Rows;
+
+    /// The records from a bound on that are in no window.
+    fn unsealed_rows(&self, from: Bound<&[u8]>) -> Rows {
+        self.rows(from, Bound::Excluded(ADDRESSES_END))
+    }
 }
 
 /// The storage engine for the records.
@@ -230,6 +294,9 @@ pub struct EngineConfig {
     pub worker_threads: usize,
     /// The number of tables whose files are kept open (fjall).
     pub open_files: usize,
+    /// How old rows are sealed (fjall). With `None`, a space without windows gets none, and is written as releases before
+    /// 0.3.0 read it; one that has them is used, but not rewritten.
+    pub windows: Option<WindowConfig>,
 }
 
 impl Default for EngineConfig {
@@ -242,6 +309,7 @@ impl Default for EngineConfig {
             journal_bytes: 128 << 20,
             worker_threads: 2,
             open_files: 900,
+            windows: Some(WindowConfig::default()),
         }
     }
 }
@@ -258,8 +326,20 @@ pub fn open_engine(
     merges: &Arc<Merges>,
     needed: &[String],
 ) -> Result<Arc<dyn RecordEngine>, StoreError> {
+    open_engine_within(kind, dir, config, merges, needed, Budget::new(usize::MAX))
+}
+
+/// Like [`open_engine`]; the filters of windows take their memory from `budget`.
+pub(super) fn open_engine_within(
+    kind: &EngineKind,
+    dir: &Path,
+    config: &EngineConfig,
+    merges: &Arc<Merges>,
+    needed: &[String],
+    budget: Arc<Budget>,
+) -> Result<Arc<dyn RecordEngine>, StoreError> {
     Ok(match kind {
-        EngineKind::Fjall => Arc::new(FjallEngine::open(dir, config, Arc::clone(merges), needed)?),
+        EngineKind::Fjall => Arc::new(FjallEngine::open(dir, config, Arc::clone(merges), needed, budget)?),
         EngineKind::Sled => Arc::new(SledEngine::open(dir, config)?),
         EngineKind::Memory(engine) => Arc::new(engine.clone()),
     })

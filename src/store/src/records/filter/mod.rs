@@ -3,7 +3,8 @@
 //! Most claims are for new keys, and without the filter each replica would search the engine only to find nothing.
 //!
 //! Contract:
-//! - An address for which [`Filter::is_absent`] returns true has no row in the engine, or one that has ended.
+//! - An address for which [`Filter::is_absent`] returns true has no row in the engine, or one that has ended. Rows in
+//!   windows do not count: those have filters of their own.
 //! - Only a complete Bloom filter answers. One is built in three parts, which together miss no address: the changes that
 //!   are pending when it [begins](Filter::begin), those [applied](Filter::add) from then on, and the engine's rows, which
 //!   are [read](Filter::add_stored) after it began.

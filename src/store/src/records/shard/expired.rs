@@ -92,7 +92,7 @@ impl ShardRecords {
         let Some(_one_at_a_time) = self.shared.compacting.try_lock() else { return Ok(false) };
         let space = self.space();
         let kept_bytes = expired.seen_bytes.saturating_sub(expired.reclaimable_bytes);
-        let size_bytes = u128::from(space.size_bytes());
+        let size_bytes = u128::from(space.rewritten_bytes());
         // Add a half: this is an estimate from a few rows.
         let needed = size_bytes * u128::from(kept_bytes) * 3 / (u128::from(expired.seen_bytes).max(1) * 2);
         let left_bytes = left_by_merges(self.shared.config.reserve_bytes);

@@ -2,7 +2,7 @@
 
 use super::ShardRecords;
 use crate::codec::meta::encode_meta;
-use crate::codec::record::encode_record_into;
+use crate::codec::record::RowForm;
 use crate::log::LogPosition;
 use crate::records::doubt::Indexed;
 use crate::records::engine::{BatchRow, EngineSpace, row_bytes};
@@ -102,11 +102,12 @@ impl ShardRecords {
         let records = sorted(&job.changed);
         let mut bytes = 0;
         let rest = job.rest.iter().cloned();
-        let mut counted = rows(&records).chain(rest).inspect(|row| {
+        let space = self.space();
+        let mut counted = rows(&records, space.row_form()).chain(rest).inspect(|row| {
             bytes += row_bytes(row);
             pace.rows(1);
         });
-        self.space().write_rows(&mut counted, job.bytes)?;
+        space.write_rows(&mut counted, job.bytes)?;
         drop(counted);
         self.retire(&records, job.written, pace);
         let changed = side.job.take().and_then(|job| Arc::into_inner(job.changed));
@@ -209,12 +210,12 @@ fn share(buffer: &mut BytesMut, bytes: &[u8]) -> Bytes {
 
 /// Encodes the rows of records, one at a time. Keys and values are in separate buffers, because an engine keeps some of
 /// the keys for its index long after the values are written.
-fn rows<'a>(records: &'a Sorted<'a>) -> impl Iterator<Item = BatchRow> + 'a {
+fn rows<'a>(records: &'a Sorted<'a>, form: RowForm) -> impl Iterator<Item = BatchRow> + 'a {
     let (mut keys, mut values, mut encoded) = (BytesMut::new(), BytesMut::new(), Vec::new());
     records.iter().map(move |(address, record)| {
         let key = share(&mut keys, address.canonical());
         let value = record.as_ref().map(|record| {
-            encode_record_into(address.canonical(), record, &mut encoded);
+            form.encode_into(address.canonical(), record, &mut encoded);
             share(&mut values, &encoded)
         });
         (key, value)

@@ -4,9 +4,11 @@
 use super::{ShardRecords, State};
 use crate::records::budget::Share;
 use crate::records::compaction::{self, Decision};
-use crate::records::engine::{ADDRESSES_END, EngineSpace};
+use crate::records::engine::EngineSpace;
 use crate::records::error::StoreError;
 use crate::records::filter::{Reading, Wait};
+use crate::records::overlay::Overlay;
+use crate::records::tally::Tally;
 use bytes::Bytes;
 use hapax_core::{Address, LogTime};
 use std::ops::Bound;
@@ -15,10 +17,15 @@ use std::sync::Arc;
 /// The number of keys added at a time, so that the lock is never held for long.
 const LEARN_ROWS: usize = 256;
 
+pub(super) fn counted(tally: &Tally, overlay: &Overlay, space: &dyn EngineSpace) -> u64 {
+    let unsealed = space.unsealed_rows().map_or(u64::MAX, |rows| rows + overlay.pending_rows() as u64);
+    tally.at(LogTime::ZERO).total().min(unsealed)
+}
+
 impl State {
-    /// The approximate number of records.
+    /// The approximate number of records that the Bloom filter covers: those that are in no window.
     pub(super) fn counted(&self) -> u64 {
-        self.tally.at(LogTime::ZERO).total()
+        counted(&self.tally, &self.overlay, self.space.as_ref())
     }
 
     pub(super) fn filter_wait(&self) -> Option<Wait> {
@@ -35,7 +42,8 @@ impl ShardRecords {
     /// Whether the filter covers everything that the engine may hold, so that it can answer for absent records.
     #[must_use]
     pub fn is_filter_complete(&self) -> bool {
-        self.state.lock().filter.is_complete()
+        let state = self.state.lock();
+        state.filter.is_complete() && !state.space.window_stats().lacks_filter
     }
 
     /// Whether the filter is still to read the records that the shard was opened with. Not after a snapshot, and not if it
@@ -106,7 +114,7 @@ impl ShardRecords {
     }
 }
 
-/// The keys of the engine's next records, and where to resume. Records that have ended by `time` count as absent,
+/// The keys of the engine's next records that are in no window, and where to resume. Records that have ended by `time` count as absent,
 /// whether or not the engine has reclaimed them.
 fn keys_behind(
     space: &dyn EngineSpace,
@@ -115,7 +123,7 @@ fn keys_behind(
     time: LogTime,
 ) -> Result<(Vec<Bytes>, Reading), StoreError> {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-    let rows = space.view()?.rows(from, Bound::Excluded(ADDRESSES_END));
+    let rows = space.view()?.unsealed_rows(from);
     let (mut keys, mut read, mut last) = (Vec::new(), 0, None);
     for row in rows.take(rows_max) {
         let (key, value) = row?;

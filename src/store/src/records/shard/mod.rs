@@ -114,7 +114,7 @@ pub struct ShardStats {
     pub pending_bytes: usize,
     /// The size of the cache, bytes.
     pub cache_bytes: usize,
-    /// The size of the Bloom filter, bytes.
+    /// The size of the Bloom filter and of the filters of the windows, bytes.
     pub filter_bytes: usize,
     /// Whether the filter has read the engine's keys, and so answers for absent records.
     pub is_filter_complete: bool,
@@ -122,6 +122,10 @@ pub struct ShardStats {
     pub is_filter_full: bool,
     /// The number of batches written since the shard's space was created.
     pub batches: u64,
+    /// The number of windows.
+    pub windows: usize,
+    /// The size of the tables that are not sealed into windows, bytes; 0 if the engine makes none.
+    pub head_bytes: u64,
 }
 
 impl std::fmt::Debug for ShardRecords {
@@ -266,7 +270,7 @@ impl ShardRecords {
                 state.tally.remove(&before);
             }
         }
-        state.filter.grow(|| state.tally.at(LogTime::ZERO).total());
+        state.filter.grow(|| memory::counted(&state.tally, &state.overlay, state.space.as_ref()));
         state.applied = meta;
         state.sequence += 1;
         let bytes = state.overlay.pending_bytes();
@@ -449,14 +453,17 @@ impl ShardRecords {
     #[must_use]
     pub fn stats_at(&self, now: LogTime) -> ShardStats {
         let state = self.state.lock();
+        let windows = state.space.window_stats();
         ShardStats {
             counts: state.tally.at(now),
             pending_bytes: state.overlay.pending_bytes(),
             cache_bytes: state.overlay.cache_bytes(),
-            filter_bytes: state.filter.bytes(),
-            is_filter_complete: state.filter.is_complete(),
-            is_filter_full: state.filter_wait() == Some(Wait::Memory),
+            filter_bytes: state.filter.bytes() + windows.filter_bytes,
+            is_filter_complete: state.filter.is_complete() && !windows.lacks_filter,
+            is_filter_full: state.filter_wait() == Some(Wait::Memory) || windows.lacks_memory,
             batches: state.batch,
+            windows: windows.windows,
+            head_bytes: windows.head_bytes,
         }
     }
 
@@ -517,7 +524,10 @@ impl State {
     /// Looks an address up in memory.
     fn look(&mut self, address: &Address) -> Found {
         let found = self.overlay.get(address);
-        if matches!(found, Found::Unknown(_)) && self.filter.is_absent(address.canonical()) {
+        // The windows are asked last: a key that the Bloom filter has lost is in those that count by then.
+        let is_absent =
+            || self.filter.is_absent(address.canonical()) && !self.space.may_have_sealed(address.canonical());
+        if matches!(found, Found::Unknown(_)) && is_absent() {
             self.assert_absent(address);
             return Found::Known(None);
         }

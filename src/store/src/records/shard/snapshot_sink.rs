@@ -2,11 +2,10 @@
 
 use super::ShardRecords;
 use crate::codec::meta::{AppliedMeta, encode_meta};
-use crate::codec::record::encode_record;
 use crate::log::LogPosition;
 use crate::records::config::RecordConfig;
 use crate::records::doubt;
-use crate::records::engine::{BatchRow, EngineSpace};
+use crate::records::engine::{BatchRow, EngineSpace, Loader};
 use crate::records::error::StoreError;
 use crate::records::keys;
 use crate::records::ledger::Ledger;
@@ -26,6 +25,8 @@ pub struct SnapshotSink {
     tally: Tally,
     config: RecordConfig,
     received_bytes: usize,
+    /// Takes the records, if the engine has one.
+    loader: Option<Box<dyn Loader>>,
     records: Buffer,
     /// Apart from the records, so that the batches of those do not overlap and need no merge.
     doubtful: Buffer,
@@ -55,7 +56,18 @@ impl SnapshotSink {
     pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh, config: RecordConfig) -> Self {
         let reader = SnapshotReader::new(shard.id().shard);
         let (tally, records, doubtful) = Default::default();
-        Self { shard, fresh: Some(fresh), reader, tally, config, received_bytes: 0, records, doubtful }
+        let loader = fresh.space.loader();
+        Self {
+            shard,
+            fresh: Some(fresh),
+            reader,
+            tally,
+            config,
+            received_bytes: 0,
+            loader,
+            records,
+            doubtful,
+        }
     }
 
     /// Adds the next chunk. Blocks on the engine.
@@ -81,6 +93,7 @@ impl SnapshotSink {
         if let Some(meta) = self.reader.meta() {
             self.tally.advance(meta.time);
         }
+        let form = self.space()?.row_form();
         for (address, record) in &records {
             observe(address, record);
             self.tally.add(record);
@@ -89,8 +102,11 @@ impl SnapshotSink {
                 let value = indexed.encode(&key).into();
                 self.doubtful.push(key, value);
             }
-            self.records
-                .push(Bytes::copy_from_slice(address.canonical()), encode_record(address, record).into());
+            let key = address.canonical();
+            match &mut self.loader {
+                Some(loader) => loader.add(address, record)?,
+                None => self.records.push(Bytes::copy_from_slice(key), form.encode(key, record).into()),
+            }
         }
         self.received_bytes = self.received_bytes.saturating_add(chunk.len());
         let memtable_bytes = self.shard.shared.share().memtable_bytes;
@@ -125,6 +141,7 @@ impl SnapshotSink {
     /// the new shard, and the process must end.
     pub fn finish(mut self) -> Result<AppliedMeta, StoreError> {
         let meta = self.reader.finish()?;
+        self.loader.take().map_or(Ok(()), |loader| loader.finish(meta.time))?;
         self.write_buffers(0)?;
         let mut rows = vec![self.tally.row()];
         rows.extend(Ledger { batch: 1, counts: self.tally.at(meta.time) }.rows());
@@ -139,6 +156,7 @@ impl SnapshotSink {
 
 impl Drop for SnapshotSink {
     fn drop(&mut self) {
+        self.loader = None;
         if let Some(fresh) = self.fresh.take() {
             self.shard.give_up(fresh);
         }

@@ -11,7 +11,7 @@ use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{GroupId, LogPosition};
 use hapax_store::records::{
     AppliedMeta, EngineConfig, EngineKind, MemoryEngine, RecordConfig, RecordStore, RecordWriter,
-    ShardRecords, StoreError,
+    ShardRecords, StoreError, WindowConfig,
 };
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -39,6 +39,7 @@ pub(crate) fn config(kind: EngineKind) -> RecordConfig {
         journal_bytes: 64 << 20,
         worker_threads: 1,
         open_files: 16,
+        windows: Some(WindowConfig::default()),
     };
     RecordConfig { kind, engine, batch_ms: 500, cache_bytes_max: 64 << 10, ..RecordConfig::default() }
 }
