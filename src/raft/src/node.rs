@@ -23,7 +23,7 @@ use crate::shard::serve::payload_memory::Payloads;
 pub use crate::shard::tasks::readiness::Readiness;
 use crate::shard::tasks::{
     boot_exchange, clock_poll, compare_digests, confirm_leadership, count_quotas, health_watch, heartbeats,
-    readiness, scrub,
+    readiness, renew_files, scrub,
 };
 use crate::transport::links::Links;
 use futures_util::future::join_all;
@@ -169,6 +169,7 @@ impl Node {
         hapax_host::task::spawn(boot_exchange::run(Arc::clone(context), stop()));
         hapax_host::task::spawn(count_quotas::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(scrub::run(Arc::clone(replicas), stop()));
+        hapax_host::task::spawn(renew_files::run(Arc::clone(context), stop()));
         hapax_host::task::spawn(moved_nodes::run(Arc::clone(context), stop()));
         let every = Duration::from_millis(context.config.timing.maintain_ms);
         hapax_host::task::spawn(compare_digests::run(Arc::clone(replicas), every, stop()));

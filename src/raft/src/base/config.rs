@@ -105,6 +105,8 @@ pub struct Timing {
     pub tick_ms: u64,
     /// The pause between two comparisons of all stored records of a shard: see [`crate::shard::tasks::scrub`].
     pub scrub_rest_ms: u64,
+    /// An hour: the unit of the times after which deleted results leave the files. See [`crate::shard::tasks::renew_files`].
+    pub erasure_hour_ms: u64,
     /// A replica that is out of service for this long does not recover by itself, and is replaced.
     pub damaged_ms: u64,
     /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
@@ -129,6 +131,7 @@ impl Default for Timing {
             rest_ms: 10_000,
             tick_ms: 60_000,
             scrub_rest_ms: 60_000,
+            erasure_hour_ms: 3_600_000,
             damaged_ms: 60_000,
             replaced_ms: 10_000,
             refused_ms: 30_000,

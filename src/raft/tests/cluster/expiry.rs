@@ -5,8 +5,10 @@ use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
 use hapax_core::{Policy, PolicyTable, Reply};
 use hapax_raft::base::config::Timing;
+use hapax_store::disk::Disk as _;
 use hapax_store::records::engine::RecordEngine;
 use hapax_wire::status::ShardStatus;
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -57,4 +59,25 @@ async fn a_shard_that_nobody_calls_gives_back_what_has_ended_and_one_without_rec
     }
     let granted = cluster.ask(0, claim(&key, 2, 0)).await.reply;
     assert!(matches!(granted, Reply::Granted(_)), "{granted:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_result_leaves_the_log_of_every_node_in_time_although_nobody_calls() {
+    const RESULT: &str = "<what a caller may ask to erase>";
+    let setup = Setup::of(3);
+    let timing = Timing { rest_ms: 100, tick_ms: 200, erasure_hour_ms: 300, ..setup.timing };
+    let cluster = Cluster::form_with(Setup { shards: 1, timing, ..setup }).await;
+    let in_log = |cluster: &Cluster, i: usize| {
+        let Storage::Simulated(disk, _) = &cluster.homes[i].storage else { panic!("a simulated disk") };
+        let dir = Path::new("/node/log");
+        let mut files = disk.list(dir).unwrap().into_iter().filter_map(|name| disk.contents(&dir.join(name)));
+        files.any(|bytes| String::from_utf8_lossy(&bytes[..bytes.len().min(1 << 20)]).contains(RESULT))
+    };
+
+    let token = token_of(&cluster.ask(0, claim("key", 1, 0)).await);
+    cluster.ask(0, complete("key", token, RESULT)).await;
+    assert!((0..3).any(|i| in_log(&cluster, i)));
+    cluster.wait("no log has the result", |it| (0..3).all(|i| !in_log(it, i))).await;
+    let replayed = cluster.ask(1, claim("key", 2, 0)).await.reply;
+    assert!(matches!(replayed, Reply::Replayed(_)), "only the records have it: {replayed:?}");
 }

@@ -14,7 +14,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -128,6 +128,37 @@ fn stamp_of(entry: &StoredEntry) -> Option<LogTime> {
 /// When the log cannot be read.
 pub fn newest_stamped(log: &GroupLog) -> Result<Option<LogPosition>, LogError> {
     Ok(find_last(log, |entry| stamp_of(entry).is_some())?.map(|entry| entry.position()))
+}
+
+/// The index of the last entry that was stamped at or before `time`, if the log still has one.
+///
+/// # Errors
+/// When the log cannot be read.
+pub fn last_stamped_by(log: &GroupLog, time: LogTime) -> Result<Option<u64>, LogError> {
+    let (Some(mut from), Some(last)) = (log.first_index()?, log.state()?.last) else { return Ok(None) };
+    let mut end = last.index + 1;
+    let mut found = None;
+    while from < end {
+        let middle = from.midpoint(end);
+        match first_stamped(log, middle..end)? {
+            Some((index, stamp)) if stamp <= time => {
+                found = Some(index);
+                from = index + 1;
+            }
+            _ => end = middle,
+        }
+    }
+    Ok(found)
+}
+
+/// The index and the log time of the first stamped entry among the first thousand of some.
+fn first_stamped(log: &GroupLog, indexes: Range<u64>) -> Result<Option<(u64, LogTime)>, LogError> {
+    for index in indexes.start..indexes.end.min(indexes.start + UNSTAMPED_MAX) {
+        if let Some(stamp) = log.read(index, index + 1, 0)?.first().and_then(stamp_of) {
+            return Ok(Some((index, stamp)));
+        }
+    }
+    Ok(None)
 }
 
 /// The term of the last entry before `term`, among the log's last thousand.

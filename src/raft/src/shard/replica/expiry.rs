@@ -2,9 +2,12 @@
 //!
 //! A record expires by log time, and its space is reclaimed once the durable log time has passed its end. Both advance
 //! with log entries, so an idle shard would keep everything for ever. The leader of an idle shard therefore advances
-//! log time when something has expired, with at most one entry a minute and none if nothing is due, and every replica
+//! log time when something has expired, with at most one entry a minute and only if something is due, and every replica
 //! compacts its records once enough of them have expired. While the disk is short of space, compaction runs earlier,
 //! for smaller gains, and under traffic too.
+//!
+//! The leader also advances log time once an hour. Each replica removes deleted results from its files by that time, and the
+//! leader does not know when that is due for the others.
 
 use crate::base::types::Proposal;
 use crate::shard::consensus::state::ReplicaState;
@@ -58,7 +61,9 @@ impl Expiry {
         let stamp = shard.lead().and_then(|_| shard.stamp());
         let time = stamp.unwrap_or(state.time);
         let Some(expired) = aside(shard, move |records| records.look_for_expired(time)).await else { return };
-        let is_due = expired.due_bytes > 0 && is_at_rest && has_passed(self.ticked_at, tick_every);
+        let is_stale = state.time > LogTime::ZERO && state.time.after(timing.erasure_hour_ms) <= time;
+        let is_due =
+            (expired.due_bytes > 0 || is_stale) && is_at_rest && has_passed(self.ticked_at, tick_every);
         // A full log accepts the entry later: one waiting entry is enough.
         if is_due && stamp.is_some() && !context.log.waits_for_room() {
             self.ticked_at = Some(now);

@@ -6,11 +6,14 @@
 //! follower needs after the snapshot that it is being sent (`purgeable`).
 //!
 //! The log is also bounded in bytes, of which each replica of the node has an equal share. That bound takes no entry from a
-//! follower that answers: it would need a snapshot only because the entries are large.
+//! follower that answers: it would need a snapshot only because the entries are large. Nor does the bound on their age, which
+//! lets deleted results leave the disk.
 
-use crate::shard::consensus::log_store::newest_stamped;
+use crate::shard::consensus::log_store::{last_stamped_by, newest_stamped};
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
+use hapax_core::LogTime;
+use hapax_host::env;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use std::collections::BTreeMap;
@@ -27,10 +30,16 @@ const FOLLOWER_SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The entries that are kept however large they are.
 const KEPT_ENTRIES_MIN: u64 = 16;
 
-/// When the record store was last flushed in order to purge the log.
+/// The age of the oldest entry that is kept, in hours of log time.
+const KEPT_HOURS: u64 = 12;
+
+/// The state kept for a replica between two runs.
 #[derive(Debug, Default)]
 pub struct Purge {
+    /// When the record store was last flushed in order to purge the log.
     flushed_at: Option<Instant>,
+    /// The last index that is too old to keep, or 0, and the log time at which that was found.
+    aged: (u64, LogTime),
 }
 
 impl Purge {
@@ -45,7 +54,8 @@ impl Purge {
         let by_count = if is_short { 0 } else { context.config.limits.log_kept_entries };
         let kept = by_bytes(context, replica).map_or(by_count, |by_bytes| by_bytes.min(by_count));
         let has_rested = !is_short || self.flushed_at.is_none_or(|at| at.elapsed() >= FLUSH_INTERVAL);
-        if applied.saturating_sub(snapshot) > kept / 2 && has_rested {
+        let aged = self.aged(context, replica).await;
+        if (applied.saturating_sub(snapshot) > kept / 2 || snapshot < aged) && has_rested {
             self.flushed_at = Some(Instant::now());
             if let Err(error) = replica.raft().trigger().snapshot().await {
                 tracing::debug!(shard = replica.placement().shard, %error, "no snapshot was made");
@@ -53,7 +63,11 @@ impl Purge {
         }
         let durable = replica.state().records.durable().map_or(0, |position| position.index);
         let reach = Reach { purged, covered: snapshot.min(durable) };
-        let mut upto = reach.unneeded(kept, by_count, followers(replica).into_values());
+        let mut upto = reach.unneeded(
+            kept.min(reach.covered.saturating_sub(aged)),
+            by_count,
+            followers(replica).into_values(),
+        );
 
         let for_snapshots = if is_short { context.config.limits.log_kept_entries / 20 } else { by_count };
         upto = upto.min(purgeable(replica, for_snapshots));
@@ -61,11 +75,24 @@ impl Purge {
         if is_short {
             upto = upto.min(applied).min(before_newest_stamp(context, replica));
         }
-        if upto > purged + kept / 4
+        if (upto > purged + kept / 4 || purged < aged.min(upto))
             && let Err(error) = replica.raft().trigger().purge_log(upto).await
         {
             tracing::debug!(shard = replica.placement().shard, %error, "the log was not purged");
         }
+    }
+
+    /// The last index that is too old to keep. It is looked for a few times in an hour of log time.
+    async fn aged(&mut self, context: &Context, replica: &Replica) -> u64 {
+        let hour_ms = context.config.timing.erasure_hour_ms;
+        let now = replica.state().applied.lock().state.time;
+        if self.aged.1.after(hour_ms / 4) <= now {
+            let log = context.log.group(replica.placement().log_group());
+            let time = LogTime(now.0.saturating_sub(KEPT_HOURS * hour_ms));
+            let found = env::aside(move || last_stamped_by(&log, time).ok().flatten()).await;
+            self.aged = (found.flatten().unwrap_or(0), now);
+        }
+        self.aged.0
     }
 }
 

@@ -8,4 +8,5 @@ pub mod count_quotas;
 pub(crate) mod health_watch;
 pub mod heartbeats;
 pub mod readiness;
+pub mod renew_files;
 pub mod scrub;

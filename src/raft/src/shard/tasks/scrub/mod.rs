@@ -5,8 +5,9 @@
 //! from it is asked to walk through that page, too: as with the rolling digests, each replica judges only itself (`walk`).
 //!
 //! Contract: a node compares one page in each `maintain_ms`, for the shards that it leads in turn, and one more for each
-//! shard with a difference. A shard rests for `scrub_rest_ms` after its start and after its last page.
+//! shard with a difference. A shard that would need over a day for a cycle gets more pages. A shard rests for `scrub_rest_ms` after its start and after its last page.
 
+mod pace;
 mod page;
 mod walk;
 
@@ -24,6 +25,7 @@ use hapax_host::stop::Stopping;
 use hapax_store::records::AddressRange;
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::version::VERSION_OF_CONTENT;
+use pace::Pace;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,6 +47,7 @@ struct Scrub {
     has_reached_end: bool,
     /// The walk through a page in which another replica has found a difference.
     suspected: Option<Walk>,
+    pace: Pace,
 }
 
 /// Compares records until `stop`.
@@ -78,8 +81,15 @@ async fn round(
     let mut has_turn = true;
     for replica in running.iter().filter(|replica| has_peer(context, replica)) {
         let scrub = scrubs.entry(id(replica)).or_insert_with(|| Scrub::new(context));
-        if !scrub.follow_difference(context, replica).await && has_turn && scrub.is_due(replica) {
+        if scrub.follow_difference(context, replica).await {
+            continue;
+        }
+        scrub.pace.advance(Instant::now(), replica.state().records.stats().counts.total());
+        if has_turn && scrub.is_due(replica) {
             (has_turn, *last_shard) = (false, Some(replica.placement().shard));
+            scrub.continue_cycle(context, replica).await;
+        }
+        while scrub.pace.is_behind() && scrub.is_due(replica) && !scrub.has_difference() {
             scrub.continue_cycle(context, replica).await;
         }
     }
@@ -104,6 +114,7 @@ impl Scrub {
             rests_until: end_of_rest(context),
             has_reached_end: false,
             suspected: None,
+            pace: Pace::new(Instant::now()),
         }
     }
 
@@ -120,11 +131,16 @@ impl Scrub {
         true
     }
 
+    fn has_difference(&self) -> bool {
+        self.cycle.as_ref().is_some_and(|cycle| !cycle.differing().is_empty())
+    }
+
     fn is_due(&self, replica: &Replica) -> bool {
         replica.state().lead().is_some() && Instant::now() >= self.rests_until
     }
 
     async fn continue_cycle(&mut self, context: &Arc<Context>, replica: &Replica) {
+        self.pace.note_page();
         if self.cycle.is_none() || self.rows_left == 0 {
             // A node that is often restarted must not compare the same records each time.
             let after = if std::mem::take(&mut self.has_reached_end) {
