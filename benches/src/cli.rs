@@ -6,6 +6,7 @@ mod load;
 mod peers;
 mod regions;
 mod size;
+mod steady;
 
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, Parser};
@@ -104,6 +105,17 @@ Examples:
   hapax-bench size --records 1000000
   hapax-bench size --records 20000000 --only rate,space --json size.json")]
     Size(size::SizeArgs),
+    /// Keep three nodes under a constant load while records come and go, and see whether they stay as they are
+    ///
+    /// Retention and memory are shortened to one life, in the default policy's ratio. In the third life a node is killed, and
+    /// in the fourth one loses its disk. Prints a row for each life; from the second on, the rows should be alike. Retries of
+    /// keys of every age are checked. Exit status 1 when an answer was wrong, 2 when it could not be run.
+    #[command(after_help = "\
+Examples:
+  hapax-bench steady --plot steady.svg
+      about 23 minutes
+  hapax-bench steady --pattern ascending --json steady.json")]
+    Steady(steady::SteadyArgs),
 }
 
 /// The program of this name that was built with this one.
@@ -143,6 +155,7 @@ impl Command {
             Self::Gateway(args) => args.run().await,
             Self::Regions(args) => args.run().await,
             Self::Size(args) => args.run().await,
+            Self::Steady(args) => args.run().await,
         }
     }
 }

@@ -9,6 +9,7 @@
 //! - [`regions`]: what a route costs its home.
 //! - [`curves`]: how it scales, in tables and drawings.
 //! - [`size`]: what many records cost.
+//! - [`steady`]: whether disk, memory and speed stay flat while records come and go.
 //! - [`servers`]: the processes under load, and what they use of the machine.
 //!
 //! Times are noisy on shared machines: compare within one run, and prefer ratios.
@@ -23,3 +24,4 @@ pub mod regions;
 pub mod scenario;
 pub mod servers;
 pub mod size;
+pub mod steady;

@@ -1,4 +1,4 @@
-//! A curve as a drawing: one SVG with its panels side by side.
+//! A curve as a drawing: one SVG with its panels side by side, two in a row.
 //!
 //! Contract: the same points make the same bytes, on every machine: text is left to whoever shows the drawing, and no
 //! font is looked for. Along the axes stand the places that were measured. A figure that was not measured, and one of
@@ -17,6 +17,8 @@ const SIZE: (u32, u32) = (680, 420);
 const MARGIN: i32 = 14;
 /// The width of a legend beside the lines.
 const LEGEND: u32 = 160;
+/// Along an axis.
+const LABELS_MAX: usize = 19;
 const FONT: &str = "sans-serif";
 /// Apart also for those who see fewer colours, and on white and black.
 const COLOURS: [RGBColor; 6] = [
@@ -36,10 +38,11 @@ pub fn svg(curve: &Curve) -> Result<String> {
     let mut text = String::new();
     {
         let panels = curve.shape.panels;
-        let count = u32::try_from(panels.len())?;
-        let root = SVGBackend::with_string(&mut text, (SIZE.0 * count, SIZE.1)).into_drawing_area();
+        let (rows, columns) = (panels.len().div_ceil(2), panels.len().min(2));
+        let size = (SIZE.0 * u32::try_from(columns)?, SIZE.1 * u32::try_from(rows)?);
+        let root = SVGBackend::with_string(&mut text, size).into_drawing_area();
         root.fill(&WHITE)?;
-        for (area, panel) in root.split_evenly((1, panels.len())).iter().zip(panels) {
+        for (area, panel) in root.split_evenly((rows, columns)).iter().zip(panels) {
             draw(area, curve, panel)?;
         }
         root.present()?;
@@ -186,7 +189,9 @@ impl Ranged for Scale {
     }
 
     fn key_points<Hint: KeyPointHint>(&self, _: Hint) -> Vec<f64> {
-        self.values.clone()
+        // Of many places, only the whole numbers have room.
+        let is_crowded = self.values.len() > LABELS_MAX;
+        self.values.iter().copied().filter(|value| !is_crowded || value.fract() == 0.0).collect()
     }
 
     fn range(&self) -> Range<f64> {

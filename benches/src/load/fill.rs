@@ -21,6 +21,9 @@ const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Between two tellings of how far it is.
 const TELL_EVERY: Duration = Duration::from_secs(5);
 
+/// Between two looks at whether a key was completed.
+const SILENCE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// What a fill has done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filled {
@@ -28,6 +31,8 @@ pub struct Filled {
     pub keys: u64,
     /// How long it took.
     pub took: Duration,
+    /// The longest time in which no key was completed, to a tenth of a second.
+    pub silence: Duration,
     /// How many answers broke the rules.
     pub wrong: u64,
     /// The first few of them.
@@ -48,10 +53,11 @@ pub async fn fill<S: Store>(
 ) -> Result<Filled> {
     let (began, before) = (Instant::now(), work.count());
     let mut all = Tally::default();
+    let mut silence = Duration::ZERO;
     let mut options = options.clone();
     while work.count() < keys {
         let count = work.count();
-        all.merge(calls(stores, &options, work, keys - count, &mut tell).await?);
+        all.merge(calls(stores, &options, work, keys - count, &mut tell, &mut silence).await?);
         if work.count() == count {
             let why = all.errors().keys().next().map(|code| all.error_text(code).to_owned());
             bail!("no key could be completed any more, {count} are: {}", why.unwrap_or_default());
@@ -61,7 +67,7 @@ pub async fn fill<S: Store>(
     }
     let (wrong, examples) = all.wrongs();
     let wrong_examples = examples.to_vec();
-    Ok(Filled { keys: work.count() - before, took: began.elapsed(), wrong, wrong_examples })
+    Ok(Filled { keys: work.count() - before, took: began.elapsed(), silence, wrong, wrong_examples })
 }
 
 /// Makes so many calls.
@@ -71,6 +77,7 @@ async fn calls<S: Store>(
     work: &Arc<Work>,
     calls: u64,
     tell: &mut impl FnMut(u64),
+    silence: &mut Duration,
 ) -> Result<Tally> {
     let begin = Instant::now();
     let end = begin + NEVER;
@@ -80,8 +87,14 @@ async fn calls<S: Store>(
     let workers = begin_all(stores, options, work, &schedule, &Arc::new(Progress::default()))?;
     let mut done = std::pin::pin!(workers.collect());
     let mut ticks = interval_at(begin + TELL_EVERY, TELL_EVERY);
+    let mut looks = interval_at(begin, SILENCE_CHECK_INTERVAL);
+    let mut changed = (work.count(), begin);
     loop {
         tokio::select! {
+            _ = looks.tick() => match work.count() {
+                count if count == changed.0 => *silence = changed.1.elapsed().max(*silence),
+                count => changed = (count, Instant::now()),
+            },
             tally = &mut done => return tally,
             _ = ticks.tick() => tell(work.count()),
         }

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The default tenant of all keys.
 pub const TENANT: &str = "bench/load";
 /// Under which operation all keys are.
-pub(super) const OPERATION: &str = "payments.charge";
+pub(crate) const OPERATION: &str = "payments.charge";
 
 /// A cluster.
 #[derive(Clone)]
@@ -102,7 +102,7 @@ pub(super) fn failure(error: &Error) -> Failure {
     Failure { code: format!("{}{doubt}", error.code().name()), text: error.to_string() }
 }
 
-pub(super) fn success(result: Bytes) -> Outcome {
+pub(crate) fn success(result: Bytes) -> Outcome {
     Outcome { class: OutcomeClass::Success, result: result.into(), metadata: Metadata::default() }
 }
 

@@ -17,7 +17,7 @@ pub enum KeyOrder {
 
 impl KeyOrder {
     /// The name of a worker's `n`th key, in the form of a UUID.
-    pub(super) fn name(self, run: u64, worker: usize, n: u64) -> String {
+    pub(crate) fn name(self, run: u64, worker: usize, n: u64) -> String {
         let place = (worker as u64) << NUMBER_BITS | n;
         let high = self.high(run, place);
         let low = place ^ self.mask(high);

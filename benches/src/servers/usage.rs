@@ -103,6 +103,19 @@ pub(crate) fn disk_bytes(dir: &Path) -> Result<u64> {
     Ok(bytes)
 }
 
+/// Bytes that the threads of a process with names that begin in one of these ways have sent to the disk.
+pub(crate) fn written_by_threads(pid: u32, names: &[&str]) -> Result<u64> {
+    let tasks = std::fs::read_dir(format!("/proc/{pid}/task"))
+        .with_context(|| format!("cannot look at process {pid}"))?;
+    // Threads come and go meanwhile.
+    let written = |task: std::fs::DirEntry| {
+        let read = |file| std::fs::read_to_string(task.path().join(file)).ok();
+        read("comm").filter(|name| names.iter().any(|wanted| name.starts_with(wanted)))?;
+        written_of(&read("io")?)
+    };
+    Ok(tasks.flatten().filter_map(written).sum())
+}
+
 /// A process and its descendants, with those that have ended.
 fn used_by_tree(root: u32) -> Result<Used> {
     let mut all = used(root, Count::WithReaped)?;

@@ -55,12 +55,22 @@ async fn fill(session: &mut Session<'_>, at: &'static str, records: u64) -> Resu
     };
     filled.wrong_examples.iter().for_each(|wrong| session.wrong(at, wrong));
     let (held, seconds) = (as_f64(session.bench.records()), filled.took.as_secs_f64());
+    let silence = filled.silence.as_secs_f64();
     let line = format!(
-        "{} records; added {} by {how} in {seconds:.1} s",
+        "{} records; added {} by {how} in {seconds:.1} s, with at most {silence:.1} s without one",
         number(held, 0),
         number(as_f64(filled.keys), 0)
     );
-    session.found(at, &line, [("records", held), ("fill_records", as_f64(filled.keys)), ("fill_s", seconds)]);
+    session.found(
+        at,
+        &line,
+        [
+            ("records", held),
+            ("fill_records", as_f64(filled.keys)),
+            ("fill_s", seconds),
+            ("fill_silence_s", silence),
+        ],
+    );
     Ok(filled.keys)
 }
 

@@ -7,3 +7,4 @@ mod regions;
 mod scenario;
 mod servers;
 mod size;
+mod steady;
