@@ -5,7 +5,7 @@ use crate::log_support::{IdleWrite, Node, small};
 use crate::records_support::{
     Home, ID, Replica, apply_entry, at, batch, claim, complete, respawn, respawned, token,
 };
-use crate::windows_support::{TINY, parts};
+use crate::windows_support::TINY;
 use hapax_core::{Batch, ShardState};
 use hapax_store::disk::SimDisk;
 use hapax_store::records::{EngineKind, MemoryEngine, RecordStore, WindowConfig};
@@ -133,7 +133,8 @@ fn fjall_survives_kills() {
 fn windows_survive_kills() {
     let home = Home::real(EngineKind::Fjall);
     kill_again_and_again(&home, 25, &[(TINY_WINDOWS, "1")]);
-    assert!(!parts(&home, "table").is_empty(), "nothing was sealed");
+    let keyspaces = std::fs::read_dir(home.dir.join("fjall/keyspaces")).expect("a directory");
+    assert!(keyspaces.flatten().any(|it| it.path().join("windows").exists()), "nothing was sealed");
 }
 
 #[test]

@@ -142,10 +142,9 @@ fn a_shard_whose_records_have_all_ended_has_no_window_left() {
     }
     assert!(parts(&home, "table").len() >= 8);
     pass(&mut replica, 6_000);
-    until(&mut replica, "the files are gone", |it| {
-        it.shard.stats().windows == 0 && parts(&home, "table").is_empty()
-    });
-    assert_eq!(parts(&home, "filter"), [] as [std::path::PathBuf; 0]);
+    let is_gone = |ending| parts(&home, ending).is_empty();
+    until(&mut replica, "the files are gone", |_| is_gone("table") && is_gone("filter"));
+    assert_eq!(replica.shard.stats().windows, 0);
 }
 
 #[test]
