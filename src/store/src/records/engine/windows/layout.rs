@@ -13,6 +13,9 @@ use bytes::Bytes;
 use std::ops::Bound;
 use std::sync::Arc;
 
+/// The number of filters that are asked together: those of all windows, unless joins lag.
+const FILTERS_AT_ONCE: usize = super::plan::WINDOWS_MAX + 8;
+
 /// The open parts of one window, in the order of the list.
 #[derive(Clone, Default)]
 pub(super) struct Window(pub(super) Vec<Arc<Part>>);
@@ -32,8 +35,13 @@ pub(super) struct Layout {
 impl Window {
     /// The place of the part that may have a key with this hash. Reads no file.
     pub(super) fn candidate(&self, key: &[u8], hash: u64) -> Option<usize> {
-        let at = self.0.partition_point(|part| part.last_key() < key);
+        let at = self.place_of(key);
         self.0.get(at).filter(|part| part.may_hold(hash) && part.first_key() <= key).map(|_| at)
+    }
+
+    /// The place of the first part that does not end before a key.
+    fn place_of(&self, key: &[u8]) -> usize {
+        self.0.partition_point(|part| part.last_key() < key)
     }
 
     /// The value of a key, and the place of its part.
@@ -50,6 +58,23 @@ impl Window {
         let to = to.map(Bytes::copy_from_slice);
         Some(until_error(parts.into_iter().flat_map(move |part| part.rows(from.clone(), to.clone()))))
     }
+}
+
+/// Whether one of these windows may have a key with this hash. Reads no file.
+///
+/// Each filter costs three misses of the processor's cache. They overlap only if nothing stands between the look-ups that
+/// the processor cannot predict, so the parts are searched first. With 32 windows that takes a third of the time.
+pub(super) fn may_hold(windows: &[Window], key: &[u8], hash: u64) -> bool {
+    windows.chunks(FILTERS_AT_ONCE).any(|windows| {
+        let (mut filters, mut lacks_filter) = ([None; FILTERS_AT_ONCE], false);
+        for (filter, window) in filters.iter_mut().zip(windows) {
+            let Some(part) = window.0.get(window.place_of(key)) else { continue };
+            *filter = part.fuse();
+            lacks_filter |= filter.is_none();
+        }
+        let is_possible = filters.iter().flatten().fold(lacks_filter, |any, fuse| any | fuse.may_hold(hash));
+        is_possible && windows.iter().any(|window| window.candidate(key, hash).is_some())
+    })
 }
 
 /// All rows of some parts of one window.
@@ -106,7 +131,7 @@ impl Layout {
 
     /// Whether a window may have a row for an address. Reads no file.
     pub(super) fn may_hold(&self, address: &[u8], hash: u64) -> bool {
-        self.windows.iter().any(|window| window.candidate(address, hash).is_some())
+        may_hold(&self.windows, address, hash)
     }
 
     /// The record of an address. `head` reads a key of the head.

@@ -142,7 +142,12 @@ impl Part {
 
     /// Whether it may have the key with this hash.
     pub(super) fn may_hold(&self, hash: u64) -> bool {
-        self.filter.get().and_then(Option::as_ref).is_none_or(|(fuse, _)| fuse.may_hold(hash))
+        self.fuse().is_none_or(|fuse| fuse.may_hold(hash))
+    }
+
+    /// Its filter, if that is in memory.
+    pub(super) fn fuse(&self) -> Option<&Fuse> {
+        self.filter.get()?.as_ref().map(|(fuse, _)| fuse)
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -192,7 +197,7 @@ impl Part {
     }
 
     pub(super) fn filter_bytes(&self) -> usize {
-        self.filter.get().and_then(Option::as_ref).map_or(0, |(fuse, _)| fuse.bytes())
+        self.fuse().map_or(0, Fuse::bytes)
     }
 
     /// Whether the budget has room for its filter.

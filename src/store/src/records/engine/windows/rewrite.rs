@@ -4,7 +4,7 @@
 
 use super::ends::RowEnd;
 use super::fuse;
-use super::layout::Window;
+use super::layout::{Window, may_hold};
 use super::list::{Entry, List};
 use super::part_writer::PartWriter;
 use crate::codec::record::{RowForm, decode_record, is_tombstone, tombstone};
@@ -25,7 +25,7 @@ pub(super) struct Rewrite<'a> {
     pub(super) older: &'a [Window],
     /// Whether the head has an unconverted row for an address. Those are the oldest of all.
     pub(super) is_unconverted: &'a dyn Fn(&[u8]) -> Result<bool, StoreError>,
-    /// Whether the older windows have not been told of these rows yet.
+    /// Whether the rows come from the head, so that the older parts whose rows they replace are not marked yet.
     pub(super) is_seal: bool,
     /// The list in which older parts are marked.
     pub(super) list: &'a mut List,
@@ -80,6 +80,9 @@ impl Rewrite<'_> {
     /// Notes in each older part with this key that its row is replaced by `record`. Returns whether there is one.
     fn mark_older(&mut self, key: &[u8], record: Option<&Record>) -> Result<bool, StoreError> {
         let hash = fuse::hash(key);
+        if !may_hold(self.older, key, hash) {
+            return Ok(false);
+        }
         let mut is_found = false;
         for (place, window) in self.older.iter().enumerate().rev() {
             let Some((at, old)) = window.get(key, hash)? else { continue };
