@@ -4,12 +4,14 @@
 //! pure function of the stored records and the log time: a record counts until it is absent, and a claim counts as
 //! running until its deadline, without the record being read again at that time. End times are kept in coarse slots,
 //! rounded up, so a count may drop up to one slot late, never early. Every replica updates its ledger with each change,
-//! so a new leader has it at once; after a start the records are counted first ([`Quotas`]). Memory is bounded by the
-//! records themselves: a sweep removes empty entries, a few at a time.
+//! so a new leader has it at once, and stores it in [`Section`]s. Without those, the records are counted first
+//! ([`Quotas`]). Memory is bounded by the records themselves: a sweep removes empty entries, a few at a time.
 
 mod count;
+mod ends;
 
-pub use count::{NextPage, Quotas};
+pub use count::{Covered, NextPage, Quotas};
+pub use ends::{Counted, SECTION_SLOTS, Section};
 
 use crate::address::{Address, Operation, Tenant};
 use crate::command::Claim;
@@ -17,18 +19,13 @@ use crate::error::{ErrorCode, Refusal};
 use crate::policy::{Mode, Policy};
 use crate::record::{Record, State};
 use crate::reply::Reply;
-use crate::shard_state::Step;
 use crate::time::LogTime;
-use crate::transition::Change;
 use crate::verbs::claim::shadow;
 use crate::view::StateKind;
+use ends::{Ends, RUNNING_SLOT_MS, Touched};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// The slot width for running claims, ms.
-const RUNNING_SLOT_MS: u64 = 1000;
-/// The slot width for records, ms.
-const RECORD_SLOT_MS: u64 = 10 * 60 * 1000;
 /// How many tenants' operations are swept each time a slot of running claims ends.
 const SWEEP_SCOPES_MAX: usize = 256;
 
@@ -83,9 +80,11 @@ pub struct QuotaLedger {
     scopes: BTreeMap<Box<[u8]>, Scope>,
     /// Where the next sweep resumes.
     swept: Box<[u8]>,
+    /// What has changed since it was last stored.
+    touched: BTreeMap<Box<[u8]>, Touched>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct Scope {
     running: Ends,
     records: Ends,
@@ -110,14 +109,6 @@ impl Span {
     }
 }
 
-/// Counts by end time.
-#[derive(Clone, Debug, Default)]
-struct Ends {
-    total: u64,
-    /// By the slot in which they end; those that never end are only in `total`.
-    slots: BTreeMap<u64, u64>,
-}
-
 impl QuotaLedger {
     /// The ledger of an empty shard.
     #[must_use]
@@ -138,29 +129,12 @@ impl QuotaLedger {
         let rest = (Bound::Excluded(self.swept.clone()), Bound::Unbounded);
         let due: Vec<_> =
             self.scopes.range(rest).take(SWEEP_SCOPES_MAX).map(|(prefix, _)| prefix.clone()).collect();
-        for prefix in &due {
-            if let Some(scope) = self.scopes.get_mut(prefix) {
-                scope.drop_ended(self.now);
-                if scope.is_empty() {
-                    self.scopes.remove(prefix);
-                }
-            }
-        }
+        due.iter().for_each(|prefix| self.change(prefix, None, None));
         self.swept = if due.len() < SWEEP_SCOPES_MAX {
             Box::default()
         } else {
             due.into_iter().last().unwrap_or_default()
         };
-    }
-
-    /// Counts the effect of a command.
-    pub fn apply(&mut self, step: &Step<'_>) {
-        self.advance(step.at.time);
-        match step.change {
-            Change::Keep => (),
-            Change::Put(record) => self.replace(&step.command.address, step.found, Some(record)),
-            Change::Remove => self.replace(&step.command.address, step.found, None),
-        }
     }
 
     /// Counts a record found by a scan.
@@ -174,22 +148,46 @@ impl QuotaLedger {
     }
 
     fn exchange(&mut self, address: &Address, before: Option<Span>, after: Option<Span>) {
+        self.change(&address.canonical()[..address.canonical().len() - address.key().len()], before, after);
+    }
+
+    /// Drops what has ended in a scope, and replaces one record.
+    fn change(&mut self, prefix: &[u8], before: Option<Span>, after: Option<Span>) {
         let now = self.now;
-        let prefix = &address.canonical()[..address.canonical().len() - address.key().len()];
         if !self.scopes.contains_key(prefix) {
             self.scopes.insert(prefix.into(), Scope::default());
         }
         let Some(scope) = self.scopes.get_mut(prefix) else { return };
-        scope.drop_ended(now);
+        let mut first = Touched::new();
+        let touched = self.touched.get_mut(prefix).unwrap_or(&mut first);
+        scope.drop_ended(now, touched);
         if let Some(span) = before {
-            scope.count(span, now, Ends::remove);
+            scope.count(span, |ends, end| ends.remove(end, now, touched));
         }
         if let Some(span) = after {
-            scope.count(span, now, Ends::add);
+            scope.count(span, |ends, end| ends.add(end, now, touched));
         }
         if scope.is_empty() {
             self.scopes.remove(prefix);
         }
+        if !first.is_empty() {
+            self.touched.insert(prefix.into(), first);
+        }
+    }
+
+    /// The sections that have changed since the last call. One without counts has ended.
+    fn take_changed(&mut self) -> Vec<Section> {
+        let mut sections = Vec::new();
+        for (prefix, touched) in std::mem::take(&mut self.touched) {
+            let mut scope = self.scopes.get_mut(&prefix);
+            for ((counted, number), had_counts) in touched {
+                let counts = scope.as_mut().map_or([0; SECTION_SLOTS], |it| it.of(counted).section(number));
+                if had_counts || counts != [0; SECTION_SLOTS] {
+                    sections.push(Section { scope: prefix.clone(), counted, number, counts });
+                }
+            }
+        }
+        sections
     }
 
     /// The number of tenants' operations with a count.
@@ -239,8 +237,8 @@ impl QuotaLedger {
 
     fn usage_of_prefix(&self, prefix: &[u8]) -> Usage {
         self.scopes.get(prefix).map_or_else(Usage::default, |scope| Usage {
-            inflight: scope.running.left_at(self.now, RUNNING_SLOT_MS),
-            records: scope.records.left_at(self.now, RECORD_SLOT_MS),
+            inflight: scope.running.left_at(self.now),
+            records: scope.records.left_at(self.now),
         })
     }
 }
@@ -261,79 +259,33 @@ pub fn share(max: u64, shards: u32) -> u64 {
     max.div_ceil(u64::from(shards.max(1)))
 }
 
+impl Default for Scope {
+    fn default() -> Self {
+        Self { running: Ends::new(Counted::Running), records: Ends::new(Counted::Records) }
+    }
+}
+
 impl Scope {
-    fn count(&mut self, span: Span, now: LogTime, count: impl Fn(&mut Ends, Option<LogTime>, LogTime, u64)) {
-        count(&mut self.records, span.absent_at, now, RECORD_SLOT_MS);
+    fn count(&mut self, span: Span, mut count: impl FnMut(&mut Ends, Option<LogTime>)) {
+        count(&mut self.records, span.absent_at);
         if span.running_until.is_some() {
-            count(&mut self.running, span.running_until, now, RUNNING_SLOT_MS);
+            count(&mut self.running, span.running_until);
         }
     }
 
-    fn drop_ended(&mut self, now: LogTime) {
-        self.running.drop_ended(now, RUNNING_SLOT_MS);
-        self.records.drop_ended(now, RECORD_SLOT_MS);
+    fn of(&mut self, counted: Counted) -> &mut Ends {
+        match counted {
+            Counted::Running => &mut self.running,
+            Counted::Records => &mut self.records,
+        }
+    }
+
+    fn drop_ended(&mut self, now: LogTime, touched: &mut Touched) {
+        self.running.drop_ended(now, touched);
+        self.records.drop_ended(now, touched);
     }
 
     fn is_empty(&self) -> bool {
-        self.running.total == 0 && self.records.total == 0
-    }
-}
-
-impl Ends {
-    fn add(&mut self, end: Option<LogTime>, now: LogTime, slot_ms: u64) {
-        match slot_of(end, now, slot_ms) {
-            Slot::Ended => (),
-            Slot::Never => self.total += 1,
-            Slot::At(slot) => {
-                self.total += 1;
-                *self.slots.entry(slot).or_default() += 1;
-            }
-        }
-    }
-
-    fn remove(&mut self, end: Option<LogTime>, now: LogTime, slot_ms: u64) {
-        match slot_of(end, now, slot_ms) {
-            Slot::Ended => (),
-            Slot::Never => self.total = self.total.saturating_sub(1),
-            Slot::At(slot) => {
-                if let Some(count) = self.slots.get_mut(&slot) {
-                    *count -= 1;
-                    self.total = self.total.saturating_sub(1);
-                    if *count == 0 {
-                        self.slots.remove(&slot);
-                    }
-                }
-            }
-        }
-    }
-
-    /// The number that have not ended.
-    fn left_at(&self, now: LogTime, slot_ms: u64) -> u64 {
-        let ended: u64 = self.slots.range(..=now.0 / slot_ms).map(|(_, count)| count).sum();
-        self.total.saturating_sub(ended)
-    }
-
-    fn drop_ended(&mut self, now: LogTime, slot_ms: u64) {
-        while let Some(first) = self.slots.first_entry() {
-            if *first.key() > now.0 / slot_ms {
-                return;
-            }
-            self.total = self.total.saturating_sub(first.remove());
-        }
-    }
-}
-
-enum Slot {
-    Ended,
-    At(u64),
-    Never,
-}
-
-/// The first slot that starts at or after the end time.
-fn slot_of(end: Option<LogTime>, now: LogTime, slot_ms: u64) -> Slot {
-    match end.map(|end| end.0.div_ceil(slot_ms)) {
-        None => Slot::Never,
-        Some(slot) if slot <= now.0 / slot_ms => Slot::Ended,
-        Some(slot) => Slot::At(slot),
+        self.running.is_empty() && self.records.is_empty()
     }
 }

@@ -1,20 +1,18 @@
 //! The quota ledger of one replica, usable while its records are still being counted.
 //!
-//! After a start, or after a snapshot has replaced the records, a background task reads them page by page while apply
+//! If no ledger was stored with the records, a background task reads them page by page while apply
 //! continues. The ledger then covers all records up to some key. A change up to that key is counted at once. A change
 //! after it is noted while a page is being read, because the page may show the record before or after the change; the
 //! note takes precedence over the page. The notes are bounded: if too much changes meanwhile, the page is read again.
 
-use super::{QuotaLedger, QuotaLimits, Span, Usage, refuse_claim};
+use super::{QuotaLedger, QuotaLimits, Section, Span, Usage, refuse_claim};
 use crate::address::{Address, Operation, Tenant};
 use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::policy::Mode;
 use crate::record::Record;
 use crate::reply::Reply;
-use crate::shard_state::Step;
 use crate::time::LogTime;
-use crate::transition::Change;
 use std::collections::BTreeMap;
 
 /// The maximum number of changes noted while a page is read.
@@ -41,6 +39,15 @@ struct Count {
     is_overrun: bool,
     /// Whether claims are granted while the count is incomplete.
     is_lenient: bool,
+}
+
+/// The records that a ledger has counted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Covered {
+    /// All of them.
+    All,
+    /// Those up to this canonical address; `None` before the first page.
+    UpTo(Option<Vec<u8>>),
 }
 
 /// The next page of records that a count needs.
@@ -79,9 +86,41 @@ impl Quotas {
         self.count.as_ref().is_none_or(|count| count.is_lenient)
     }
 
-    /// Restarts the count because the records were replaced; their log time is `now`.
-    pub fn begin_again(&mut self, now: LogTime) {
-        *self = Self { reading: self.reading + 1, ..Self::uncounted(now) };
+    /// The state that was stored at log time `now`, once each of its sections is [restored](Quotas::restore).
+    #[must_use]
+    pub fn stored(now: LogTime, covered: Covered) -> Self {
+        let count = match covered {
+            Covered::All => None,
+            Covered::UpTo(up_to) => Some(Count { up_to, ..Count::default() }),
+        };
+        Self { count, ..Self::uncounted(now) }
+    }
+
+    /// Adds a stored section.
+    pub fn restore(&mut self, section: &Section) {
+        self.ledger.scopes.entry(section.scope.clone()).or_default().of(section.counted).restore(section);
+    }
+
+    /// The sections that have changed since the last call. One without counts has ended.
+    pub fn take_changed(&mut self) -> Vec<Section> {
+        self.ledger.take_changed()
+    }
+
+    /// The records that the sections count.
+    #[must_use]
+    pub fn covered(&self) -> Covered {
+        self.count.as_ref().map_or(Covered::All, |count| Covered::UpTo(count.up_to.clone()))
+    }
+
+    /// The ledger's log time. On a leader it may be ahead of the last entry.
+    #[must_use]
+    pub fn now(&self) -> LogTime {
+        self.ledger.now
+    }
+
+    /// Takes the place of `old`, whose records were replaced: a page that was requested from that is ignored.
+    pub fn follow(&mut self, old: &Self) {
+        self.reading = old.reading + 1;
     }
 
     /// Whether the ledger covers all records.
@@ -96,14 +135,16 @@ impl Quotas {
         self.is_counted().then(|| self.ledger.usage(tenant, operation))
     }
 
-    /// Counts the effect of a command.
-    pub fn apply(&mut self, step: &Step<'_>) {
+    /// Advances the log time: whatever has ended by then no longer counts.
+    pub fn advance(&mut self, now: LogTime) {
+        self.ledger.advance(now);
+    }
+
+    /// Counts the replacement of one stored record by another.
+    pub fn replace(&mut self, address: &Address, before: Option<&Record>, after: Option<&Record>) {
         match &mut self.count {
-            Some(count) if !count.has(&step.command.address) => {
-                self.ledger.advance(step.at.time);
-                count.note(step);
-            }
-            _ => self.ledger.apply(step),
+            Some(count) if !count.has(address) => count.note(address, after.map(Span::of)),
+            _ => self.ledger.replace(address, before, after),
         }
     }
 
@@ -178,18 +219,13 @@ impl Count {
         self.up_to.as_deref().is_some_and(|up_to| address.canonical() <= up_to)
     }
 
-    fn note(&mut self, step: &Step<'_>) {
-        let span = match step.change {
-            Change::Keep => return,
-            Change::Put(record) => Some(Span::of(record)),
-            Change::Remove => None,
-        };
+    fn note(&mut self, address: &Address, span: Option<Span>) {
         if self.noted.len() >= NOTED_MAX {
             self.is_overrun = true;
             self.noted.clear();
         }
         if !self.is_overrun {
-            self.noted.insert(step.command.address.clone(), span);
+            self.noted.insert(address.clone(), span);
         }
     }
 }

@@ -5,7 +5,7 @@ use hapax_core::command::{Command, ForgetMode};
 use hapax_core::policy::Mode;
 use hapax_core::quota::{NextPage, Usage};
 use hapax_core::{
-    Address, ErrorCode, LogTime, Operation, QuotaLedger, QuotaLimits, Quotas, Record, Reply, Tenant, Token,
+    Address, ErrorCode, LogTime, Operation, QuotaLimits, Quotas, Record, Reply, Step, Tenant, Token,
 };
 use proptest::prelude::*;
 use std::ops::Bound;
@@ -42,19 +42,32 @@ fn at(tenant: &str, key: &str, command: Command) -> Command {
     Command { address: address_of(tenant, "pay", key), ..command }
 }
 
+fn count(quotas: &mut Quotas, step: &Step<'_>) {
+    quotas.advance(step.at.time);
+    if let Some(after) = crate::quotas::record_after(step) {
+        quotas.replace(&step.command.address, step.found, after);
+    }
+}
+
 /// Runs a command with what follows beside it.
 fn follow(world: &mut World, quotas: &mut Quotas, time: u64, command: Command) -> Reply {
-    world.batch(time, vec![command], |step| quotas.apply(&step)).remove(0)
+    world.batch(time, vec![command], |step| count(quotas, &step)).remove(0)
 }
 
 /// One entry of a shard, or one step of a count.
 #[derive(Clone, Debug)]
 enum Act {
-    Command { key: u8, verb: u8, ms: u64 },
+    Command {
+        key: u8,
+        verb: u8,
+        ms: u64,
+    },
     Ask,
     Read,
     Add,
     Replace,
+    /// From what was stored.
+    Restart,
 }
 
 fn act() -> impl Strategy<Value = Act> {
@@ -65,6 +78,7 @@ fn act() -> impl Strategy<Value = Act> {
         3 => Just(Act::Read),
         3 => Just(Act::Add),
         1 => Just(Act::Replace),
+        2 => Just(Act::Restart),
     ]
 }
 
@@ -74,9 +88,10 @@ proptest! {
     /// Whatever changes while pages are read, at the end the count is that of a ledger which followed every change.
     #[test]
     fn a_count_beside_changes_misses_none_and_counts_none_twice(acts in prop::collection::vec(act(), 1..120)) {
-        let (mut world, mut ledger, mut now) = (World::new(), QuotaLedger::new(), 1000);
+        let (mut world, mut ledger, mut now) = (World::new(), Quotas::empty(), 1000);
         let mut quotas = Quotas::uncounted(LogTime(now));
         let (mut asked, mut got): (Option<NextPage>, Option<Rows>) = (None, None);
+        let mut stored = std::collections::BTreeMap::new();
         for act in acts {
             match act {
                 Act::Command { key, verb, ms } => {
@@ -92,8 +107,8 @@ proptest! {
                         _ => forget(token, ForgetMode::Reset, true),
                     };
                     world.batch(now, vec![at(tenant, &key, command)], |step| {
-                        ledger.apply(&step);
-                        quotas.apply(&step);
+                        count(&mut ledger, &step);
+                        count(&mut quotas, &step);
                     });
                 }
                 Act::Ask => (asked, got) = (quotas.next_page(), None),
@@ -104,13 +119,24 @@ proptest! {
                         add(&mut quotas, page, rows);
                     }
                 }
-                Act::Replace => quotas.begin_again(LogTime(now)),
+                Act::Replace => {
+                    let old = std::mem::replace(&mut quotas, Quotas::uncounted(LogTime(now)));
+                    quotas.follow(&old);
+                    stored.clear();
+                }
+                Act::Restart => {
+                    let sections = quotas.take_changed().into_iter();
+                    stored.extend(sections.map(|it| ((it.scope.clone(), it.counted, it.number), it)));
+                    quotas = Quotas::stored(quotas.now(), quotas.covered());
+                    stored.values().for_each(|section| quotas.restore(section));
+                    (asked, got) = (None, None);
+                }
             }
         }
         count_all(&world, &mut quotas);
         for tenant in ["acme/m1", "zeta"] {
             let (tenant, operation) = names(tenant);
-            prop_assert_eq!(quotas.usage(&tenant, &operation), Some(ledger.usage(&tenant, &operation)));
+            prop_assert_eq!(quotas.usage(&tenant, &operation), ledger.usage(&tenant, &operation));
         }
     }
 }

@@ -21,8 +21,24 @@ fn usage(ledger: &QuotaLedger) -> (u64, u64) {
 }
 
 /// Runs commands with a ledger beside them.
+fn count(ledger: &mut QuotaLedger, step: &hapax_core::Step<'_>) {
+    ledger.advance(step.at.time);
+    if let Some(after) = record_after(step) {
+        ledger.replace(&step.command.address, step.found, after);
+    }
+}
+
+/// What a step leaves at its address; `None` if it changes nothing.
+pub(crate) fn record_after<'a>(step: &hapax_core::Step<'a>) -> Option<Option<&'a hapax_core::Record>> {
+    match step.change {
+        hapax_core::Change::Keep => None,
+        hapax_core::Change::Put(record) => Some(Some(record)),
+        hapax_core::Change::Remove => Some(None),
+    }
+}
+
 fn follow(world: &mut World, ledger: &mut QuotaLedger, time: u64, command: &Command) -> Reply {
-    world.batch(time, vec![command.clone()], |step| ledger.apply(&step)).remove(0)
+    world.batch(time, vec![command.clone()], |step| count(ledger, &step)).remove(0)
 }
 
 fn at(key: &str, command: Command) -> Command {

@@ -10,7 +10,9 @@ use hapax_core::request::{ClaimAsk, RenewAsk};
 use hapax_core::{Address, Ask, ErrorCode, Key, Operation, Policy, PolicyTable, Reply, Tenant, Token};
 use hapax_raft::base::config::NodeLimits;
 use hapax_store::records::MemoryEngine;
+use hapax_store::records::engine::RecordEngine as _;
 use hapax_wire::map::{Change, PackedPolicies};
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -40,9 +42,20 @@ fn hold_scans(cluster: &Cluster, i: usize, passes: usize) -> Arc<Gate> {
     gate
 }
 
-/// Restarts a node, and returns how many scans it makes before it counts the few records of its only shard, by one more.
+/// Stops the only node of a cluster, and removes the stored counts, as if 0.2.0 had run it.
+async fn stop_without_counts(cluster: &mut Cluster) {
+    cluster.stop(0).await;
+    let engine = engine(cluster, 0);
+    for name in engine.space_names().unwrap() {
+        let space = engine.space(&name).unwrap();
+        let rows = space.view().unwrap().rows(Bound::Included(&[0xF8]), Bound::Excluded(&[0xF9]));
+        space.write(&rows.map(|row| (row.unwrap().0, None)).collect::<Vec<_>>()).unwrap();
+    }
+    engine.sync().unwrap();
+}
+
+/// Starts a node, and returns how many scans it makes before it counts the few records of its only shard, by one more.
 async fn scans_at_start(cluster: &mut Cluster, i: usize) -> usize {
-    cluster.stop(i).await;
     let scans = Arc::new(AtomicUsize::new(0));
     let seen = Arc::clone(&scans);
     engine(cluster, i).set_on_view(move || {
@@ -138,8 +151,9 @@ async fn a_leader_that_still_counts_refuses_only_new_keys_under_a_quota() {
     let held = token_of(&cluster.ask(0, claim("held", 1, 0)).await);
     let given_up = token_of(&cluster.ask(0, claim("given up", 1, 0)).await);
     // All nodes of the cluster start again.
+    stop_without_counts(&mut cluster).await;
     let scans = scans_at_start(&mut cluster, 0).await;
-    cluster.stop(0).await;
+    stop_without_counts(&mut cluster).await;
     let gate = hold_scans(&cluster, 0, scans);
     cluster.start(0).await;
     cluster.wait_ready().await;
@@ -169,7 +183,7 @@ async fn set_quota(cluster: &Cluster, replaces: u64, max_records: Option<u64>) {
 }
 
 fn is_counted(cluster: &Cluster, i: usize) -> Option<bool> {
-    Some(cluster.node(i).node.replicas().of(0)?.state().applied.lock().quotas.as_ref()?.is_counted())
+    cluster.node(i).node.replicas().of(0)?.state().records.with_quotas(|quotas| quotas.is_counted())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -199,10 +213,10 @@ async fn a_quota_set_at_run_time_counts_earlier_records_and_refuses_nothing_mean
 mod slow {
     use super::*;
 
-    /// A node that is preferred as a leader gets its leadership back once it knows what holds quotas, which a snapshot brought.
+    /// A node that is preferred as a leader gets its leadership back, and knows what holds quotas without reading its records.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     #[ignore = "run by .ci/run"]
-    async fn a_node_leads_again_once_it_has_counted_what_a_snapshot_brought() {
+    async fn a_node_leads_again_with_the_counts_of_what_a_snapshot_brought() {
         const KEYS: u64 = 60;
         let limits = NodeLimits { log_kept_entries: 8, ..NodeLimits::default() };
         let setup = one_shard(3, Policy { max_records: Some(KEYS), ..Policy::default() });
@@ -227,17 +241,8 @@ mod slow {
         // The records are replaced by those of the snapshot, which are read once for that, and not counted.
         let gate = hold_scans(&cluster, 0, 1);
         cluster.hold_snapshots(0, false);
-        cluster.wait("it counts", |_| gate.waiting() > 0).await;
-        // Longer than it takes to hand a leadership back to the preferred replica.
-        let since = Instant::now();
-        cluster
-            .wait("time has passed", |cluster| {
-                assert_ne!(cluster.leader_of(0), Some(0), "it leads and does not know what holds the quota");
-                since.elapsed() > Duration::from_secs(7)
-            })
-            .await;
-        gate.set(false);
         cluster.wait("the preferred one leads again", |cluster| cluster.leader_of(0) == Some(0)).await;
         assert_eq!(refused(&cluster, 0, claim("one too many", 1, 0)).await, ErrorCode::Quota);
+        gate.set(false);
     }
 }

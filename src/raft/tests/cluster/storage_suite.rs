@@ -127,7 +127,6 @@ fn shard(records: &RecordStore) -> ReplicaState {
         membership: decode_membership(&meta.membership).unwrap(),
         is_retired: false,
         digests: Default::default(),
-        quotas: None,
         routes: Default::default(),
     };
     ReplicaState {

@@ -11,6 +11,13 @@ pub(crate) const META: &[u8] = &[0xFD];
 /// When the counted records end, by state. Older versions neither read nor write it.
 pub(crate) const DUE: &[u8] = &[0xFA];
 
+/// The mark of the counts for quotas, and the prefix of their other rows: see `quota_rows`. Older versions neither read nor
+/// write them.
+pub(crate) const QUOTAS: &[u8] = &[0xF8];
+
+/// The first key after those rows.
+pub(crate) const QUOTAS_END: &[u8] = &[QUOTAS[0] + 1];
+
 /// The list of windows, in a space that has them.
 pub(crate) const WINDOWS: &[u8] = &[0xF9];
 
@@ -24,7 +31,8 @@ const RING: u8 = 0xFC;
 const DOUBT: u8 = 0xFE;
 
 const _: () = assert!(
-    WINDOWS[0] >= RESERVED_FROM
+    QUOTAS[0] >= RESERVED_FROM
+        && WINDOWS[0] >= RESERVED_FROM
         && DUE[0] >= RESERVED_FROM
         && LEDGER[0] >= RESERVED_FROM
         && RING >= RESERVED_FROM

@@ -25,6 +25,7 @@ mod records_kill;
 mod records_memory;
 mod records_merges;
 mod records_overlay;
+mod records_quotas;
 mod records_reclaim;
 mod records_regions;
 mod records_reopen;

@@ -103,10 +103,7 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
         applied.routes = installed.routes.clone();
         shard.show_routes(&applied.routes);
         applied.digests.clear();
-        if let Some(quotas) = &mut applied.quotas {
-            quotas.begin_again(installed.time);
-            shard.uncounted.notify_one();
-        }
+        shard.uncounted.notify_one();
         // A replica that knows the current time is never behind its own state. One that does not learns nothing about
         // the current time from an old snapshot.
         let mut clock = shard.clock.lock();

@@ -16,9 +16,7 @@ use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
 use hapax_core::regions::ShardRoutes;
-use hapax_core::{
-    Address, Change, Command, LogTime, Quotas, Record, Reply, ShardState, State, Step, Verb, protect,
-};
+use hapax_core::{Address, Change, Command, LogTime, Record, Reply, ShardState, State, Step, Verb, protect};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::log::LogPosition;
@@ -48,8 +46,6 @@ pub struct AppliedState {
     pub is_retired: bool,
     /// Recent digests, to compare with those of the peers.
     pub digests: DigestRing,
-    /// Quota usage by tenant and operation; `None` if no policy has a quota.
-    pub quotas: Option<Quotas>,
 }
 
 /// Leadership of this replica, ready to stamp and propose.
@@ -166,7 +162,7 @@ impl ReplicaState {
     /// Whether enough of the quota usage is known. Until then a leader refuses new keys under a quota.
     #[must_use]
     pub fn has_counted(&self) -> bool {
-        self.applied.lock().quotas.as_ref().is_none_or(Quotas::is_ready)
+        self.records.with_quotas(|quotas| quotas.is_ready()).unwrap_or(true)
     }
 
     /// Counts what a command that this replica proposed has done, and returns the facts for its answer. A prevented run is

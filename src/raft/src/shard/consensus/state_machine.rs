@@ -123,13 +123,10 @@ impl StateMachine {
         // reported at most once, even if leadership has moved on since it was proposed.
         let is_own = self.shard.led_term.load(Ordering::Relaxed) == at.term;
         let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
-        let AppliedState { state, quotas, format, routes, .. } = applied;
+        let AppliedState { state, format, routes, .. } = applied;
         let version = routes.table.as_ref().map(|table| table.version);
         let replies =
             hapax_core::apply_routed((state, routes), &batch, at.index, &mut view, |step, table| {
-                if let Some(quotas) = quotas {
-                    quotas.apply(&step);
-                }
                 if is_own {
                     facts.push(self.shard.report(&step));
                     if let Some((route, reply)) =

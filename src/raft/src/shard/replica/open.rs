@@ -15,10 +15,10 @@ use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
 use crate::shard::replica::rebuild;
 use hapax_core::command::FORMAT;
-use hapax_core::{META_SHARD, Quotas, ShardState};
+use hapax_core::{META_SHARD, ShardState};
 use hapax_host::stop::StopFlag;
 use hapax_store::log::{GroupLog, LogError, LogPosition};
-use hapax_store::records::ShardRecords;
+use hapax_store::records::{Counting, ShardRecords};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
@@ -126,13 +126,9 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         format: meta.format,
         is_retired: false,
         digests: Default::default(),
-        quotas: (context.map.policies().has_quotas && placement.shard != META_SHARD).then(|| {
-            match meta.position {
-                Some(_) => Quotas::uncounted(meta.time),
-                None => Quotas::empty(),
-            }
-        }),
     };
+    let has_quotas = context.map.policies().has_quotas && placement.shard != META_SHARD;
+    opened.records.count_quotas(if has_quotas { Counting::FromStart } else { Counting::Off });
     context.links.note_format(meta.format);
     let clock = context.clocks.clock(placement.shard);
     clock.lock().open(opened.newest);

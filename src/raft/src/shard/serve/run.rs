@@ -84,7 +84,7 @@ impl ReplicaView for LiveReplica {
         quota: QuotaLimits,
     ) -> Option<Reply> {
         let stamp = self.shard.stamp().unwrap_or_default();
-        self.shard.applied.lock().quotas.as_mut()?.refuse(command, found, quota, self.shards, stamp)
+        self.shard.records.with_quotas(|quotas| quotas.refuse(command, found, quota, self.shards, stamp))?
     }
 
     fn check_room(&self, purpose: Purpose) -> Result<(), Refusal> {

@@ -11,6 +11,7 @@ use crate::records::keys;
 use crate::records::ledger::Ledger;
 use crate::records::overlay::Changed;
 use crate::records::pace::Pace;
+use crate::records::quota_rows::{self, QuotaChanges};
 use crate::records::room::BatchSize;
 use bytes::{Bytes, BytesMut};
 use hapax_core::{Address, LogTime, Record};
@@ -40,6 +41,7 @@ pub(super) struct Job {
     changed: Arc<Changed>,
     /// Its memory use, slightly more than the size of its rows.
     bytes: usize,
+    quotas: QuotaChanges,
     /// The rows of the ledger, the position and the in-doubt index.
     rest: Vec<BatchRow>,
     written: Written,
@@ -101,8 +103,13 @@ impl ShardRecords {
         let Some(job) = &side.job else { return Ok(0) };
         let records = sorted(&job.changed);
         let mut bytes = 0;
-        let rest = job.rest.iter().cloned();
         let space = self.space();
+        let stale = if job.quotas.replaces_all {
+            quota_rows::stored_keys(space.view()?.as_ref())?
+        } else {
+            Vec::new()
+        };
+        let rest = job.quotas.rows(stale).into_iter().chain(job.rest.iter().cloned());
         let mut counted = rows(&records, space.row_form()).chain(rest).inspect(|row| {
             bytes += row_bytes(row);
             pace.rows(1);
@@ -117,7 +124,7 @@ impl ShardRecords {
 
     /// Takes everything applied so far out of the overlay and builds a batch.
     fn take_job(&self, doubtful: &mut BTreeSet<Address>) -> Option<Job> {
-        let (changed, bytes, written, meta, due, ledger) = {
+        let (changed, bytes, written, meta, due, ledger, quotas) = {
             let mut guard = self.state.lock();
             let state = &mut *guard;
             if state.sequence == state.written.sequence {
@@ -134,13 +141,14 @@ impl ShardRecords {
             };
             let bytes = state.overlay.changed_bytes();
             let ledger = Ledger { batch: state.batch, counts };
-            (state.overlay.take(), bytes, written, meta, state.tally.row(), ledger)
+            let quotas = state.counts.take_changes(state.batch);
+            (state.overlay.take(), bytes, written, meta, state.tally.row(), ledger, quotas)
         };
         let mut rest = vec![due];
         rest.extend(ledger.rows());
         rest.push((Bytes::from_static(keys::META), Some(encode_meta(&meta, keys::META).into())));
         rest.extend(doubt_rows(&changed, doubtful));
-        Some(Job { changed, bytes, rest, written })
+        Some(Job { changed, bytes, quotas, rest, written })
     }
 
     /// Moves a written job from the overlay into the cache, never holding the lock for long.

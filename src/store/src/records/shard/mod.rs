@@ -14,12 +14,14 @@ mod doubts;
 mod expired;
 mod flow;
 mod memory;
+mod quotas;
 mod snapshot_sink;
 
 pub use changes::{Change, Changes};
 pub use content::{AddressRange, Content};
 pub use expired::Expired;
 pub(super) use flow::{Pending, Written};
+pub use quotas::Counting;
 pub use snapshot_sink::SnapshotSink;
 
 use super::doubt::{DoubtIndex, Indexed};
@@ -29,6 +31,7 @@ use super::filter::{Filter, Wait};
 use super::keys;
 use super::ledger::Ledger;
 use super::overlay::{Found, Overlay};
+use super::quota_rows::StoredQuotas;
 use super::removal::{Fresh, Replacement};
 use super::room::batch_needs;
 use super::scan::{self, PageSize, Ranges, ScanPage};
@@ -75,12 +78,13 @@ struct State {
     /// Whether the shard was opened with records, and the filter has not read them yet.
     is_cold: bool,
     applied: AppliedMeta,
-    /// The number of calls of apply.
+    /// Rises with each change that needs a batch.
     sequence: u64,
     /// How far batches have been written, and their contents.
     written: Written,
     flush_wanted: u64,
     tally: Tally,
+    counts: StoredQuotas,
     doubt: DoubtIndex,
     batch: u64,
     watch: Option<Watch>,
@@ -257,6 +261,7 @@ impl ShardRecords {
         let state = &mut *guard;
         let was_pending = state.sequence > state.written.sequence;
         state.tally.advance(meta.time);
+        state.counts.quotas.iter_mut().for_each(|quotas| quotas.advance(meta.time));
         for (address, Change { before, after: record }) in changes {
             if let Some(watch) = &mut state.watch {
                 watch.note_change(&address);
@@ -265,6 +270,9 @@ impl ShardRecords {
             if let Some(record) = &record {
                 state.tally.add(record);
                 state.filter.add(address.canonical());
+            }
+            if let Some(quotas) = &mut state.counts.quotas {
+                quotas.replace(&address, before.as_deref(), record.as_deref());
             }
             if let Some(before) = state.overlay.put(address, record).unwrap_or(before) {
                 state.tally.remove(&before);
@@ -497,6 +505,7 @@ impl ShardRecords {
             (state.sequence, state.flush_wanted, state.written.sequence) =
                 (sequence, old.flush_wanted, sequence);
             state.overlay.follow(&old.overlay);
+            state.follow_quotas(&old);
             state.space.reclaim_before(state.applied.time);
             let AppliedMeta { position, time, .. } = state.applied;
             self.durable.send_modify(|durable| {
@@ -552,6 +561,7 @@ impl State {
         let ledger = Ledger::load(view.as_ref())?;
         let tally = Tally::load(view.as_ref(), ledger.counts, applied.time)?;
         let doubt = DoubtIndex::load(view.as_ref())?;
+        let counts = StoredQuotas::load(view.as_ref(), ledger.batch)?;
         drop(view);
         let written = Written { sequence: 0, position: applied.position, time: applied.time, generation };
         Ok(Self {
@@ -565,6 +575,7 @@ impl State {
             written,
             flush_wanted: 0,
             tally,
+            counts,
             doubt,
             batch: ledger.batch,
             watch: None,

@@ -9,11 +9,12 @@ use crate::records::engine::{BatchRow, EngineSpace, Loader};
 use crate::records::error::StoreError;
 use crate::records::keys;
 use crate::records::ledger::Ledger;
+use crate::records::quota_rows::StoredQuotas;
 use crate::records::removal::{Fresh, Replacement};
 use crate::records::snapshot::SnapshotReader;
 use crate::records::tally::Tally;
 use bytes::Bytes;
-use hapax_core::{Address, Record};
+use hapax_core::{Address, Quotas, Record};
 use std::sync::Arc;
 
 /// Receives a snapshot into a new space. Dropping it before [`SnapshotSink::finish`] discards the snapshot.
@@ -23,6 +24,7 @@ pub struct SnapshotSink {
     fresh: Option<Fresh>,
     reader: SnapshotReader,
     tally: Tally,
+    counts: StoredQuotas,
     config: RecordConfig,
     received_bytes: usize,
     /// Takes the records, if the engine has one.
@@ -56,12 +58,15 @@ impl SnapshotSink {
     pub(in crate::records) fn new(shard: Arc<ShardRecords>, fresh: Fresh, config: RecordConfig) -> Self {
         let reader = SnapshotReader::new(shard.id().shard);
         let (tally, records, doubtful) = Default::default();
+        let mut counts = StoredQuotas::default();
+        counts.quotas = shard.with_quotas(|_| Quotas::empty());
         let loader = fresh.space.loader();
         Self {
             shard,
             fresh: Some(fresh),
             reader,
             tally,
+            counts,
             config,
             received_bytes: 0,
             loader,
@@ -92,11 +97,13 @@ impl SnapshotSink {
         let records = self.reader.read(chunk)?;
         if let Some(meta) = self.reader.meta() {
             self.tally.advance(meta.time);
+            self.counts.quotas.iter_mut().for_each(|quotas| quotas.advance(meta.time));
         }
         let form = self.space()?.row_form();
         for (address, record) in &records {
             observe(address, record);
             self.tally.add(record);
+            self.counts.quotas.iter_mut().for_each(|quotas| quotas.replace(address, None, Some(record)));
             if let Some(indexed) = doubt::Indexed::of(record) {
                 let key = keys::doubt(address);
                 let value = indexed.encode(&key).into();
@@ -143,7 +150,8 @@ impl SnapshotSink {
         let meta = self.reader.finish()?;
         self.loader.take().map_or(Ok(()), |loader| loader.finish(meta.time))?;
         self.write_buffers(0)?;
-        let mut rows = vec![self.tally.row()];
+        let mut rows = self.counts.take_changes(1).rows(Vec::new());
+        rows.push(self.tally.row());
         rows.extend(Ledger { batch: 1, counts: self.tally.at(meta.time) }.rows());
         rows.push((Bytes::from_static(keys::META), Some(encode_meta(&meta, keys::META).into())));
         self.space()?.write(&rows)?;
