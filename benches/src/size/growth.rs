@@ -1,7 +1,7 @@
 //! The cluster at each of its sizes: the fill, the rate, disk and memory.
 
 use super::{Session, Step};
-use crate::curves::bench::as_f64;
+use crate::curves::bench::{Load, as_f64};
 use crate::curves::report::number;
 use crate::curves::shape::{MIB, MS};
 use crate::load::import::Importing;
@@ -33,7 +33,9 @@ pub(super) async fn run(session: &mut Session<'_>) -> Result<()> {
         written(session, at, &before, added)?;
         let smaller: Vec<_> = sizes[..position].iter().map(|(at, _)| *at).collect();
         if session.has(Step::Rate) {
-            rate(session, at, &smaller).await.context("rate")?;
+            for kind in &KINDS {
+                rate(session, at, &smaller, kind).await.context("rate")?;
+            }
         }
         if session.has(Step::Space) {
             space(session, at, smaller.last().copied()).context("space")?;
@@ -99,32 +101,63 @@ async fn wait_until_idle(session: &mut Session<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn rate(session: &mut Session<'_>, at: &'static str, smaller: &[&str]) -> Result<()> {
-    session.run_load(at, session.plan.warm_up).await?;
+/// A load, and the names of its figures.
+struct Kind {
+    label: &'static str,
+    replays: f64,
+    rate: &'static str,
+    p99: &'static str,
+    errors: &'static str,
+    /// Rate and p99 against each smaller size.
+    against: [[&'static str; 2]; 2],
+}
+
+/// A replay of an old key reads the disk, and a new key only memory.
+const KINDS: [Kind; 2] = [
+    Kind {
+        label: "",
+        replays: super::REPLAYS,
+        rate: "ops_per_s",
+        p99: "p99_us",
+        errors: "errors",
+        against: [["rate_of_empty", "p99_of_empty"], ["rate_of_tenth", "p99_of_tenth"]],
+    },
+    Kind {
+        label: "only new keys: ",
+        replays: 0.0,
+        rate: "new_ops_per_s",
+        p99: "new_p99_us",
+        errors: "new_errors",
+        against: [["new_rate_of_empty", "new_p99_of_empty"], ["new_rate_of_tenth", "new_p99_of_tenth"]],
+    },
+];
+
+async fn rate(session: &mut Session<'_>, at: &'static str, smaller: &[&str], kind: &Kind) -> Result<()> {
+    let load = |lasts| Load { replays: kind.replays, ..session.load(lasts) };
+    let (warm_up, measured) = (load(session.plan.warm_up), load(session.plan.measured));
+    session.run_checked(at, warm_up).await?;
     let mut rounds = Vec::new();
     for _ in 0..session.plan.rounds {
-        rounds.push(session.run_load(at, session.plan.measured).await?);
+        rounds.push(session.run_checked(at, measured).await?);
     }
     rounds.sort_by_key(|report| report.all.ops);
     let errors: u64 =
         rounds.iter().flat_map(|report| report.errors.values()).map(|errors| errors.count).sum();
     let median = &rounds.get(rounds.len().saturating_sub(1) / 2).context("no rounds")?.all;
     ensure!(median.ops > 0, "nothing was answered");
-    let (rate, p99) = (median.ops_per_s, as_f64(median.p99_us));
+    let (rate, p99, label) = (median.ops_per_s, as_f64(median.p99_us), kind.label);
     let rates: Vec<_> = rounds.iter().map(|report| number(report.all.ops_per_s, 0)).collect();
     let line = format!(
-        "{} operations/s, p99 {:.1} ms, {errors} errors; all rounds: {}",
+        "{label}{} operations/s, p99 {:.1} ms, {errors} errors; all rounds: {}",
         number(rate, 0),
         p99 / MS,
         rates.join(" / ")
     );
-    session.found(at, &line, [("ops_per_s", rate), ("p99_us", p99), ("errors", as_f64(errors))]);
-    for (other, names) in
-        smaller.iter().zip([["rate_of_empty", "p99_of_empty"], ["rate_of_tenth", "p99_of_tenth"]])
-    {
+    session.found(at, &line, [(kind.rate, rate), (kind.p99, p99), (kind.errors, as_f64(errors))]);
+    for (other, names) in smaller.iter().zip(kind.against) {
         let of = |name| session.figure(other, name).context("a smaller size was not measured");
-        let (rate, p99) = (rate / of("ops_per_s")?, p99 / of("p99_us")?);
-        let line = format!("against {other}, {rate:.2} of the rate and {p99:.2} of the p99");
+        let (rate, p99) = (rate / of(kind.rate)?, p99 / of(kind.p99)?);
+        let line = format!("{label}against {other}, {rate:.2} of the rate and {p99:.2} of the p99");
         session.found(at, &line, names.into_iter().zip([rate, p99]));
     }
     Ok(())

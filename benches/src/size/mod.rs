@@ -25,7 +25,7 @@ const REPLAYS: f64 = 20.0;
 /// What can be measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Step {
-    /// Rate and p99 at each size
+    /// Rate and p99 at each size, with and without replays
     Rate,
     /// Disk and memory at each size
     Space,
@@ -141,7 +141,11 @@ impl Session<'_> {
 
     /// Runs the standard load, and notes its wrong answers.
     async fn run_load(&mut self, at: &str, lasts: Duration) -> Result<Report> {
-        let report = self.bench.load(self.load(lasts)).await?;
+        self.run_checked(at, self.load(lasts)).await
+    }
+
+    async fn run_checked(&mut self, at: &str, load: Load) -> Result<Report> {
+        let report = self.bench.load(load).await?;
         report.wrongs().for_each(|wrong| self.wrong(at, wrong));
         Ok(report)
     }
