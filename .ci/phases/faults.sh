@@ -59,7 +59,7 @@ phase_secure_chaos() {
     chaos secure-chaos --minutes "$(length SECURE_CHAOS_MINUTES)" --secure
 }
 
-# Power cuts of whole clusters over disks with a volatile cache.
+# Power cuts of whole clusters over disks with a volatile cache; then of one store, at each flush of its windows' jobs.
 phase_power_cuts() {
     local engine status=0
     build_checks
@@ -68,6 +68,7 @@ phase_power_cuts() {
         [ "$status" != 77 ] || skip "this process may not mount"
         [ "$status" = 0 ]
     done
+    target/checks/power-cut --steps 1 --seed "$SEED"
 }
 
 # One random bit of a stopped node's files is flipped, again and again: every result is there, or the node refuses to

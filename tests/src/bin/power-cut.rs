@@ -23,6 +23,9 @@ struct Arguments {
     /// Cuts.
     #[arg(long, default_value_t = 200)]
     cuts: u32,
+    /// Instead of a cluster, cut one record store at every Nth flush of its windows' jobs.
+    #[arg(long, value_name = "N")]
+    steps: Option<std::num::NonZeroUsize>,
     /// No cut begins after so many seconds.
     #[arg(long)]
     seconds: Option<u64>,
@@ -55,11 +58,13 @@ fn main() -> ExitCode {
     if std::env::var_os(OWN_MOUNTS).is_none() {
         return in_own_mounts();
     }
-    match cut(&arguments) {
-        Ok(report) => {
-            tell(&report, arguments.json);
-            ExitCode::SUCCESS
-        }
+    let done = match arguments.steps {
+        Some(stride) => power::steps::run(arguments.seed, stride.get(), arguments.disks_lie)
+            .map(|cuts| hapax_tests::note!("{cuts} cuts during the jobs of windows: all records were right")),
+        None => cut(&arguments).map(|report| tell(&report, arguments.json)),
+    };
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             hapax_tests::note!("FAILED (seed {}): {error:#}", arguments.seed);
             ExitCode::FAILURE

@@ -42,6 +42,8 @@ pub struct LazyDisk {
     flushes: u64,
     writes: u64,
     has_power: bool,
+    /// Copies from before each flush, while they are wanted.
+    moments: Option<Vec<Self>>,
 }
 
 /// What one cut took.
@@ -65,7 +67,15 @@ impl LazyDisk {
             (page != [0; PAGE]).then(|| Arc::new(page))
         };
         let pages = content.chunks(PAGE).map(page).collect();
-        Self { pages, before: BTreeMap::new(), obeys_every: 1, flushes: 0, writes: 0, has_power: true }
+        Self {
+            pages,
+            before: BTreeMap::new(),
+            obeys_every: 1,
+            flushes: 0,
+            writes: 0,
+            has_power: true,
+            moments: None,
+        }
     }
 
     /// A disk that lies: of so many flushes it obeys one.
@@ -153,11 +163,25 @@ impl LazyDisk {
         if !self.has_power {
             return Err(NoPower);
         }
+        if let Some(mut moments) = self.moments.take() {
+            moments.extend(self.has_unflushed().then(|| self.clone()));
+            self.moments = Some(moments);
+        }
         self.flushes += 1;
         if self.flushes.is_multiple_of(self.obeys_every) {
             self.before.clear();
         }
         Ok(())
+    }
+
+    /// Begins or ends keeping a copy from before each flush that has pages to write.
+    pub fn keep_flushes(&mut self, keeps: bool) {
+        self.moments = keeps.then(Vec::new);
+    }
+
+    /// The copies since the last call.
+    pub fn take_flushes(&mut self) -> Vec<Self> {
+        self.moments.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Ends the power, and gives the disk as the next start finds it.

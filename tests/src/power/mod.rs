@@ -9,6 +9,7 @@
 pub mod disk;
 pub mod run;
 pub mod shelf;
+pub mod steps;
 pub mod volume;
 
 pub use run::{Options, Report, run};

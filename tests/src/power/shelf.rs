@@ -70,6 +70,17 @@ impl Shelf {
         self.disks.lock().remove(&disk)
     }
 
+    /// See [`LazyDisk::keep_flushes`].
+    pub fn keep_flushes(&self, disk: u64, keeps: bool) {
+        self.disks.lock().get_mut(&disk).into_iter().for_each(|disk| disk.keep_flushes(keeps));
+    }
+
+    /// See [`LazyDisk::take_flushes`].
+    #[must_use]
+    pub fn take_flushes(&self, disk: u64) -> Vec<LazyDisk> {
+        self.disks.lock().get_mut(&disk).map(LazyDisk::take_flushes).unwrap_or_default()
+    }
+
     /// Cuts the power of these disks at one moment, at which one of them at least has pages that it has not flushed; gives
     /// each as the next start finds it. None, and nothing is cut, while all are flushed.
     pub fn cut(&self, which: &[u64], loss: Loss, dice: &mut Rng) -> Option<Vec<(LazyDisk, Taken)>> {

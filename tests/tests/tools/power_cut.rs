@@ -47,3 +47,14 @@ fn disks_that_only_say_that_they_flush_lose_results_and_the_run_says_so() -> Res
     ensure!(output.status.code() == Some(1) && said.contains("FAILED"), "{}: {said}", output.status);
     Ok(())
 }
+
+#[test]
+fn cuts_during_the_jobs_of_windows_change_no_record_unless_the_disk_lies() -> Result<()> {
+    for (arguments, status) in [(&["--steps", "25"][..], 0), (&["--steps", "25", "--disks-lie"], 1)] {
+        let Some(output) = cut(arguments)? else { return Ok(()) };
+        let said = String::from_utf8_lossy(&output.stdout);
+        note!("{}", said.trim());
+        ensure!(output.status.code() == Some(status), "{}: {said}", output.status);
+    }
+    Ok(())
+}
