@@ -65,6 +65,9 @@ impl Rewrite<'_> {
 
     fn is_replaced(&self, key: &[u8]) -> Result<bool, StoreError> {
         let hash = if self.newer.is_empty() { 0 } else { fuse::hash(key) };
+        if !may_hold(self.newer, key, hash) {
+            return Ok(false);
+        }
         let found = self.newer.iter().find_map(|window| window.get(key, hash).transpose());
         Ok(found.transpose()?.is_some())
     }
