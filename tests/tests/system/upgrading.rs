@@ -83,6 +83,8 @@ async fn a_held_node_keeps_its_directory_as_it_is_and_converts_it_once_the_hold_
     let ledger = Arc::new(Ledger::new("orders.place"));
     let load = Load { keys: 400, copies: 1, workers: 16, within: Duration::from_secs(120) };
     load.run(Caller::of(&cluster).await?, Arc::clone(&ledger), Arc::default()).await?;
+    let unconverted = |text: &str| metric(text, "hapax_records_unconverted", &["shard=\"0\""]);
+    ensure!(unconverted(&cluster.metrics(0).await?) > 0.0, "the hold does not show");
     ensure!(cluster.stop(0).await?.success());
 
     // Releases up to 0.2.0 read the format 1, and refuse any other.
@@ -93,7 +95,11 @@ async fn a_held_node_keeps_its_directory_as_it_is_and_converts_it_once_the_hold_
     std::fs::write(cluster.config_file(0), config)?;
     cluster.launch(0)?;
     until("the conversion", Duration::from_secs(60), async || match cluster.metrics(0).await {
-        Ok(text) if metric(&text, "hapax_records_windows", &["shard=\"0\""]) > 0.0 => Ok(()),
+        Ok(text)
+            if metric(&text, "hapax_records_windows", &["shard=\"0\""]) > 0.0 && unconverted(&text) < 1.0 =>
+        {
+            Ok(())
+        }
         other => Err(format!("{:?}", other.err())),
     })
     .await?;

@@ -74,7 +74,7 @@ fn data_dir(config: &Config) -> anyhow::Result<()> {
 }
 
 /// A warning if the records are those of the other engine. The node then starts only if it can rebuild them.
-fn other_engine(config: &Config) -> Option<String> {
+pub(super) fn other_engine(config: &Config) -> Option<String> {
     let (own, other) = match config.storage.engine {
         Engine::Fjall => ("fjall", "sled"),
         Engine::Sled => ("sled", "fjall"),

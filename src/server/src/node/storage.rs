@@ -47,6 +47,9 @@ impl Storage {
         let mut dir = DataDir::open(disk, path, expected).context("node.data_dir")?;
         let (log, log_writer) = open_log(config, world).await.context("cannot open the log")?;
         let node = NodeId::from_u64(dir.identity().node_id);
+        if let Some(warning) = super::preflight::other_engine(config) {
+            tracing::warn!("{warning}; its records are not read, and count as missing");
+        }
         let windows = windows(config, world, &mut dir)?;
         let opened = tokio::select! {
             opened = records::open(config, world, windows, &log, node, (health, security)) => opened?,
@@ -83,8 +86,8 @@ fn windows(config: &Config, world: &World, dir: &mut DataDir) -> anyhow::Result<
     let is_held = config.cluster.protocol_version.is_some_and(|version| version <= VERSION_BEFORE_WINDOWS);
     if is_held && !dir.has_windows() {
         tracing::warn!(
-            "cluster.protocol_version keeps the records in the format of 0.2.0, which is larger and slows down as it \
-             grows; remove it once you will not roll back"
+            "this node is held: cluster.protocol_version keeps the records in the format of 0.2.0, which is larger and \
+             slows down as it grows; remove it once you will not roll back"
         );
         return Ok(None);
     }

@@ -60,6 +60,10 @@ fn configuration(config: &Config, warnings: Vec<String>) -> Check {
         )
         .warn(warnings.into_iter().chain(config.log.warnings()), "correct what is not intended")
         .warn(
+            config.cluster.protocol_version.map(|version| format!("the node is held at protocol {version}")),
+            "remove cluster.protocol_version once you will not roll back; see docs/operating/upgrade.md",
+        )
+        .warn(
             founds_by_itself.then(|| "on an empty disk this node can found a second cluster".to_owned()),
             "set cluster.founding = \"init\"; see docs/operating/cluster.md",
         )

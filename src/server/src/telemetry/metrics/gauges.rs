@@ -136,7 +136,7 @@ fn of_health(families: &mut Families, health: &Health) {
     families.labelled(Kind::Gauge, "hapax_settings_differ", help, differing);
 }
 
-const SHARD_FIGURES: [Figure; 14] = [
+const SHARD_FIGURES: [Figure; 15] = [
     ("hapax_shard_term", "Shows the replica's current Raft term.", |it| float(it.status.term)),
     ("hapax_shard_last_index", "Shows the index of the last entry in the replica's log.", |it| {
         float(it.status.last_index)
@@ -193,6 +193,11 @@ const SHARD_FIGURES: [Figure; 14] = [
         "hapax_records_head_bytes",
         "Shows the size on disk of the replica's records that are still to be sealed or converted into windows, in bytes.",
         |it| float(it.records.head_bytes),
+    ),
+    (
+        "hapax_records_unconverted",
+        "Shows 1 while the node is held or still converts the replica's records into windows; always 0 with sled.",
+        |it| float(u64::from(it.records.is_unconverted)),
     ),
 ];
 

@@ -38,7 +38,7 @@ use super::journal;
 use super::merger::{Merged, Merger};
 use super::merges::Merges;
 use super::meta;
-use super::windows::{Rewriter, WindowConfig, WindowedSpace};
+use super::windows::{Rewriter, WindowConfig, WindowStats, WindowedSpace};
 use super::{ADDRESSES_END, BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows};
 use crate::disk::is_unreadable;
 use crate::records::budget::Budget;
@@ -438,6 +438,10 @@ impl EngineSpace for FjallSpace {
             let _one_at_a_time = self.commit.lock();
             self.keyspace.rotate_memtable().map(drop).map_err(|error| failed("flush a memtable", error))
         })
+    }
+
+    fn window_stats(&self) -> WindowStats {
+        WindowStats { is_unconverted: true, ..WindowStats::default() }
     }
 
     fn parts(&self, keys_max: usize) -> Vec<Bytes> {

@@ -130,6 +130,8 @@ pub struct ShardStats {
     pub windows: usize,
     /// The size of the tables that are not sealed into windows, bytes; 0 if the engine makes none.
     pub head_bytes: u64,
+    /// Whether the records are held in the format of 0.2.0, or are still being converted from it.
+    pub is_unconverted: bool,
 }
 
 impl std::fmt::Debug for ShardRecords {
@@ -472,6 +474,7 @@ impl ShardRecords {
             batches: state.batch,
             windows: windows.windows,
             head_bytes: windows.head_bytes,
+            is_unconverted: windows.is_unconverted,
         }
     }
 

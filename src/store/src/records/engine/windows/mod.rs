@@ -81,6 +81,8 @@ pub struct WindowStats {
     pub windows: usize,
     /// The size of the head's tables, with the rows that are still to be converted, bytes.
     pub head_bytes: u64,
+    /// Whether records are still stored as 0.2.0 wrote them, in an engine that could seal them.
+    pub is_unconverted: bool,
     /// The size of their filters in memory, bytes.
     pub filter_bytes: usize,
     /// Whether a part has no filter in memory.

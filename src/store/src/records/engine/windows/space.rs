@@ -317,6 +317,7 @@ impl EngineSpace for WindowedSpace {
         let unfiltered = || layout.parts().filter(|part| !part.has_filter());
         WindowStats {
             windows: layout.windows.len(),
+            is_unconverted: layout.list.moved.unconverted_after.is_some(),
             head_bytes: self.sizes.disk_bytes.load(Ordering::Relaxed),
             filter_bytes: layout.parts().map(|part| part.filter_bytes()).sum(),
             lacks_filter: unfiltered().next().is_some(),
