@@ -93,8 +93,8 @@ impl Ends {
     /// The counts of a section.
     pub(super) fn section(&self, number: u64) -> [u64; SECTION_SLOTS] {
         let mut counts = [0; SECTION_SLOTS];
-        for (slot, count) in self.slots.range(slots_of(number)) {
-            counts[(slot % SECTION_SLOTS as u64) as usize] = *count;
+        for (count, slot) in counts.iter_mut().zip(slots_of(number)) {
+            *count = self.slots.get(&slot).copied().unwrap_or(0);
         }
         counts
     }

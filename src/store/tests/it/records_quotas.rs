@@ -30,7 +30,7 @@ fn restart(mut replica: Replica, home: &Home) -> Replica {
 }
 
 fn names() -> (Tenant, Operation) {
-    (Tenant::new("acme/merchant-42").unwrap(), Operation::new("payments.charge").unwrap())
+    (Tenant::new("acme/merchant-42").expect("valid"), Operation::new("payments.charge").expect("valid"))
 }
 
 /// `None` until the records are counted.
@@ -44,29 +44,39 @@ fn records(replica: &Replica) -> Option<u64> {
 }
 
 fn count_all(replica: &Replica) -> usize {
-    std::iter::repeat_with(|| replica.shard.count_page().unwrap()).take_while(|had_page| *had_page).count()
+    std::iter::repeat_with(|| replica.shard.count_page().expect("no error"))
+        .take_while(|had_page| *had_page)
+        .count()
 }
 
 /// A store that was used by a test, opened without its replica.
 fn with_space<T>(home: &Home, use_it: impl FnOnce(&dyn EngineSpace) -> T) -> T {
     let (dir, config) = (home.dir.join("fjall"), EngineConfig { windows: None, ..EngineConfig::default() });
-    let engine = open_engine(&home.config.kind, &dir, &config, &Arc::new(Merges::default()), &[]).unwrap();
-    let name = engine.space_names().unwrap().into_iter().find(|name| name != "catalog").unwrap();
-    let used = use_it(engine.space(&name).unwrap().as_ref());
-    engine.sync().unwrap();
+    let engine =
+        open_engine(&home.config.kind, &dir, &config, &Arc::new(Merges::default()), &[]).expect("no error");
+    let name = engine
+        .space_names()
+        .expect("no error")
+        .into_iter()
+        .find(|name| name != "catalog")
+        .expect("a replica");
+    let used = use_it(engine.space(&name).expect("no error").as_ref());
+    engine.sync().expect("no error");
     used
 }
 
 fn stored_rows(home: &Home) -> Vec<(bytes::Bytes, bytes::Bytes)> {
     let (from, to) = (Bound::Included(&[0xF8][..]), Bound::Excluded(&[0xF9][..]));
-    with_space(home, |space| space.view().unwrap().rows(from, to).map(Result::unwrap).collect())
+    with_space(home, |space| {
+        space.view().expect("no error").rows(from, to).map(|row| row.expect("a row")).collect()
+    })
 }
 
 /// Every state of a record, with ends in many sections.
 fn commands(replica: &Replica, round: u64) -> Vec<Command> {
     let command = |n: u64| {
         let key = (round * 7 + n * 13) % 50;
-        let token = replica.shard.get(&address(key)).unwrap().map_or(Token::from(1), |it| it.token);
+        let token = replica.shard.get(&address(key)).expect("no error").map_or(Token::from(1), |it| it.token);
         match (round + n) % 6 {
             0..=2 => claim(key, round * 100 + n + 1, 90_000),
             3 => complete(key, token, b"paid", (key + 1) * HOUR_MS),
@@ -86,7 +96,7 @@ fn after_each_crash_the_counts_are_there_at_once_and_are_those_of_the_records() 
             let time =
                 if round % 10 == 9 { (round / 10 + 1) * 5 * HOUR_MS } else { replica.state.time.0 + 1 };
             log.push(batch(time, commands(&replica, round)));
-            replica.apply(log.last().unwrap());
+            replica.apply(log.last().expect("an entry"));
             match round % 4 {
                 0 => replica.write(),
                 1 => replica.sync(),
@@ -95,10 +105,12 @@ fn after_each_crash_the_counts_are_there_at_once_and_are_those_of_the_records() 
             if round % 7 != 6 {
                 continue;
             }
-            let before = usage(&replica).unwrap();
+            let before = usage(&replica).expect("counted");
             drop(replica);
             replica = start(&home);
-            for (entry, index) in log.iter().zip(1..).skip(usize::try_from(replica.state.index).unwrap()) {
+            for (entry, index) in
+                log.iter().zip(1..).skip(usize::try_from(replica.state.index).expect("no error"))
+            {
                 apply_entry(&replica.shard, &mut replica.state, entry, index);
             }
             let mut counted = QuotaLedger::new();
@@ -123,7 +135,7 @@ fn a_count_goes_on_where_it_was_and_an_idle_replica_stores_its_result() {
         run(&mut replica, 0..600, LASTING_MS);
         replica = restart(replica, &home);
         assert_eq!(records(&replica), None, "{name}");
-        assert!(replica.shard.count_page().unwrap());
+        assert!(replica.shard.count_page().expect("no error"));
         run(&mut replica, 600..610, LASTING_MS);
 
         replica = restart(replica, &home);
@@ -144,9 +156,14 @@ fn a_snapshot_is_counted_while_it_arrives() {
 
         let mut replica = start(&home);
         run(&mut replica, 1_000..1_005, LASTING_MS);
-        let mut sink = replica.shard.install().unwrap();
-        source.shard.view().unwrap().chunks().for_each(|chunk| sink.write(&chunk.unwrap()).unwrap());
-        sink.finish().unwrap();
+        let mut sink = replica.shard.install().expect("no error");
+        source
+            .shard
+            .view()
+            .expect("no error")
+            .chunks()
+            .for_each(|chunk| sink.write(&chunk.expect("no error")).expect("no error"));
+        sink.finish().expect("no error");
         assert_eq!(records(&replica), Some(300), "{name}");
         assert_eq!(records(&restart(replica, &home)), Some(300), "{name}");
     }
@@ -186,7 +203,7 @@ fn counts_that_an_older_release_has_not_kept_up_or_that_are_damaged_are_made_aga
             false => old.into_iter().map(|(key, value)| (key, Some(value))).collect(),
             true => vec![(old[1].0.clone(), Some(old[0].1.clone()))],
         };
-        with_space(&home, |space| space.write(&rows).unwrap());
+        with_space(&home, |space| space.write(&rows).expect("no error"));
 
         let replica = start(&home);
         assert_eq!(records(&replica), None);
