@@ -10,10 +10,12 @@ use hapax_wire::peer::routes::RoutesAsk;
 
 /// Begins to answer a request of `peer`, or refuses it.
 pub(super) fn take(router: &Router, peer: NodeId, rpc: u64, ask: RoutesAsk, replies: &Replies) {
-    let Some(abroad) = router.abroad().filter(|_| router.context().map.now().node(peer).is_some()) else {
+    let Some(other_regions) =
+        router.other_regions().filter(|_| router.context().map.now().node(peer).is_some())
+    else {
         let why = "the asking node is not a member of the cluster, or this one is stopping";
         return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, why));
     };
     let replies = replies.clone();
-    hapax_host::task::spawn(async move { replies.send(rpc, abroad.answer(ask).await) });
+    hapax_host::task::spawn(async move { replies.send(rpc, other_regions.answer(ask).await) });
 }

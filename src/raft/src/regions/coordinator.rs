@@ -4,9 +4,9 @@
 //! coordinator ends with all its tasks, and the next one reads the ledger again.
 
 use super::ledger::{Entry, Ledger};
-use super::plan::{self, Fed, Heard, Known, KnownRoute};
+use super::plan::{self, FeedProgress, Known, KnownRoute, LastReport};
 use super::register::Register;
-use super::{Regions, SCANS_MAX, StopOnDrop, ballots, chores, feed_pull, publish, spawn_until, unavailable};
+use super::{Regions, SCANS_MAX, StopOnDrop, ballots, feed_pull, publish, spawn_until, sweeps, unavailable};
 use hapax_core::regions::RouteTable;
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
@@ -30,7 +30,7 @@ pub(super) const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// What is known of another member of a route.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Member {
-    pub(super) heard: Option<Heard>,
+    pub(super) heard: Option<LastReport>,
     pub(super) skew_ms: Option<u64>,
     pub(super) error: Option<String>,
 }
@@ -39,13 +39,13 @@ pub(super) struct Member {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Live {
     pub(super) members: BTreeMap<String, Member>,
-    pub(super) fed: Option<Fed>,
+    pub(super) fed: Option<FeedProgress>,
     /// By source shard.
     pub(super) feed_errors: BTreeMap<u32, String>,
 }
 
 /// The keeper of the ledger.
-pub(super) struct Coordinator {
+pub(crate) struct Coordinator {
     pub(super) regions: Arc<Regions>,
     register: tokio::sync::Mutex<Register>,
     /// The committed ledger.
@@ -137,7 +137,7 @@ impl Coordinator {
 
     /// Starts the tasks of new routes, and ends those of removed ones.
     fn run_tasks(self: &Arc<Self>, routes: &mut BTreeMap<u64, StopOnDrop>) {
-        let ledger = self.now();
+        let ledger = self.committed();
         for (id, _stop) in routes.extract_if(.., |id, _| ledger.entry(*id).is_none()) {
             self.live.lock().remove(&id);
             spawn_until(&self.stop, feed_pull::remove_cursors(Arc::clone(&self.regions), id));
@@ -150,14 +150,14 @@ impl Coordinator {
                     spawn_until(&stop.0, ballots::run(Arc::clone(self), id, voter.to_owned()));
                 }
                 spawn_until(&stop.0, feed_pull::run(Arc::clone(self), id));
-                spawn_until(&stop.0, chores::run(Arc::clone(self), id));
+                spawn_until(&stop.0, sweeps::run(Arc::clone(self), id));
                 stop
             });
         }
     }
 
     /// The committed ledger.
-    pub(super) fn now(&self) -> Arc<Ledger> {
+    pub(super) fn committed(&self) -> Arc<Ledger> {
         Arc::clone(&self.ledger.borrow())
     }
 
@@ -179,7 +179,7 @@ impl Coordinator {
         if self.stop.is_up() {
             return Err(unavailable("the leadership of the meta shard has moved"));
         }
-        let before = self.now();
+        let before = self.committed();
         let mut ledger = Ledger::clone(&before);
         let result = change(&mut ledger)?;
         if ledger == *before {
@@ -348,7 +348,7 @@ impl Coordinator {
 
     /// Waits until all shards have the present table, or a later one.
     pub(super) async fn wait_until_published(&self, within: Duration) -> bool {
-        let own = self.now().table();
+        let own = self.committed().table();
         let is_later = |table: &RouteTable| table.origin == own.origin && table.version >= own.version;
         self.wait_for_shards(within, |table| is_later(table) || table.says_the_same(&own)).await
     }

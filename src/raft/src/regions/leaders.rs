@@ -1,6 +1,8 @@
 //! Tasks for the leader of a shard: takes each to that node, and carries it out there.
 
-use super::{Regions, TASK_TIMEOUT, changes, chores, confused, feed_source, status, unavailable, voter};
+use super::{
+    Regions, TASK_TIMEOUT, changes, feed_source, status, sweeps, unavailable, unexpected_reply, voter,
+};
 use crate::base::call::{Caller, ReplySink};
 use crate::router::no_leader;
 use crate::shard::replica::Replica;
@@ -65,7 +67,7 @@ impl Regions {
         let refusal = match link.ok_or_else(no_leader)?.ask(ask, size, within).await {
             Ok(PeerBody::RoutesReply(RoutesReply::Refused(refusal))) => refusal,
             Ok(PeerBody::RoutesReply(reply)) => return Ok(reply),
-            Ok(_) => confused(),
+            Ok(_) => unexpected_reply(),
             Err(error) => {
                 self.router.forget_leader(shard, node);
                 Refusal::indefinite(ErrorCode::Unavailable, error.to_string())
@@ -89,7 +91,7 @@ impl Regions {
     ) -> Result<Vec<Reply>, Refusal> {
         match self.ask(shard, Task::Commit(commands), TASK_TIMEOUT).await? {
             RoutesReply::Replies(replies) => Ok(replies),
-            _ => Err(confused()),
+            _ => Err(unexpected_reply()),
         }
     }
 
@@ -104,7 +106,7 @@ impl Regions {
             Task::Commit(commands) => RoutesReply::Replies(commit_here(self, &replica, commands).await?),
             Task::Publish(table) => RoutesReply::Facts(publish(self, &replica, table).await?),
             Task::Pull(pull) => RoutesReply::Batch(feed_source::batch(self, &replica, pull).await?),
-            Task::Sweep(sweep) => RoutesReply::Swept(chores::sweep_page(self, &replica, sweep).await?),
+            Task::Sweep(sweep) => RoutesReply::Swept(sweeps::sweep_page(self, &replica, sweep).await?),
             Task::Conflicts(ask) => RoutesReply::Conflicts(conflicts(&replica, ask).await?),
             Task::Region((from, request)) => {
                 RoutesReply::Region(Box::pin(voter::answer(&self.coordinator()?, &from, request)).await?)
@@ -179,7 +181,7 @@ async fn commit_part(
     drop(caller);
     let mut answered = 0;
     while answered < count {
-        for (_, answer) in answers.recv().await.ok_or_else(confused)? {
+        for (_, answer) in answers.recv().await.ok_or_else(unexpected_reply)? {
             answered += 1;
             match answer.reply {
                 Reply::Error(refusal) => return Err(refusal),

@@ -4,7 +4,7 @@
 //! request was never sent, or if the other region says so. Votes, feeds and calls have a connection each, so that no batch
 //! delays a vote.
 
-use super::{StopOnDrop, confused, spawn_until, unavailable};
+use super::{StopOnDrop, spawn_until, unavailable, unexpected_reply};
 use crate::base::routes::RegionPeer;
 use crate::base::security::{Security, Stream};
 use crate::shard::context::Context;
@@ -286,7 +286,10 @@ impl Sent {
         match self.replies.recv().await {
             Some(RegionReply::Refused(refusal)) => Err(Refusal { hint: None, ..refusal }),
             Some(reply) => Ok(reply),
-            None => Err(Refusal { text: "the connection broke before it answered".to_owned(), ..confused() }),
+            None => Err(Refusal {
+                text: "the connection broke before it answered".to_owned(),
+                ..unexpected_reply()
+            }),
         }
     }
 

@@ -12,26 +12,18 @@
 //! is a function of the ledger; and the ledger changes only by a compare-and-set in the meta shard. So a coordinator that was
 //! replaced, or is killed at any point, can only repeat what the next one does too.
 
-mod ballots;
-mod changes;
-mod chores;
 mod coordinator;
-mod feed_pull;
-mod feed_source;
 mod leaders;
-mod ledger;
 mod link;
-mod plan;
 mod port;
-mod publish;
 mod register;
+mod rules;
 mod standby;
-mod status;
-mod voter;
+mod tasks;
 
 use crate::base::call::{Call, Caller};
 use crate::base::routes::{RegionConfig, RegionPeer};
-use crate::router::{Abroad, Router};
+use crate::router::{OtherRegions, Router};
 use crate::shard::context::Context;
 use coordinator::Coordinator;
 use futures_util::future::BoxFuture;
@@ -43,9 +35,11 @@ use hapax_host::stop::StopFlag;
 use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, Task};
 use link::Links;
 use parking_lot::Mutex;
+use rules::{ledger, plan};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tasks::{ballots, changes, feed_pull, feed_source, publish, status, sweeps, voter};
 use tokio::sync::Semaphore;
 
 /// The scans of feeds that a node serves at once, and that it pulls at once.
@@ -90,7 +84,7 @@ impl Regions {
             forwarded: Arc::new(Semaphore::new(FORWARDED_CALLS_MAX)),
             stop,
         });
-        router.set_abroad(Arc::<Self>::downgrade(&regions));
+        router.set_other_regions(Arc::<Self>::downgrade(&regions));
         hapax_host::task::spawn(coordinator::supervise(Arc::clone(&regions)));
         regions
     }
@@ -170,7 +164,7 @@ impl Regions {
     async fn conflicts_of(self: &Arc<Self>, shard: u32, ask: ConflictsAsk) -> Result<Vec<Conflict>, Refusal> {
         match self.ask_again(shard, Task::Conflicts(ask)).await? {
             RoutesReply::Conflicts(conflicts) => Ok(conflicts),
-            _ => Err(confused()),
+            _ => Err(unexpected_reply()),
         }
     }
 
@@ -207,7 +201,7 @@ impl Regions {
     /// The links to a region that may share a route with this prefix.
     fn links_to(&self, region: &str, prefix: &Prefix) -> Result<&Links, Refusal> {
         self.peer(region, prefix)?;
-        self.links.get(region).ok_or_else(confused)
+        self.links.get(region).ok_or_else(unexpected_reply)
     }
 
     fn peer(&self, region: &str, prefix: &Prefix) -> Result<&RegionPeer, Refusal> {
@@ -231,7 +225,7 @@ impl Regions {
     }
 }
 
-impl Abroad for Regions {
+impl OtherRegions for Regions {
     fn submit(self: Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>, access: Arc<Access>) {
         standby::submit(&self, calls, caller, &access);
     }
@@ -242,7 +236,7 @@ impl Abroad for Regions {
 }
 
 fn status_in(reply: RoutesReply) -> Result<RegionStatus, Refusal> {
-    if let RoutesReply::Status(status) = reply { Ok(status) } else { Err(confused()) }
+    if let RoutesReply::Status(status) = reply { Ok(status) } else { Err(unexpected_reply()) }
 }
 
 /// Runs a task until it ends or `stop` is raised.
@@ -275,7 +269,7 @@ fn invalid(why: impl Into<String>) -> Refusal {
     Refusal::definite(ErrorCode::Invalid, why)
 }
 
-fn confused() -> Refusal {
+fn unexpected_reply() -> Refusal {
     Refusal::indefinite(ErrorCode::Unavailable, "the reply does not fit the request")
 }
 

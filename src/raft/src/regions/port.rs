@@ -6,7 +6,7 @@
 
 use super::changes::CHANGE_TIMEOUT;
 use super::link::{CONNECT_TIMEOUT, SILENCE_TIMEOUT, hello};
-use super::{Regions, TASK_TIMEOUT, confused, spawn_until, unavailable};
+use super::{Regions, TASK_TIMEOUT, spawn_until, unavailable, unexpected_reply};
 use crate::base::call::{Call, Caller, Origin, ReplySink};
 use crate::base::security::{Denied, Stream};
 use crate::transport::connection::{next_frame, refuse, write_out};
@@ -244,7 +244,7 @@ impl Guest {
             let reply = match answered.await {
                 Ok(RoutesReply::Region(reply)) => reply,
                 Ok(RoutesReply::Batch(batch)) => RegionReply::Batch(batch),
-                other => RegionReply::Refused(other.err().unwrap_or_else(confused)),
+                other => RegionReply::Refused(other.err().unwrap_or_else(unexpected_reply)),
             };
             let _gone = responses.send(RegionResponse { id, reply });
             drop(slot);
@@ -271,7 +271,7 @@ impl Guest {
         {
             return Err(Refusal::definite(ErrorCode::Forbidden, "a forwarded call is outside the route"));
         }
-        let front = self.regions.front.get().ok_or_else(confused)?;
+        let front = self.regions.front.get().ok_or_else(unexpected_reply)?;
         let sink = Box::new(Answers { id, responses: self.responses.clone(), _slot: slot });
         let usage = self.regions.context().config.security.usage(&principal);
         let caller = Caller::of_region(principal, (self.origin, usage), sink, Arc::clone(&self.is_open));

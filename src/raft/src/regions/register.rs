@@ -1,6 +1,6 @@
 //! A value in the meta shard that only a compare-and-set changes.
 
-use super::{Regions, confused, leaders, unavailable};
+use super::{Regions, leaders, unavailable, unexpected_reply};
 use bincode::{Decode, Encode};
 use hapax_core::regions::RegionVerb;
 use hapax_core::regions::verb::Store;
@@ -33,7 +33,7 @@ impl Register {
         else {
             return Ok((Self { address, number: 0 }, None));
         };
-        let State::Completed(completed) = &record.state else { return Err(confused()) };
+        let State::Completed(completed) = &record.state else { return Err(unexpected_reply()) };
         let config = bincode::config::standard().with_limit::<DECODED_BYTES_MAX>();
         let value = match completed.outcome.result.kept().and_then(|bytes| bytes.as_slice().split_first()) {
             Some((&VERSION, bytes)) => bincode::decode_from_slice(bytes, config).ok(),

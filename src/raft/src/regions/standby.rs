@@ -5,7 +5,7 @@
 //! go together.
 
 use super::link::Sent;
-use super::{Regions, confused, millis, unavailable};
+use super::{Regions, millis, unavailable, unexpected_reply};
 use crate::base::call::{Call, Caller};
 use crate::base::routes::RouteCount;
 use hapax_core::regions::{Duty, ShardRoute};
@@ -196,7 +196,7 @@ impl Frame {
                 biased;
                 reply = sent.next() => match reply.inspect_err(|_| sent.note_use(false))? {
                     RegionReply::Answers(answers) => self.pass_on(&sent, calls, answers),
-                    _ => return Err(confused()),
+                    _ => return Err(unexpected_reply()),
                 },
                 () = changes.notified() => {
                     let gone: Vec<u32> = calls.iter().filter(|(_, call)| !self.caller.wants(call.id)).map(|(at, _)| *at).collect();

@@ -1,7 +1,7 @@
 //! Routing: finds the node that answers a call, and takes the call there.
 //!
 //! A call goes to the local leader of its shard; if another node leads, it is forwarded once (`forward`). Every call is
-//! answered exactly once, through its connection's sink. A call for a route whose home is another region goes [`Abroad`].
+//! answered exactly once, through its connection's sink. A call for a route whose home is another region goes to [`OtherRegions`].
 
 pub(crate) mod forward;
 pub mod http_hint;
@@ -40,7 +40,7 @@ const SECOND_CLUSTER: &str =
     "this is a second cluster with this cluster.id, and has stopped: see `hapax status`";
 
 /// What deals with other regions.
-pub trait Abroad: Send + Sync + 'static {
+pub trait OtherRegions: Send + Sync + 'static {
     /// Takes calls, allowed by `access`, for routes whose home is another region; never blocks.
     fn submit(self: Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>, access: Arc<Access>);
     /// Answers a peer's request about routes.
@@ -59,7 +59,7 @@ pub struct Router {
     pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
     pub(crate) exports: Arc<Semaphore>,
-    abroad: OnceLock<Weak<dyn Abroad>>,
+    other_regions: OnceLock<Weak<dyn OtherRegions>>,
 }
 
 /// The rules for the calls of one frame.
@@ -82,16 +82,16 @@ impl Router {
             forwarding: forward::Queues::default(),
             http_hint: http_hint::HttpHint::default(),
             exports,
-            abroad: OnceLock::new(),
+            other_regions: OnceLock::new(),
         }
     }
 
-    pub(crate) fn set_abroad(&self, abroad: Weak<dyn Abroad>) {
-        self.abroad.get_or_init(|| abroad);
+    pub(crate) fn set_other_regions(&self, other_regions: Weak<dyn OtherRegions>) {
+        self.other_regions.get_or_init(|| other_regions);
     }
 
-    pub(crate) fn abroad(&self) -> Option<Arc<dyn Abroad>> {
-        self.abroad.get()?.upgrade()
+    pub(crate) fn other_regions(&self) -> Option<Arc<dyn OtherRegions>> {
+        self.other_regions.get()?.upgrade()
     }
 
     /// The replicas of this node.
@@ -132,7 +132,7 @@ impl Router {
         // A call that has come from a peer or a region is refused by its shard instead.
         let routes =
             self.context().routes.applied.table().filter(|_| rules.may_forward && !caller.is_of_region());
-        let (abroad, mut leaving) = (routes.as_ref().and_then(|_| self.abroad()), Vec::new());
+        let (other_regions, mut leaving) = (routes.as_ref().and_then(|_| self.other_regions()), Vec::new());
         for call in calls {
             let shard = call.request.ask.shard(self.context().shards);
             // Before any lookup, so that a refusal reveals nothing about what is stored.
@@ -156,7 +156,7 @@ impl Router {
                 continue;
             }
             let route = routes.as_ref().and_then(|routes| routes.find(call.request.ask.address()?));
-            if abroad.is_some() && route.is_some_and(|route| route.remote_home().is_some()) {
+            if other_regions.is_some() && route.is_some_and(|route| route.remote_home().is_some()) {
                 leaving.push(call);
                 continue;
             }
@@ -183,8 +183,8 @@ impl Router {
         for (node, calls) in remote {
             forward::forward(self, node, calls, caller);
         }
-        if let Some(abroad) = abroad.filter(|_| !leaving.is_empty()) {
-            abroad.submit(leaving, caller, Arc::clone(&rules.access));
+        if let Some(other_regions) = other_regions.filter(|_| !leaving.is_empty()) {
+            other_regions.submit(leaving, caller, Arc::clone(&rules.access));
         }
     }
 

@@ -22,49 +22,49 @@ const OPENING_MAX_MS: u64 = 3_000;
 
 /// What the coordinator knows beyond the ledger.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Known {
+pub(crate) struct Known {
     /// Its wall clock.
-    pub(super) now: LogTime,
+    pub(crate) now: LogTime,
     /// Whether it has run long enough for a home that started at the same time to have been heard.
-    pub(super) has_listened: bool,
+    pub(crate) has_listened: bool,
     /// The highest next token of its shards.
-    pub(super) next_token: Token,
+    pub(crate) next_token: Token,
     /// When a data shard was last recovered or restored.
-    pub(super) data_seeded: LogTime,
+    pub(crate) data_seeded: LogTime,
     /// The longest time for which a policy remembers a success, ms.
-    pub(super) memory_ms: u64,
+    pub(crate) memory_ms: u64,
     /// The routes that all its shards have.
-    pub(super) enrolled: BTreeSet<u64>,
+    pub(crate) enrolled: BTreeSet<u64>,
     /// By route.
-    pub(super) routes: BTreeMap<u64, KnownRoute>,
+    pub(crate) routes: BTreeMap<u64, KnownRoute>,
 }
 
 /// What it knows of one route.
 #[derive(Clone, Debug, Default)]
-pub(super) struct KnownRoute {
+pub(crate) struct KnownRoute {
     /// The last report of the other data region.
-    pub(super) peer: Option<Heard>,
+    pub(crate) peer: Option<LastReport>,
     /// That of the witness.
-    pub(super) witness: Option<Heard>,
+    pub(crate) witness: Option<LastReport>,
     /// How far the feeds have come.
-    pub(super) fed: Option<Fed>,
+    pub(crate) fed: Option<FeedProgress>,
 }
 
 /// A voter's reply to a ballot.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Heard {
-    pub(super) report: Report,
+pub(crate) struct LastReport {
+    pub(crate) report: Report,
     /// When it arrived.
-    pub(super) at: LogTime,
+    pub(crate) at: LogTime,
 }
 
 /// The least that all feeds of a route have committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Fed {
+pub(crate) struct FeedProgress {
     /// The number of the copy that they are for.
-    pub(super) copy: u64,
-    pub(super) sealed: u64,
-    pub(super) reached: LogTime,
+    pub(crate) copy: u64,
+    pub(crate) sealed: u64,
+    pub(crate) reached: LogTime,
 }
 
 impl KnownRoute {
@@ -73,14 +73,14 @@ impl KnownRoute {
     }
 
     /// The time before which this region has everything; zero without a whole copy.
-    pub(super) fn reached(&self, entry: &Entry) -> LogTime {
+    pub(crate) fn reached(&self, entry: &Entry) -> LogTime {
         let fed = self.fed.filter(|fed| fed.copy == entry.copy.number);
         entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
     }
 }
 
 /// Takes the steps that are due.
-pub(super) fn step(ledger: &mut Ledger, known: &Known) {
+pub(crate) fn step(ledger: &mut Ledger, known: &Known) {
     if known.data_seeded > ledger.data_seeded && !ledger.entries.is_empty() {
         ledger.data_seeded = known.data_seeded;
         ledger.entries.iter_mut().for_each(|entry| entry.lose_records(known.now));
@@ -120,7 +120,7 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
 }
 
 /// The last extension that a region may have had of which no voter is left: one made just now, in this token's epoch.
-pub(super) fn assumed_extension(entry: &Entry, known: &Known) -> Extension {
+pub(crate) fn assumed_extension(entry: &Entry, known: &Known) -> Extension {
     let epoch = entry.ceiling().max(known.next_token).epoch().saturating_add(1).min(Token::EPOCH_MAX);
     let ceiling = Token::of_grant(epoch, 0, 0).unwrap_or_default().max(entry.ceiling());
     Extension { generation: 0, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
@@ -148,7 +148,7 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     fn note_progress(&self, entry: &mut Entry) {
-        if let Some(Heard { report, .. }) = self.route.peer {
+        if let Some(LastReport { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
             // A forced region has extensions that no other voter has stored. With a witness none is forced, and a home
             // that answers but cannot ask must not put off its own failover for ever.
@@ -244,7 +244,7 @@ impl Turn<'_> {
         if !entry.copy.must_empty && since.after(settings.grace_ms) < now {
             entry.restart_copy(now);
         }
-        let is_fresh = |heard: &Heard| heard.at.after(REPORT_AGE_MAX_MS) >= now;
+        let is_fresh = |heard: &LastReport| heard.at.after(REPORT_AGE_MAX_MS) >= now;
         let peer = self.route.peer.filter(is_fresh).map(|heard| heard.report);
         let witness = self.route.witness.filter(is_fresh).map(|heard| heard.report);
         let has_home = peer.is_some_and(|peer| peer.is_home && peer.vote.promised == entry.vote.promised);
@@ -272,7 +272,7 @@ impl Turn<'_> {
         // A candidate gets one horizon; or the time to wait for the end, unless it has said that it needs none. After that the
         // last home comes first.
         let needs_no_end =
-            |it: Heard| it.report.vote.promised == entry.vote.promised && !it.report.is_failing_over;
+            |it: LastReport| it.report.vote.promised == entry.vote.promised && !it.report.is_failing_over;
         let end_ms =
             if self.route.peer.is_some_and(needs_no_end) { 0 } else { settings.max_skew_ms + OPENING_MAX_MS };
         let patience_ms =

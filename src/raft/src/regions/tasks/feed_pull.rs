@@ -4,13 +4,13 @@
 //! Cursors are saved later still: a batch that comes again within the route's grace changes nothing. A seal counts only once the
 //! cursors after it are saved, so that no record of a drained generation comes again, when its tombstone may have ended.
 
-use super::coordinator::Coordinator;
-use super::feed_source::size_bytes;
-use super::ledger::{Entry, Ledger};
-use super::plan::Fed;
-use super::register::Register;
-use super::{Regions, confused, unavailable};
 use crate::base::routes::RouteCount;
+use crate::regions::coordinator::Coordinator;
+use crate::regions::feed_source::size_bytes;
+use crate::regions::ledger::{Entry, Ledger};
+use crate::regions::plan::FeedProgress;
+use crate::regions::register::Register;
+use crate::regions::{Regions, unavailable, unexpected_reply};
 use futures_util::future::{join, join_all};
 use hapax_core::regions::verb::Merge;
 use hapax_core::regions::{Extension, RegionVerb, Route};
@@ -25,7 +25,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
 /// How long the other region may take for a batch.
-pub(super) const PULL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const PULL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after a batch has failed.
 const PULL_BACKOFF: Duration = Duration::from_millis(100);
 /// How often cursors are saved.
@@ -39,14 +39,14 @@ fn register_name(route: u64) -> String {
 }
 
 /// Removes the cursors of a route that is gone. If that fails, they only take up their bytes.
-pub(super) async fn remove_cursors(regions: Arc<Regions>, route: u64) {
+pub(crate) async fn remove_cursors(regions: Arc<Regions>, route: u64) {
     if let Ok((mut register, Some::<Saved>(_))) = Register::read(&regions, &register_name(route)).await {
         let _left_at_worst = register.write(&regions, None::<&Saved>).await;
     }
 }
 
 /// Runs the feeds of a route whenever the ledger wants them.
-pub(super) async fn run(coordinator: Arc<Coordinator>, id: u64) {
+pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64) {
     let wanted =
         |ledger: &Ledger| ledger.entry(id).filter(|it| it.pulls()).map(|it| (it.copy.number, it.peer_shards));
     let mut ledger = coordinator.ledger.subscribe();
@@ -67,14 +67,19 @@ async fn follow_all(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refu
     let (mut register, saved) = Register::read::<Saved>(regions, &register_name(entry.route.id)).await?;
     let saved = saved.filter(|(number, cursors)| *number == copy && cursors.len() == shards as usize);
     let mut saved = saved.unwrap_or_else(|| (copy, vec![Cursor::default(); shards as usize]));
-    let progress = saved.1.iter().map(|cursor| (cursor.clone(), Fed { copy, ..Fed::default() })).collect();
-    let from = entry.route.region(entry.side.ok_or_else(confused)?.other());
+    let progress = saved
+        .1
+        .iter()
+        .map(|cursor| (cursor.clone(), FeedProgress { copy, ..FeedProgress::default() }))
+        .collect();
+    let from = entry.route.region(entry.side.ok_or_else(unexpected_reply)?.other());
     let (progress, saved_seal, must_save) = (Mutex::new(progress), AtomicU64::new(0), Notify::new());
     let feeds = Feeds { coordinator, route: &entry.route, from, progress, saved_seal, must_save };
     let save = async {
         loop {
             let _either = timeout(SAVE_INTERVAL, feeds.must_save.notified()).await;
-            let (cursors, fed): (Vec<Cursor>, Vec<Fed>) = feeds.progress.lock().iter().cloned().unzip();
+            let (cursors, fed): (Vec<Cursor>, Vec<FeedProgress>) =
+                feeds.progress.lock().iter().cloned().unzip();
             if cursors != saved.1 {
                 saved.1 = cursors;
                 register.write(regions, Some(&saved)).await?;
@@ -95,7 +100,7 @@ struct Feeds<'a> {
     route: &'a Route,
     from: &'a str,
     /// What is committed, by source shard.
-    progress: Mutex<Vec<(Cursor, Fed)>>,
+    progress: Mutex<Vec<(Cursor, FeedProgress)>>,
     /// The seal that all saved cursors are past.
     saved_seal: AtomicU64,
     /// Notified when all feeds have come to a later one.
@@ -156,7 +161,7 @@ impl Feeds<'_> {
         let asked_at = coordinator.regions.now();
         match coordinator.regions.links_to(self.from, &route.prefix)?.feed.ask(request, PULL_TIMEOUT).await? {
             RegionReply::Batch(batch) => Ok((batch, asked_at)),
-            _ => Err(confused()),
+            _ => Err(unexpected_reply()),
         }
     }
 
@@ -197,15 +202,18 @@ impl Feeds<'_> {
 
     /// Tells the coordinator how far all feeds have come.
     fn report(&self) {
-        let lower =
-            |a: Fed, b: Fed| Fed { sealed: a.sealed.min(b.sealed), reached: a.reached.min(b.reached), ..a };
+        let lower = |a: FeedProgress, b: FeedProgress| FeedProgress {
+            sealed: a.sealed.min(b.sealed),
+            reached: a.reached.min(b.reached),
+            ..a
+        };
         let Some(least) = self.progress.lock().iter().map(|(_, fed)| *fed).reduce(lower) else { return };
         let sealed = least.sealed.min(self.saved_seal.load(Ordering::Relaxed));
         if sealed < least.sealed {
             self.must_save.notify_one();
         }
         let mut live = self.coordinator.live.lock();
-        let before = live.entry(self.route.id).or_default().fed.replace(Fed { sealed, ..least });
+        let before = live.entry(self.route.id).or_default().fed.replace(FeedProgress { sealed, ..least });
         if before.map(|fed| fed.sealed) != Some(sealed) {
             self.coordinator.wake.notify_one();
         }

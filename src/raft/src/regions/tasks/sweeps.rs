@@ -3,9 +3,9 @@
 //! Contract: a shard works only while its own table asks for it, so no record of the kind is made behind a sweep. The ledger
 //! notes the end only after all shards; an interrupted sweep begins again.
 
-use super::coordinator::Coordinator;
-use super::ledger::{Entry, Phase};
-use super::{Regions, confused, leaders, unavailable};
+use crate::regions::coordinator::Coordinator;
+use crate::regions::ledger::{Entry, Phase};
+use crate::regions::{Regions, leaders, unavailable, unexpected_reply};
 use crate::shard::replica::Replica;
 use hapax_core::regions::{Duty, Prefix, RegionVerb};
 use hapax_core::{Address, Refusal};
@@ -29,7 +29,7 @@ fn due(entry: &Entry) -> Option<Chore> {
 }
 
 /// Runs for one route until it is removed.
-pub(super) async fn run(coordinator: Arc<Coordinator>, id: u64) {
+pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64) {
     let mut ledger = coordinator.ledger.subscribe();
     while ledger.wait_for(|ledger| ledger.entry(id).and_then(due).is_some()).await.is_ok() {
         let Some((chore, before)) = coordinator.entry(id).and_then(|entry| Some((due(&entry)?, entry)))
@@ -54,7 +54,7 @@ pub(super) async fn run(coordinator: Arc<Coordinator>, id: u64) {
 }
 
 /// Whether any record is under a prefix.
-pub(super) async fn has_records(regions: &Arc<Regions>, prefix: &Prefix) -> Result<bool, Refusal> {
+pub(crate) async fn has_records(regions: &Arc<Regions>, prefix: &Prefix) -> Result<bool, Refusal> {
     sweep(regions, prefix, Chore::Find).await
 }
 
@@ -66,7 +66,7 @@ async fn sweep(regions: &Arc<Regions>, prefix: &Prefix, chore: Chore) -> Result<
         loop {
             let task = Task::Sweep(Sweep { prefix: prefix.clone(), after, chore });
             let RoutesReply::Swept((found, next)) = regions.ask_again(shard, task).await? else {
-                return Err(confused());
+                return Err(unexpected_reply());
             };
             has_found |= found;
             if has_found && chore == Chore::Find {
@@ -82,7 +82,7 @@ async fn sweep(regions: &Arc<Regions>, prefix: &Prefix, chore: Chore) -> Result<
 }
 
 /// Works on one page of a shard that this node leads.
-pub(super) async fn sweep_page(
+pub(crate) async fn sweep_page(
     regions: &Regions,
     replica: &Replica,
     Sweep { prefix, after, chore }: Sweep,

@@ -8,70 +8,70 @@ use hapax_core::{LogTime, Token};
 
 /// All routes of a region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     /// Drawn anew whenever votes may have been lost.
-    pub(super) origin: u64,
+    pub(crate) origin: u64,
     /// Rises with each change.
-    pub(super) version: u64,
+    pub(crate) version: u64,
     /// When the meta shard was last recovered or restored, as far as this ledger has seen.
-    pub(super) meta_seeded: LogTime,
+    pub(crate) meta_seeded: LogTime,
     /// The same for the data shards.
-    pub(super) data_seeded: LogTime,
+    pub(crate) data_seeded: LogTime,
     /// No token of a data shard is below this one.
-    pub(super) floor: Token,
+    pub(crate) floor: Token,
     /// The floor that a route is about to need. All ceilings stay above it.
-    pub(super) next_floor: Token,
+    pub(crate) next_floor: Token,
     /// By prefix.
-    pub(super) entries: Vec<Entry>,
-    pub(super) lasting_gaps: Vec<(Prefix, Gap)>,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) lasting_gaps: Vec<(Prefix, Gap)>,
 }
 
 /// One route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub(super) struct Entry {
-    pub(super) route: Route,
+pub(crate) struct Entry {
+    pub(crate) route: Route,
     /// `None` in the witness.
-    pub(super) side: Option<Side>,
-    pub(super) vote: Vote,
-    pub(super) phase: Phase,
+    pub(crate) side: Option<Side>,
+    pub(crate) vote: Vote,
+    pub(crate) phase: Phase,
     /// When it promised its generation.
-    pub(super) promised_at: LogTime,
+    pub(crate) promised_at: LogTime,
     /// The highest generation of its own that it has stood for.
-    pub(super) stood: u64,
+    pub(crate) stood: u64,
     /// The highest generation of this region that the other one has drained.
-    pub(super) shipped: u64,
+    pub(crate) shipped: u64,
     /// The other region's data shards; 0 until it has reported.
-    pub(super) peer_shards: u32,
-    pub(super) copy: Copied,
-    pub(super) gap: Option<Gap>,
+    pub(crate) peer_shards: u32,
+    pub(crate) copy: Copied,
+    pub(crate) gap: Option<Gap>,
     /// Whether doubts of a gap may be left.
-    pub(super) must_clear: bool,
-    pub(super) is_forced: bool,
-    pub(super) is_removing: bool,
+    pub(crate) must_clear: bool,
+    pub(crate) is_forced: bool,
+    pub(crate) is_removing: bool,
     /// It then follows and ships, but neither votes nor stands.
-    pub(super) has_lost_votes: bool,
+    pub(crate) has_lost_votes: bool,
 }
 
 /// How much of the other region's records a region has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub(super) struct Copied {
+pub(crate) struct Copied {
     /// Rises whenever the feeds must begin again.
-    pub(super) number: u64,
+    pub(crate) number: u64,
     /// When they last did.
-    pub(super) began: LogTime,
+    pub(crate) began: LogTime,
     /// It has every change of this generation and the earlier ones.
-    pub(super) drained: u64,
+    pub(crate) drained: u64,
     /// It has everything that was acknowledged before this time; zero until the first copy is whole.
-    pub(super) reached: LogTime,
+    pub(crate) reached: LogTime,
     /// It may hold records whose removal it has missed.
-    pub(super) must_empty: bool,
+    pub(crate) must_empty: bool,
     /// It may lack records with changes of its own. It must not serve then: a new record's vector would pass for newer than theirs.
-    pub(super) is_partial: bool,
+    pub(crate) is_partial: bool,
 }
 
 /// Where a region is in the life of a route. The order of the variants is frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     /// Not all members have joined. Its shards do not know the route.
     Adding,
     /// It serves within this extension, which holds.
@@ -90,7 +90,7 @@ pub(super) enum Phase {
 
 /// Why a region stands. The order of the variants is frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// It serves only drained.
     Handover,
     /// An operator has ordered it.
@@ -103,7 +103,7 @@ pub(super) enum Cause {
 
 impl Phase {
     /// For logs.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Adding => "adding",
             Self::Home(_) => "home",
@@ -121,7 +121,7 @@ impl Phase {
 
 impl Entry {
     /// A route in its first generation.
-    pub(super) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
+    pub(crate) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
         let (mut vote, is_first) = (Vote::default(), side == Some(Side::First));
         vote.accept(first);
         Self {
@@ -144,7 +144,7 @@ impl Entry {
     }
 
     /// Sees a generation. One that is new ends this region's own.
-    pub(super) fn observe(&mut self, generation: u64, now: LogTime) {
+    pub(crate) fn observe(&mut self, generation: u64, now: LogTime) {
         if self.vote.promise(generation) {
             self.promised_at = now;
             self.step_down();
@@ -152,14 +152,14 @@ impl Entry {
     }
 
     /// Ends its own generation, if it has one; the next table seals it.
-    pub(super) fn step_down(&mut self) {
+    pub(crate) fn step_down(&mut self) {
         if matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. }) {
             (self.phase, self.is_forced, self.is_removing) = (Phase::Standby, false, false);
         }
     }
 
     /// Promises itself a new generation.
-    pub(super) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
+    pub(crate) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
         self.stood = side.generation_after(self.vote.promised);
         self.vote.promise(self.stood);
         (self.phase, self.promised_at) = (Phase::Candidate { cause, has_promise: false }, now);
@@ -167,34 +167,34 @@ impl Entry {
     }
 
     /// The highest extension of the other data region.
-    pub(super) fn theirs(&self) -> Extension {
+    pub(crate) fn theirs(&self) -> Extension {
         self.side.map(|side| self.vote.of(side.other())).unwrap_or_default()
     }
 
     /// Its own extension of the present generation, while it wants that stored.
-    pub(super) fn proposal(&self) -> Option<Extension> {
+    pub(crate) fn proposal(&self) -> Option<Extension> {
         let own = self.vote.of(self.side?);
         let is_wanted = matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. });
         (is_wanted && own.generation == self.vote.promised).then_some(own)
     }
 
     /// Whether it has every change that the other region has made as home.
-    pub(super) fn is_drained(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         self.copy.drained >= self.theirs().generation
     }
 
     /// Whether the other region has every change of this one.
-    pub(super) fn has_shipped(&self) -> bool {
+    pub(crate) fn has_shipped(&self) -> bool {
         self.shipped >= self.stood
     }
 
     /// Whether it is a candidate that serves at the end, drained or not.
-    pub(super) fn is_failing_over(&self) -> bool {
+    pub(crate) fn is_failing_over(&self) -> bool {
         matches!(self.phase, Phase::Candidate { cause, .. } if cause != Cause::Handover)
     }
 
     /// Whether its feeds should run.
-    pub(super) fn pulls(&self) -> bool {
+    pub(crate) fn pulls(&self) -> bool {
         let takes = match self.phase {
             Phase::Home(_) | Phase::Candidate { .. } => true,
             Phase::Standby => !self.copy.must_empty,
@@ -205,14 +205,14 @@ impl Entry {
 
     /// Has its feeds begin again. A home keeps its copy: it takes all records again, and merges them. What is drained stays so,
     /// and a last home can thus take the route back after any time.
-    pub(super) fn restart_copy(&mut self, now: LogTime) {
+    pub(crate) fn restart_copy(&mut self, now: LogTime) {
         let must_empty = !matches!(self.phase, Phase::Home(_) | Phase::Adding);
         let (number, reached) = (self.copy.number + 1, LogTime::ZERO);
         self.copy = Copied { number, began: now, reached, must_empty, ..self.copy };
     }
 
     /// The same, when records are gone or about to go. Only a home serves on.
-    pub(super) fn lose_records(&mut self, now: LogTime) {
+    pub(crate) fn lose_records(&mut self, now: LogTime) {
         self.restart_copy(now);
         if self.copy.must_empty {
             (self.copy.drained, self.copy.is_partial) = (0, true);
@@ -220,7 +220,7 @@ impl Entry {
     }
 
     /// The highest token that either region may have granted.
-    pub(super) fn ceiling(&self) -> Token {
+    pub(crate) fn ceiling(&self) -> Token {
         self.vote.of(Side::First).ceiling.max(self.vote.of(Side::Second).ceiling)
     }
 
@@ -262,26 +262,26 @@ impl Entry {
 }
 
 impl Ledger {
-    pub(super) fn entry(&self, id: u64) -> Option<&Entry> {
+    pub(crate) fn entry(&self, id: u64) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.route.id == id)
     }
 
-    pub(super) fn entry_mut(&mut self, id: u64) -> Option<&mut Entry> {
+    pub(crate) fn entry_mut(&mut self, id: u64) -> Option<&mut Entry> {
         self.entries.iter_mut().find(|entry| entry.route.id == id)
     }
 
     /// A route that shares a tenant with this prefix.
-    pub(super) fn overlapping(&self, prefix: &Prefix) -> Option<&Entry> {
+    pub(crate) fn overlapping(&self, prefix: &Prefix) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.route.prefix.overlaps(prefix))
     }
 
-    pub(super) fn insert(&mut self, entry: Entry) {
+    pub(crate) fn insert(&mut self, entry: Entry) {
         self.entries.push(entry);
         self.entries.sort_by(|a, b| a.route.prefix.cmp(&b.route.prefix));
     }
 
     /// Removes a route. Its gap stays, unless this region keeps none of its records.
-    pub(super) fn remove(&mut self, id: u64) {
+    pub(crate) fn remove(&mut self, id: u64) {
         let removed: Vec<Entry> = self.entries.extract_if(.., |entry| entry.route.id == id).collect();
         for entry in removed.into_iter().filter(|entry| !matches!(entry.phase, Phase::Retired { .. })) {
             if let Some(gap) = entry.gap {
@@ -290,7 +290,7 @@ impl Ledger {
         }
     }
 
-    pub(super) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
+    pub(crate) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
         match self.lasting_gaps.iter_mut().find(|(own, _)| own == prefix) {
             Some((_, own)) => *own = Gap { end: own.end.max(gap.end), floor: own.floor.max(gap.floor) },
             None => self.lasting_gaps.push((prefix.clone(), gap)),
@@ -298,13 +298,13 @@ impl Ledger {
     }
 
     /// Takes no further part in votes: the meta shard may have lost some.
-    pub(super) fn lose_votes(&mut self, origin: u64, now: LogTime) {
+    pub(crate) fn lose_votes(&mut self, origin: u64, now: LogTime) {
         self.origin = origin;
         self.entries.iter_mut().for_each(|entry| entry.lose_votes(now));
     }
 
     /// Takes in what a shard has from a ledger that was lost, and moves past its version.
-    pub(super) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
+    pub(crate) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
         self.version = self.version.max(table.version);
         if table.origin == self.origin {
             return;
@@ -337,7 +337,7 @@ impl Ledger {
     }
 
     /// The table of the data shards.
-    pub(super) fn table(&self) -> RouteTable {
+    pub(crate) fn table(&self) -> RouteTable {
         RouteTable {
             origin: self.origin,
             version: self.version,

@@ -1,14 +1,14 @@
 //! The routes as operators see them.
 
-use super::coordinator::{Coordinator, Live};
-use super::ledger::{Entry, Phase};
+use crate::regions::coordinator::{Coordinator, Live};
+use crate::regions::ledger::{Entry, Phase};
 use hapax_core::regions::orders::{LastingGap, RegionStatus, RouteRole, RouteStatus, VoterStatus};
 
 /// A voter that has missed this many extensions is down.
 const MISSED_VOTES_MAX: u64 = 3;
 
-pub(super) fn of(coordinator: &Coordinator) -> RegionStatus {
-    let ledger = coordinator.now();
+pub(crate) fn of(coordinator: &Coordinator) -> RegionStatus {
+    let ledger = coordinator.committed();
     let gaps = ledger
         .lasting_gaps
         .iter()
@@ -90,7 +90,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
 }
 
 /// The records of a route in doubt and with a conflict, if all shards have reported them.
-pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
+pub(crate) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
     let facts = coordinator.facts.borrow();
     coordinator.has_all_facts(&facts).then_some(())?;
     facts.values().try_fold((0, 0), |(doubts, conflicts), facts| {

@@ -3,10 +3,10 @@
 //! Contract: a definite refusal means that nothing was changed. Otherwise a change is stored first, and continues without the
 //! operator; only an `add` that was interrupted must be repeated or removed. Repeating a change is no error.
 
-use super::ballots::{self, VOTE_TIMEOUT};
-use super::coordinator::Coordinator;
-use super::ledger::{Cause, Entry, Ledger, Phase};
-use super::{TASK_TIMEOUT, invalid, plan, unavailable};
+use crate::regions::ballots::{self, VOTE_TIMEOUT};
+use crate::regions::coordinator::Coordinator;
+use crate::regions::ledger::{Cause, Entry, Ledger, Phase};
+use crate::regions::{TASK_TIMEOUT, invalid, plan, unavailable};
 use futures_util::future::join_all;
 use hapax_core::regions::orders::RouteChange;
 use hapax_core::regions::route::ROUTES_MAX;
@@ -16,7 +16,7 @@ use hapax_wire::region::{Join, RegionAsk, Report};
 use std::time::Duration;
 
 /// How long an operator waits for a change.
-pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a member may take to join: it looks through its records.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// A handover starts only with less lag, ms.
@@ -24,14 +24,14 @@ const HANDOVER_LAG_MAX_MS: u64 = 1_000;
 /// What an operator waits beyond a candidate's own time.
 const CANDIDATE_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) async fn carry_out(
+pub(crate) async fn carry_out(
     coordinator: &Coordinator,
     prefix: &Prefix,
     change: RouteChange,
 ) -> Result<(), Refusal> {
     // After a restore, the routes are in the shards alone.
     coordinator.wait_for_shards(VOTE_TIMEOUT, |_| true).await;
-    let found = coordinator.now().entries.iter().find(|entry| entry.route.prefix == *prefix).cloned();
+    let found = coordinator.committed().entries.iter().find(|entry| entry.route.prefix == *prefix).cloned();
     let entry =
         found.ok_or_else(|| invalid(format!("this region has no route {prefix}: see `hapax region status`")));
     match change {
@@ -46,7 +46,7 @@ pub(super) async fn carry_out(
 }
 
 /// Checks that a ledger can take a route with this prefix.
-pub(super) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal> {
+pub(crate) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal> {
     match ledger.overlapping(prefix) {
         Some(Entry { route, phase: Phase::Retired { .. }, .. }) => Err(invalid(format!(
             "it was the standby of the route {0}, and refuses those tenants until `hapax region route remove {0}`",
@@ -107,7 +107,7 @@ async fn add(
             }
         };
         let ceiling = Extension::ceiling_above(coordinator.known(ledger).next_token.max(ledger.next_floor));
-        let entry = ledger.entry_mut(id).ok_or_else(super::confused)?;
+        let entry = ledger.entry_mut(id).ok_or_else(crate::regions::unexpected_reply)?;
         if entry.phase == Phase::Adding {
             let horizon = regions.now().after(settings.horizon_ms);
             entry.vote.accept(Extension { generation: 1, horizon, ceiling });
@@ -145,7 +145,7 @@ async fn reach_members(coordinator: &Coordinator, route: &Route, side: Side) -> 
 
 /// Has all other members join a new route.
 async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
-    let (route, ledger) = (&entry.route, coordinator.now());
+    let (route, ledger) = (&entry.route, coordinator.committed());
     let gaps = ledger.lasting_gaps.iter().filter(|(under, _)| under.overlaps(&route.prefix));
     let narrower =
         |under: &Prefix| if route.prefix.contains(under) { under.clone() } else { route.prefix.clone() };
@@ -191,7 +191,7 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
             ));
         }
         (Phase::Home(_), _)
-            if super::status::counts(coordinator, id).is_none_or(|(_, conflicts)| conflicts > 0) =>
+            if crate::regions::status::counts(coordinator, id).is_none_or(|(_, conflicts)| conflicts > 0) =>
         {
             return Err(unavailable(
                 "the route has conflicts, or a shard has not counted them: see `hapax region conflicts`",
@@ -264,7 +264,7 @@ async fn hand_over(coordinator: &Coordinator, entry: &Entry, to: &str) -> Result
 }
 
 /// Makes this region home by a handover.
-pub(super) async fn take_over(coordinator: &Coordinator, id: u64, within: Duration) -> Result<(), Refusal> {
+pub(crate) async fn take_over(coordinator: &Coordinator, id: u64, within: Duration) -> Result<(), Refusal> {
     let entry = coordinator.entry(id).ok_or_else(|| invalid("the route was removed"))?;
     let side = side_that_may_stand(&entry)?;
     if entry.phase == Phase::Standby || entry.phase == Phase::Emptying {

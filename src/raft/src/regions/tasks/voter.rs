@@ -3,10 +3,10 @@
 //! Contract: a vote is stored before it is reported. A region that sees a higher generation seals all its shards before it
 //! acts on the request.
 
-use super::changes::{self, CHANGE_TIMEOUT};
-use super::coordinator::{Coordinator, SEAL_TIMEOUT};
-use super::ledger::{Entry, Ledger, Phase};
-use super::{chores, invalid, unavailable};
+use crate::regions::changes::{self, CHANGE_TIMEOUT};
+use crate::regions::coordinator::{Coordinator, SEAL_TIMEOUT};
+use crate::regions::ledger::{Entry, Ledger, Phase};
+use crate::regions::{invalid, sweeps, unavailable};
 use hapax_core::regions::route::ROUTES_MAX;
 use hapax_core::regions::{RouteTable, Side};
 use hapax_core::{ErrorCode, Refusal};
@@ -18,7 +18,7 @@ use std::time::Duration;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Answers a request of the region `from`, which may share its prefix.
-pub(super) async fn answer(
+pub(crate) async fn answer(
     coordinator: &Arc<Coordinator>,
     from: &str,
     request: RouteRequest,
@@ -130,7 +130,7 @@ async fn join(
     };
     let is_new = coordinator.entry(id).is_none();
     // Before its shards refuse the prefix, which would interrupt the callers of those records.
-    if is_new && chores::has_records(regions, &prefix).await? {
+    if is_new && sweeps::has_records(regions, &prefix).await? {
         return Err(has_records());
     }
     let add = |ledger: &mut Ledger| {
@@ -158,7 +158,7 @@ async fn join(
         if !coordinator.wait_for_shards(JOIN_TIMEOUT, |table| table.by_id(id).is_some()).await {
             return Err(unavailable("not all its shards have a leader"));
         }
-        if chores::has_records(regions, &prefix).await? {
+        if sweeps::has_records(regions, &prefix).await? {
             return Err(has_records());
         }
     }

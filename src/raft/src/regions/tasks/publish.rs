@@ -3,8 +3,8 @@
 //! Contract: a shard's table is read before it is replaced. What it has from a ledger that was lost is adopted first, so a
 //! restore or a recovery never turns a routed tenant into an unrouted one.
 
-use super::coordinator::Coordinator;
-use super::{TASK_TIMEOUT, confused};
+use crate::regions::coordinator::Coordinator;
+use crate::regions::{TASK_TIMEOUT, unexpected_reply};
 use hapax_core::Refusal;
 use hapax_core::regions::RouteTable;
 use hapax_wire::peer::routes::{RoutesReply, Task};
@@ -18,7 +18,7 @@ const FACTS_INTERVAL: Duration = Duration::from_secs(2);
 const PUBLISH_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Runs for one shard until the coordinator ends.
-pub(super) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
+pub(crate) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
     let (mut tables, mut has) = (coordinator.table.subscribe(), None::<Arc<RouteTable>>);
     loop {
         let wanted = Arc::clone(&tables.borrow_and_update());
@@ -30,7 +30,7 @@ pub(super) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
             Some(has) => !has.says_the_same(&wanted),
             None => false,
         };
-        match exchange(&coordinator, shard, is_due.then(|| Arc::new(coordinator.now().table()))).await {
+        match exchange(&coordinator, shard, is_due.then(|| Arc::new(coordinator.committed().table()))).await {
             Ok(table) => {
                 if table.says_the_same(&wanted) || tables.has_changed().unwrap_or(false) {
                     let _either = timeout(FACTS_INTERVAL, tables.changed()).await;
@@ -55,13 +55,13 @@ async fn exchange(
 ) -> Result<Arc<RouteTable>, Refusal> {
     let regions = &coordinator.regions;
     let RoutesReply::Facts(facts) = regions.ask(shard, Task::Publish(table), TASK_TIMEOUT).await? else {
-        return Err(confused());
+        return Err(unexpected_reply());
     };
-    let (has, ledger) = (Arc::clone(&facts.table), coordinator.now());
+    let (has, ledger) = (Arc::clone(&facts.table), coordinator.committed());
     // The shard would refuse the ledger's table as an old one.
     let is_ahead = has.version >= ledger.version && !has.says_the_same(&ledger.table());
     if is_ahead || (has.origin != 0 && has.origin != ledger.origin) {
-        let adopt = |ledger: &mut super::ledger::Ledger| {
+        let adopt = |ledger: &mut crate::regions::ledger::Ledger| {
             ledger.adopt(&has, regions.now());
             ledger.version += u64::from(is_ahead);
             Ok(())

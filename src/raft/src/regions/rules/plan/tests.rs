@@ -4,7 +4,7 @@
 //! tokens rise, and whatever the region lacks is within its gap.
 
 use super::super::ledger::{Cause, Entry, Ledger, Phase};
-use super::{Fed, Heard, Known, KnownRoute, step};
+use super::{FeedProgress, Known, KnownRoute, LastReport, step};
 use hapax_core::regions::{
     Admission, Duty, Extension, Prefix, Route, RouteSettings, RouteTable, ShardRoute, Side,
 };
@@ -187,7 +187,7 @@ impl World {
                 entry.observe(report.vote.promised, time);
                 let known = self.members[to].heard.entry(route).or_default();
                 *(if from == AP { &mut known.witness } else { &mut known.peer }) =
-                    Some(Heard { report, at: time });
+                    Some(LastReport { report, at: time });
             }
         }
     }
@@ -207,7 +207,7 @@ impl World {
         let (there, here) = (self.clock(from), self.clock(to));
         self.entry(from, id).observe(entry.vote.promised, there);
         self.entry(to, id).observe(source.generation, here);
-        let fed = Fed { copy: entry.copy.number, sealed: source.sealed(), reached: here };
+        let fed = FeedProgress { copy: entry.copy.number, sealed: source.sealed(), reached: here };
         self.members[to].heard.entry(id).or_default().fed = Some(fed);
         let copied = self.members[from].next_token;
         self.members[to].copied.insert(id, copied);

@@ -4,7 +4,7 @@
 //! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
 //! every change before that is sent.
 
-use super::{Regions, leaders, millis, unavailable};
+use crate::regions::{Regions, leaders, millis, unavailable};
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
@@ -33,12 +33,12 @@ const COLLECT_ENTRIES_MAX: u64 = 256;
 const SCAN_BYTES_PER_S: u64 = 16 << 20;
 
 /// The approximate size of a record in a batch.
-pub(super) fn size_bytes((address, record): &(Address, Record)) -> usize {
+pub(crate) fn size_bytes((address, record): &(Address, Record)) -> usize {
     256 + address.canonical().len() + record.payload_bytes()
 }
 
 /// The next batch, from a shard that this node leads.
-pub(super) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -> Result<FeedBatch, Refusal> {
+pub(crate) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -> Result<FeedBatch, Refusal> {
     let (began, state) = (Instant::now(), Arc::clone(replica.state()));
     let (seeded, pull) = (regions.seeded(state.shard), &ask.pull);
     while began.elapsed() < IDLE_INTERVAL && pull.cursor.scan.is_none() {

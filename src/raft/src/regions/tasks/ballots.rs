@@ -1,12 +1,12 @@
 //! Asks one other member of a route for its vote, again and again.
 //!
 //! A ballot carries this region's generation and its newest extension, both stored already. Only the reply is kept: what
-//! follows from it is for [`super::plan`].
+//! follows from it is for [`crate::regions::plan`].
 
-use super::coordinator::Coordinator;
-use super::ledger::{Entry, Phase};
-use super::plan::Heard;
-use super::{confused, millis};
+use crate::regions::coordinator::Coordinator;
+use crate::regions::ledger::{Entry, Phase};
+use crate::regions::plan::LastReport;
+use crate::regions::{millis, unexpected_reply};
 use hapax_core::Refusal;
 use hapax_wire::region::{Ballot, RegionAsk, RegionReply, Report, RouteRequest};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long another region may take to vote.
-pub(super) const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The pause between two ballots after a failure, and while no home is known.
 const BALLOT_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Runs for one member until the route is removed.
-pub(super) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
+pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
     let content = |entry: &Entry| {
         (entry.vote.promised, entry.proposal(), entry.copy.drained, entry.phase.name(), entry.is_removing)
     };
@@ -51,7 +51,7 @@ pub(super) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
 }
 
 /// Sends a request about a route to another member.
-pub(super) async fn ask(
+pub(crate) async fn ask(
     coordinator: &Coordinator,
     entry: &Entry,
     (to, ask): (&str, RegionAsk),
@@ -64,12 +64,12 @@ pub(super) async fn ask(
 }
 
 /// Sends one ballot, and keeps the reply.
-pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
+pub(crate) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
     let (id, began) = (entry.route.id, Instant::now());
     let ballot = Ballot { extension: entry.proposal(), report: coordinator.report(entry) };
     let report = match ask(coordinator, entry, (voter, RegionAsk::Vote(ballot)), VOTE_TIMEOUT).await {
         Ok(RegionReply::Voted(report)) => Ok(report),
-        other => Err(other.err().unwrap_or_else(confused)),
+        other => Err(other.err().unwrap_or_else(unexpected_reply)),
     };
     let (at, took_ms) = (coordinator.regions.now(), millis(began.elapsed()));
     if let Ok(report) = &report {
@@ -82,7 +82,7 @@ pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
             // Its clock was read at some time during the exchange.
             let skew_ms = report.time.left_at(at).max(at.left_at(report.time.after(took_ms)));
             (member.heard, member.skew_ms, member.error) =
-                (Some(Heard { report: *report, at }), Some(skew_ms), None);
+                (Some(LastReport { report: *report, at }), Some(skew_ms), None);
             coordinator.wake.notify_one();
         }
         Err(refusal) => {
@@ -97,7 +97,8 @@ pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
 /// Removes a route. Once its standby has left, no other region can become home.
 async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
     let mut others = entry.side.into_iter().flat_map(|side| entry.route.other_voters(side));
-    ask(coordinator, entry, (others.next().ok_or_else(confused)?, RegionAsk::Leave), VOTE_TIMEOUT).await?;
+    ask(coordinator, entry, (others.next().ok_or_else(unexpected_reply)?, RegionAsk::Leave), VOTE_TIMEOUT)
+        .await?;
     if let Some(witness) = others.next()
         && let Err(refusal) = ask(coordinator, entry, (witness, RegionAsk::Leave), VOTE_TIMEOUT).await
     {

@@ -1,0 +1,10 @@
+//! The work on routes that waits for shards and for other regions.
+
+pub(super) mod ballots;
+pub(super) mod changes;
+pub(super) mod feed_pull;
+pub(super) mod feed_source;
+pub(super) mod publish;
+pub(super) mod status;
+pub(super) mod sweeps;
+pub(super) mod voter;
