@@ -7,7 +7,7 @@ use std::fs;
 
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
-const ORDERS: [(&str, &[&str]); 14] = [
+const ORDERS: [(&str, &[&str]); 16] = [
     ("src/core/src", &["policy", "view", "record", "access", "verbs", "regions", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
@@ -37,6 +37,28 @@ const ORDERS: [(&str, &[&str]); 14] = [
         &["consensus", "serve < consensus", "health < consensus", "context", "replica", "tasks"],
     ),
     (
+        "src/raft/src/regions",
+        &[
+            "refusals",
+            "spawn",
+            "rules < refusals",
+            "link",
+            "local",
+            "leaders",
+            "register",
+            "coordinator",
+            "tasks",
+            "standby",
+            "port",
+            "supervisor",
+            "answers",
+        ],
+    ),
+    (
+        "src/raft/src/regions/tasks",
+        &["ballots", "status", "sweeps", "changes", "voter", "feed_source", "feed_pull", "publish"],
+    ),
+    (
         "src/server/src",
         &[
             "text",
@@ -63,7 +85,8 @@ const ORDERS: [(&str, &[&str]); 14] = [
 ];
 
 /// Limits across levels: a folder, a module, and the only parts of that module that the folder may import.
-const ONLY: [(&str, &str, &[&str]); 3] = [
+const ONLY: [(&str, &str, &[&str]); 4] = [
+    ("src/raft/src/regions/rules/", "", &["regions"]),
     ("src/raft/src/shard/serve/", "", &["base", "shard"]),
     ("src/raft/src/shard/health/", "", &["base", "transport", "shard"]),
     ("src/server/src/gateway/", "ingress", &["monitor"]),

@@ -1,12 +1,13 @@
-//! The leader of the meta shard as the keeper of the ledger, and the tasks that it runs for each route.
+//! The leader of the meta shard as the keeper of the ledger: it applies an event, commits the result, and publishes it.
 //!
-//! Contract: a change of the ledger is committed before any task sees it. If a commit fails, or its outcome is unknown, the
+//! Contract: a change of the ledger is committed before any task sees it (rule 4). If a commit fails, or its outcome is unknown, the
 //! coordinator ends with all its tasks, and the next one reads the ledger again.
 
-use super::ledger::{Entry, Ledger};
-use super::plan::{self, FeedProgress, Known, KnownRoute, LastReport};
+use super::local::{LocalRegion, SCANS_MAX};
+use super::refusals::unavailable;
 use super::register::Register;
-use super::{Regions, SCANS_MAX, StopOnDrop, ballots, feed_pull, publish, spawn_until, sweeps, unavailable};
+use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
+use super::spawn::StopOnDrop;
 use hapax_core::regions::RouteTable;
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
@@ -18,10 +19,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
-/// The longest time between two steps, and between two looks at who leads.
-const STEP_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new coordinator listens before it deposes a home.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a vote or a batch waits for the seals.
@@ -45,13 +44,13 @@ pub(super) struct Live {
 }
 
 /// The keeper of the ledger.
-pub(crate) struct Coordinator {
-    pub(super) regions: Arc<Regions>,
+pub(super) struct Coordinator {
+    pub(super) region: Arc<LocalRegion>,
     register: tokio::sync::Mutex<Register>,
     /// The committed ledger.
-    pub(super) ledger: watch::Sender<Arc<Ledger>>,
+    ledger: watch::Sender<Arc<Ledger>>,
     /// Its table; it changes only when more than its version does.
-    pub(super) table: watch::Sender<Arc<RouteTable>>,
+    table: watch::Sender<Arc<RouteTable>>,
     /// What the data shards have last reported.
     pub(super) facts: watch::Sender<BTreeMap<u32, ShardFacts>>,
     pub(super) live: Mutex<BTreeMap<u64, Live>>,
@@ -62,32 +61,16 @@ pub(crate) struct Coordinator {
     began: Instant,
 }
 
-/// Runs a coordinator whenever this node leads the meta shard.
-pub(super) async fn supervise(regions: Arc<Regions>) {
-    let mut changes = regions.context().leader_changes.subscribe();
-    while !regions.stop.is_up() {
-        if regions.is_involved() && regions.router.leads(META_SHARD) {
-            match Coordinator::read(&regions).await {
-                Ok(coordinator) => Box::pin(coordinator.run()).await,
-                Err(refusal) => tracing::debug!(%refusal, "the routes could not be read"),
-            }
-        }
-        let pause = if regions.is_involved() { STEP_INTERVAL } else { 10 * STEP_INTERVAL };
-        tokio::select! {
-            () = regions.stop.raised() => {}
-            _either = timeout(pause, changes.changed()) => {}
-        }
-    }
-}
-
 impl Coordinator {
-    async fn read(regions: &Arc<Regions>) -> Result<Arc<Self>, Refusal> {
-        let (register, stored) = Register::read(regions, "ledger").await?;
-        let (origin, meta_seeded) = (regions.context().env.random_u64() | 1, regions.seeded(META_SHARD));
-        let ledger =
-            stored.unwrap_or_else(|| Ledger { origin, version: 1, meta_seeded, ..Ledger::default() });
+    /// Reads the ledger of the meta shard, which this node leads.
+    pub(super) async fn read(region: &Arc<LocalRegion>) -> Result<Arc<Self>, Refusal> {
+        let (register, stored) = Register::read(region, "ledger").await?;
+        let origin = region.context().env.random_u64() | 1;
+        let meta_seeded = region.seeded(META_SHARD);
+        let ledger = stored.unwrap_or_else(|| Ledger::empty(origin, meta_seeded));
+
         let coordinator = Arc::new(Self {
-            regions: Arc::clone(regions),
+            region: Arc::clone(region),
             register: tokio::sync::Mutex::new(register),
             table: watch::Sender::new(Arc::new(ledger.table())),
             ledger: watch::Sender::new(Arc::new(ledger)),
@@ -98,67 +81,26 @@ impl Coordinator {
             stop: StopFlag::new(),
             began: Instant::now(),
         });
-        let recovered = |ledger: &mut Ledger| {
-            if std::mem::replace(&mut ledger.meta_seeded, meta_seeded) != meta_seeded {
-                ledger.lose_votes(origin, regions.now());
-            }
-            Ok(())
-        };
-        coordinator.update(recovered).await?;
+        coordinator.apply(Event::Started { origin, meta_seeded }).await?;
         Ok(coordinator)
-    }
-
-    async fn run(self: Arc<Self>) {
-        let (regions, _stop) = (&self.regions, StopOnDrop(self.stop.clone()));
-        *regions.coordinator.lock() = Some(Arc::clone(&self));
-        for shard in 0..regions.context().shards {
-            spawn_until(&self.stop, publish::run(Arc::clone(&self), shard));
-        }
-        let mut routes = BTreeMap::new();
-        while !self.stop.is_up() && !regions.stop.is_up() && regions.router.leads(META_SHARD) {
-            // First, so that no feed begins on a copy that must be dropped.
-            if self.step().await.is_err() {
-                break;
-            }
-            self.run_tasks(&mut routes);
-            let _either = timeout(STEP_INTERVAL, self.wake.notified()).await;
-        }
-        *regions.coordinator.lock() = None;
-    }
-
-    async fn step(&self) -> Result<(), Refusal> {
-        self.update(|ledger| {
-            let known = self.known(ledger);
-            plan::step(ledger, &known);
-            Ok(())
-        })
-        .await
-    }
-
-    /// Starts the tasks of new routes, and ends those of removed ones.
-    fn run_tasks(self: &Arc<Self>, routes: &mut BTreeMap<u64, StopOnDrop>) {
-        let ledger = self.committed();
-        for (id, _stop) in routes.extract_if(.., |id, _| ledger.entry(*id).is_none()) {
-            self.live.lock().remove(&id);
-            spawn_until(&self.stop, feed_pull::remove_cursors(Arc::clone(&self.regions), id));
-        }
-        for entry in &ledger.entries {
-            let (id, Some(side)) = (entry.route.id, entry.side) else { continue };
-            routes.entry(id).or_insert_with(|| {
-                let stop = StopOnDrop::default();
-                for voter in entry.route.other_voters(side) {
-                    spawn_until(&stop.0, ballots::run(Arc::clone(self), id, voter.to_owned()));
-                }
-                spawn_until(&stop.0, feed_pull::run(Arc::clone(self), id));
-                spawn_until(&stop.0, sweeps::run(Arc::clone(self), id));
-                stop
-            });
-        }
     }
 
     /// The committed ledger.
     pub(super) fn committed(&self) -> Arc<Ledger> {
         Arc::clone(&self.ledger.borrow())
+    }
+
+    pub(super) fn watch_ledger(&self) -> watch::Receiver<Arc<Ledger>> {
+        self.ledger.subscribe()
+    }
+
+    pub(super) fn watch_table(&self) -> watch::Receiver<Arc<RouteTable>> {
+        self.table.subscribe()
+    }
+
+    /// The highest generation that this region has seen of a route; 0 if that is gone.
+    pub(super) fn promised(&self, id: u64) -> u64 {
+        self.ledger.borrow().entry(id).map_or(0, |entry| entry.vote().promised)
     }
 
     pub(super) fn entry(&self, id: u64) -> Option<Entry> {
@@ -170,29 +112,38 @@ impl Coordinator {
         self.register.lock().await.exists()
     }
 
-    /// Changes the ledger, and commits it unless `change` refuses or changes nothing.
-    pub(super) async fn update<T>(
-        &self,
-        change: impl FnOnce(&mut Ledger) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
+    /// Applies an event, and returns the committed ledger after it.
+    pub(super) async fn apply(&self, event: Event) -> Result<Arc<Ledger>, Refusal> {
         let mut register = self.register.lock().await;
         if self.stop.is_up() {
             return Err(unavailable("the leadership of the meta shard has moved"));
         }
         let before = self.committed();
-        let mut ledger = Ledger::clone(&before);
-        let result = change(&mut ledger)?;
-        if ledger == *before {
-            return Ok(result);
-        }
-        ledger.version += 1;
+        let Some(after) = rules::apply(&before, event, &self.known(&before))? else { return Ok(before) };
+
         // Also if this future is dropped: what was committed is unknown then.
         let mut unknown = StopOnDrop(self.stop.clone());
-        register.write(&self.regions, Some(&ledger)).await?;
+        register.write(&self.region, Some(&after)).await?;
         unknown.0 = StopFlag::new();
-        self.log_changes(&before, &ledger);
+
+        self.log_changes(&before, &after);
+        let after = Arc::new(after);
+        self.publish(&after);
+        Ok(after)
+    }
+
+    /// Rule 8: stores a generation that another region has seen.
+    pub(super) async fn observe(&self, id: u64, generation: u64) -> Result<(), Refusal> {
+        // Most are known, and need not wait for a commit that is under way.
+        if self.promised(id) >= generation {
+            return Ok(());
+        }
+        self.apply(Event::SawGeneration { id, generation }).await.map(drop)
+    }
+
+    fn publish(&self, ledger: &Arc<Ledger>) {
         let table = ledger.table();
-        self.ledger.send_replace(Arc::new(ledger));
+        self.ledger.send_replace(Arc::clone(ledger));
         self.table.send_if_modified(|own| {
             let is_changed = !own.says_the_same(&table);
             if is_changed {
@@ -201,104 +152,77 @@ impl Coordinator {
             is_changed
         });
         self.wake.notify_one();
-        Ok(result)
-    }
-
-    /// Changes one route, if it is still there.
-    pub(super) async fn update_entry(&self, id: u64, change: impl FnOnce(&mut Entry)) -> Result<(), Refusal> {
-        let changed = |ledger: &mut Ledger| {
-            if let Some(entry) = ledger.entry_mut(id) {
-                change(entry);
-            }
-            Ok(())
-        };
-        self.update(changed).await
-    }
-
-    /// Stores a generation that another region has seen.
-    pub(super) async fn observe(&self, id: u64, generation: u64) -> Result<(), Refusal> {
-        if self.ledger.borrow().entry(id).is_none_or(|entry| entry.vote.promised >= generation) {
-            return Ok(());
-        }
-        self.update_entry(id, |entry| entry.observe(generation, self.regions.now())).await
     }
 
     fn log_changes(&self, before: &Ledger, after: &Ledger) {
-        let name = |entry: &Entry| if entry.side.is_some() { entry.phase.name() } else { "witness" };
-        let removed = before.entries.iter().filter(|entry| after.entry(entry.route.id).is_none());
-        let changed =
-            after.entries.iter().filter(|entry| before.entry(entry.route.id).map(name) != Some(name(entry)));
+        let name = |entry: &Entry| if entry.side().is_some() { entry.phase().name() } else { "witness" };
+        let removed = before.entries().iter().filter(|entry| after.entry(entry.route().id).is_none());
+        let changed = after
+            .entries()
+            .iter()
+            .filter(|entry| before.entry(entry.route().id).map(name) != Some(name(entry)));
         for (entry, now) in
             removed.map(|entry| (entry, "removed")).chain(changed.map(|entry| (entry, name(entry))))
         {
-            let (route, generation) = (&entry.route.prefix, entry.vote.promised);
-            tracing::info!(%route, generation, now, has_gap = entry.gap.is_some(), "this region's part in a route has changed");
-            self.regions.front.get().inspect(|front| front.route_changed(route, generation, now));
+            let route = &entry.route().prefix;
+            let generation = entry.vote().promised;
+            tracing::info!(%route, generation, now, has_gap = entry.gap().is_some(), "this region's part in a route has changed");
+            self.region.front.get().inspect(|front| front.route_changed(route, generation, now));
         }
     }
 
     /// What is known beyond a ledger.
-    pub(super) fn known(&self, ledger: &Ledger) -> Known {
-        let context = self.regions.context();
-        if ledger.entries.is_empty() && ledger.lasting_gaps.is_empty() {
-            return Known { now: self.regions.now(), ..Known::default() };
-        }
-        let (facts, ids) = (self.facts.borrow(), ledger.entries.iter().map(|entry| entry.route.id));
+    fn known(&self, ledger: &Ledger) -> Known {
+        let facts = self.facts.borrow();
+        let ids = ledger.entries().iter().map(|entry| entry.route().id);
         let is_enrolled =
             |id: &u64| self.has_all_facts(&facts) && facts.values().all(|it| it.table.by_id(*id).is_some());
         Known {
-            now: self.regions.now(),
+            now: self.region.now(),
             has_listened: self.began.elapsed() >= LISTEN_TIMEOUT,
             next_token: facts.values().map(|it| it.next_token).max().unwrap_or_default(),
             data_seeded: self.data_seeded(),
-            memory_ms: context.map.policies().longest_memory_ms,
+            memory_ms: self.region.context().map.policies().longest_memory_ms,
             enrolled: ids.filter(is_enrolled).collect(),
-            routes: ledger.entries.iter().map(|entry| (entry.route.id, self.known_route(entry))).collect(),
+            routes: ledger
+                .entries()
+                .iter()
+                .map(|entry| (entry.route().id, self.known_route(entry)))
+                .collect(),
         }
     }
 
     /// When a data shard was last recovered or restored.
-    pub(super) fn data_seeded(&self) -> LogTime {
-        let map = self.regions.context().map.now();
+    fn data_seeded(&self) -> LogTime {
+        let map = self.region.context().map.now();
         let seeds = map.rows.iter().filter(|row| row.shard != META_SHARD).filter_map(|row| row.lineage.seed);
         seeds.map(|seed| seed.at).max().unwrap_or_default()
     }
 
     pub(super) fn has_all_facts(&self, facts: &BTreeMap<u32, ShardFacts>) -> bool {
-        u32::try_from(facts.len()) == Ok(self.regions.context().shards)
+        u32::try_from(facts.len()) == Ok(self.region.context().shards)
     }
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
+        let route = entry.route();
         let live = self.live.lock();
-        let Some((live, side)) = live.get(&entry.route.id).zip(entry.side) else {
+        let Some((live, side)) = live.get(&route.id).zip(entry.side()) else {
             return KnownRoute::default();
         };
         let heard = |name: &str| live.members.get(name)?.heard;
-        let (peer, witness) =
-            (heard(entry.route.region(side.other())), entry.route.witness.as_deref().and_then(heard));
-        KnownRoute { peer, witness, fed: live.fed }
-    }
-
-    /// How far this region's copy is behind, ms; `None` while it has no whole copy.
-    pub(super) fn lag_ms(&self, entry: &Entry) -> Option<u64> {
-        let reached = self.known_route(entry).reached(entry);
-        (reached > LogTime::ZERO).then(|| self.regions.now().left_at(reached))
+        KnownRoute {
+            peer: heard(route.region(side.other())),
+            witness: route.witness.as_deref().and_then(heard),
+            fed: live.fed,
+        }
     }
 
     /// What this region tells the other members.
     pub(super) fn report(&self, entry: &Entry) -> Report {
-        let context = self.regions.context();
-        let policies = PackedPolicies::pack_whole(&context.map.policies().index.under(&entry.route.prefix));
-        Report {
-            vote: entry.vote,
-            time: self.regions.now(),
-            is_home: matches!(entry.phase, super::ledger::Phase::Home(_)),
-            is_failing_over: entry.is_failing_over(),
-            shards: context.shards,
-            drained: entry.copy.drained,
-            lag_ms: self.lag_ms(entry),
-            policies: policies.map_or(0, |packed| packed.checksum()),
-        }
+        let context = self.region.context();
+        let policies = PackedPolicies::pack_whole(&context.map.policies().index.under(&entry.route().prefix));
+        let checksum = policies.map_or(0, |packed| packed.checksum());
+        self.known_route(entry).report(entry, self.region.now(), context.shards, checksum)
     }
 
     /// Waits until `check` gives a result for the ledger; `None` after `within`, or if this coordinator ends.
@@ -335,7 +259,7 @@ impl Coordinator {
 
     /// Waits until a shard has heard of the generation that a route has promised by now. It has then sealed the earlier ones.
     pub(super) async fn wait_for_generation(&self, id: u64, shard: u32) -> Result<(), Refusal> {
-        let promised = self.ledger.borrow().entry(id).map_or(0, |entry| entry.vote.promised);
+        let promised = self.promised(id);
         let mut facts = self.facts.subscribe();
         let has_heard = |facts: &BTreeMap<u32, ShardFacts>| {
             facts.get(&shard).and_then(|it| it.table.by_id(id)).is_some_and(|it| it.generation >= promised)

@@ -1,8 +1,7 @@
-//! Tasks for the leader of a shard: takes each to that node, and carries it out there.
+//! Tasks for the leader of a shard: takes each to that node. There, commits commands and reads records for them.
 
-use super::{
-    Regions, TASK_TIMEOUT, changes, feed_source, status, sweeps, unavailable, unexpected_reply, voter,
-};
+use super::local::LocalRegion;
+use super::refusals::{unavailable, unexpected_reply};
 use crate::base::call::{Caller, ReplySink};
 use crate::router::no_leader;
 use crate::shard::replica::Replica;
@@ -10,24 +9,23 @@ use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::scheduler::refusals::not_leader;
 use crate::shard::serve::stopwatch::Stopwatch;
 use futures_util::future::BoxFuture;
-use hapax_core::regions::{RegionVerb, RouteTable};
-use hapax_core::{Address, Answer, Command, ErrorCode, Principal, QuotaLimits, Refusal, Reply, Verb};
+use hapax_core::{Answer, Command, ErrorCode, Principal, QuotaLimits, Refusal, Reply, Verb};
 use hapax_host::env::aside;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::PeerBody;
-use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, ShardFacts, Task};
+use hapax_wire::peer::routes::{RoutesAsk, RoutesReply, Task};
 use hapax_wire::version::VERSION_OF_REGIONS;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
+/// How long a leader may take for a task that waits for nothing but its own shard.
+pub(super) const TASK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause before a task that changes nothing is sent again.
 const TASK_BACKOFF: Duration = Duration::from_millis(100);
-/// The most conflicts in one page.
-const CONFLICTS_MAX: u32 = 1000;
 
-impl Regions {
+impl LocalRegion {
     /// Has the leader of a shard carry out a task.
     pub(super) fn ask(
         self: &Arc<Self>,
@@ -35,13 +33,13 @@ impl Regions {
         task: Task,
         within: Duration,
     ) -> BoxFuture<'static, Result<RoutesReply, Refusal>> {
-        let (regions, ask) = (Arc::clone(self), RoutesAsk { shard, task });
+        let (region, ask) = (Arc::clone(self), RoutesAsk { shard, task });
         Box::pin(async move {
-            if !regions.router.leads(shard) {
-                return regions.ask_peer(ask, within).await;
+            if !region.router.leads(shard) {
+                return region.ask_peer(ask, within).await;
             }
             let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "the leader did not finish in time"));
-            timeout(within, regions.carry_out(ask)).await.unwrap_or_else(|_| late())
+            timeout(within, region.ask_here(ask)).await.unwrap_or_else(|_| late())
         })
     }
 
@@ -53,6 +51,13 @@ impl Regions {
                 Err(_) if Instant::now() + TASK_BACKOFF < deadline => sleep(TASK_BACKOFF).await,
                 result => return result,
             }
+        }
+    }
+
+    async fn ask_here(&self, ask: RoutesAsk) -> Result<RoutesReply, Refusal> {
+        match self.router.other_regions().ok_or_else(no_leader)?.answer(ask).await {
+            RoutesReply::Refused(refusal) => Err(refusal),
+            reply => Ok(reply),
         }
     }
 
@@ -94,31 +99,6 @@ impl Regions {
             _ => Err(unexpected_reply()),
         }
     }
-
-    /// Carries out a task for a shard that this node leads.
-    pub(super) async fn carry_out(
-        self: &Arc<Self>,
-        RoutesAsk { shard, task }: RoutesAsk,
-    ) -> Result<RoutesReply, Refusal> {
-        let replica = self.router.replicas().of(shard).filter(|_| self.router.leads(shard));
-        let replica = replica.ok_or_else(|| not_leader(self.router.leader_hint(shard)))?;
-        Ok(match task {
-            Task::Commit(commands) => RoutesReply::Replies(commit_here(self, &replica, commands).await?),
-            Task::Publish(table) => RoutesReply::Facts(publish(self, &replica, table).await?),
-            Task::Pull(pull) => RoutesReply::Batch(feed_source::batch(self, &replica, pull).await?),
-            Task::Sweep(sweep) => RoutesReply::Swept(sweeps::sweep_page(self, &replica, sweep).await?),
-            Task::Conflicts(ask) => RoutesReply::Conflicts(conflicts(&replica, ask).await?),
-            Task::Region((from, request)) => {
-                RoutesReply::Region(Box::pin(voter::answer(&self.coordinator()?, &from, request)).await?)
-            }
-            Task::Status => RoutesReply::Status(status::of(&*self.coordinator()?)),
-            Task::Change((route, change)) => {
-                let coordinator = self.coordinator()?;
-                Box::pin(changes::carry_out(&coordinator, &route, change)).await?;
-                RoutesReply::Status(status::of(&coordinator))
-            }
-        })
-    }
 }
 
 struct Collect(mpsc::UnboundedSender<Vec<(u64, Answer)>>);
@@ -131,23 +111,22 @@ impl ReplySink for Collect {
 
 /// Proposes commands about routes, and returns each distinct reply once, unless one is an error.
 pub(super) async fn commit_here(
-    regions: &Regions,
+    region: &LocalRegion,
     replica: &Replica,
     commands: Vec<Command>,
 ) -> Result<Vec<Reply>, Refusal> {
-    if regions.context().links.format() < hapax_core::regions::FORMAT {
+    if region.context().links.format() < hapax_core::regions::FORMAT {
         return Err(Refusal::definite(
             ErrorCode::Version,
             "not every node of the cluster runs a version with regions",
         ));
     }
-    if regions.context().founding.is_stopped()
-        || commands.iter().any(|it| !matches!(it.verb, Verb::Region(_)))
+    if region.context().founding.is_stopped() || commands.iter().any(|it| !matches!(it.verb, Verb::Region(_)))
     {
         return Err(unavailable("the cluster has stopped, or a command is not about routes"));
     }
     // One tenant may fill half of a queue, and several feeds share that.
-    let part_max = (regions.context().config.limits.queued_calls_per_shard / 8).max(1);
+    let part_max = (region.context().config.limits.queued_calls_per_shard / 8).max(1);
     let (is_single, mut commands, mut replies) = (commands.len() == 1, commands.into_iter(), Vec::new());
     while commands.len() > 0 {
         let committed = commit_part(replica, commands.by_ref().take(part_max).collect(), &mut replies).await;
@@ -193,25 +172,6 @@ async fn commit_part(
     Ok(())
 }
 
-async fn publish(
-    regions: &Regions,
-    replica: &Replica,
-    table: Option<Arc<RouteTable>>,
-) -> Result<ShardFacts, Refusal> {
-    if let Some(table) = table {
-        let command = RegionVerb::SetRoutes(table).on(RegionVerb::register("routes")?);
-        commit_here(regions, replica, vec![command]).await?;
-    }
-    let records = &replica.state().records;
-    let meta = records.applied();
-    let (table, now) =
-        (meta.routes.table.clone().unwrap_or_default(), replica.state().stamp().unwrap_or(meta.time));
-    let counts = table.routes.iter().map(|it| records.doubts_and_conflicts(&it.route.prefix, now));
-    let counts = counts.map(|(doubts, conflicts)| (doubts as u64, conflicts as u64)).collect();
-    let next_token = meta.routes.token_after(meta.epoch, meta.position.map_or(0, |position| position.index));
-    Ok(ShardFacts { table, next_token, counts })
-}
-
 /// Confirms that a replica leads: what it has applied then includes all that was acknowledged before.
 pub(super) async fn confirm(replica: &Replica) -> Result<(), Refusal> {
     let lead = replica.state().lead().ok_or_else(|| not_leader(None))?;
@@ -224,30 +184,4 @@ pub(super) async fn read<T: Send + 'static>(
 ) -> Result<T, Refusal> {
     let result = aside(reading).await.unwrap_or_else(|| Err("the reader has stopped".to_owned()));
     result.map_err(|why| unavailable(format!("the shard could not be read: {why}")))
-}
-
-async fn conflicts(replica: &Replica, ask: ConflictsAsk) -> Result<Vec<Conflict>, Refusal> {
-    confirm(replica).await?;
-    let state = Arc::clone(replica.state());
-    read(move || {
-        let (addresses, has_outcomes): (Vec<Address>, bool) = match ask {
-            ConflictsAsk::One(address) => (vec![address], true),
-            ConflictsAsk::Page((prefix, after, limit)) => {
-                (state.records.conflicts(&prefix, after.as_ref(), limit.min(CONFLICTS_MAX) as usize), false)
-            }
-        };
-        let (now, mut conflicts) = (state.stamp().unwrap_or_default(), Vec::new());
-        for address in addresses {
-            let stored = state.record(&address).map_err(|error| error.to_string())?;
-            let Some(record) = stored.as_deref().and_then(|record| record.settle(now)) else { continue };
-            let (mut kept, Some(mut others)) = (record.run(), record.conflicts().cloned()) else { continue };
-            if !has_outcomes {
-                kept.outcome = None;
-                others.erase();
-            }
-            conflicts.push(Conflict { address, kept, others });
-        }
-        Ok(conflicts)
-    })
-    .await
 }

@@ -4,7 +4,8 @@
 //! request was never sent, or if the other region says so. Votes, feeds and calls have a connection each, so that no batch
 //! delays a vote.
 
-use super::{StopOnDrop, spawn_until, unavailable, unexpected_reply};
+use super::refusals::{unavailable, unexpected_reply};
+use super::spawn::{StopOnDrop, spawn_until};
 use crate::base::routes::RegionPeer;
 use crate::base::security::{Security, Stream};
 use crate::shard::context::Context;

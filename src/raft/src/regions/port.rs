@@ -4,9 +4,12 @@
 //! security only by a certificate of that cluster. Every request is checked against the region's `tenants`, and each forwarded
 //! call against this cluster's access table too.
 
-use super::changes::CHANGE_TIMEOUT;
+use super::leaders::TASK_TIMEOUT;
 use super::link::{CONNECT_TIMEOUT, SILENCE_TIMEOUT, hello};
-use super::{Regions, TASK_TIMEOUT, spawn_until, unavailable, unexpected_reply};
+use super::local::LocalRegion;
+use super::refusals::{unavailable, unexpected_reply};
+use super::spawn::spawn_until;
+use super::tasks::changes::CHANGE_TIMEOUT;
 use crate::base::call::{Call, Caller, Origin, ReplySink};
 use crate::base::security::{Denied, Stream};
 use crate::transport::connection::{next_frame, refuse, write_out};
@@ -35,15 +38,15 @@ const REQUESTS_MAX: usize = 16_384;
 const ANSWERS_MAX: usize = 16;
 
 /// Serves the port until the node stops.
-pub(super) async fn accept(regions: Arc<Regions>, listener: TcpListener) {
-    let limits = regions.context().config.limits.region_port;
+pub(super) async fn accept(local: Arc<LocalRegion>, listener: TcpListener) {
+    let limits = local.context().config.limits.region_port;
     let slots = Arc::new(Semaphore::new(limits.connections));
     let mut arrivals = Arrivals::new(limits.arrivals);
-    while let Some((stream, from)) = next_connection(&listener, "region", regions.stop.raised()).await {
+    while let Some((stream, from)) = next_connection(&listener, "region", local.stop.raised()).await {
         let arrival = arrivals.take().await;
-        let node = Arc::clone(&regions);
+        let node = Arc::clone(&local);
         let slots = Arc::clone(&slots);
-        spawn_until(&regions.stop, async move {
+        spawn_until(&local.stop, async move {
             let admitted =
                 async { timeout(CONNECT_TIMEOUT, Box::pin(admit(&node, stream, from))).await.ok()? };
             if let (Some((stream, decoder, region)), Ok(_slot)) =
@@ -56,8 +59,12 @@ pub(super) async fn accept(regions: Arc<Regions>, listener: TcpListener) {
 }
 
 /// Both handshakes; returns the name of the region.
-async fn admit(regions: &Regions, stream: TcpStream, from: SocketAddr) -> Option<(Stream, Decoder, String)> {
-    let (security, me) = (&regions.context().config.security, hello(regions.context()));
+async fn admit(
+    local: &LocalRegion,
+    stream: TcpStream,
+    from: SocketAddr,
+) -> Option<(Stream, Decoder, String)> {
+    let (security, me) = (&local.context().config.security, hello(local.context()));
     let deny = |refusal: &Refusal| {
         tracing::warn!(%from, why = refusal.text, "refused a connection to the region port");
         security.denied(&Denied {
@@ -86,7 +93,7 @@ async fn admit(regions: &Regions, stream: TcpStream, from: SocketAddr) -> Option
     let frame = next_frame(&mut stream, &mut decoder).await.ok()??;
     let checked = RegionHello::take(&frame)
         .map_err(|_| Refusal::definite(ErrorCode::Invalid, "this is the port for other regions"))
-        .and_then(|other| check(regions, &stream, (&me, &other)).map(|()| other.region));
+        .and_then(|other| check(local, &stream, (&me, &other)).map(|()| other.region));
     let region = match checked {
         Ok(region) => region,
         Err(refusal) => {
@@ -103,12 +110,12 @@ async fn admit(regions: &Regions, stream: TcpStream, from: SocketAddr) -> Option
 }
 
 fn check(
-    regions: &Regions,
+    local: &LocalRegion,
     stream: &Stream,
     (me, other): (&RegionHello, &RegionHello),
 ) -> Result<(), Refusal> {
     let (own, name, peer) = (&me.region, &other.region, stream.peer());
-    let is_known = regions
+    let is_known = local
         .config()
         .and_then(|config| config.peers.get(name))
         .is_some_and(|it| it.cluster == other.cluster);
@@ -118,7 +125,7 @@ fn check(
         return Err(Refusal::definite(ErrorCode::WrongCluster, why));
     }
     let is_its_own = peer.as_ref().is_none_or(|peer| peer.identity.cluster == other.cluster.0);
-    if !is_its_own || !regions.context().config.security.accepts_region(peer.as_ref()) {
+    if !is_its_own || !local.context().config.security.accepts_region(peer.as_ref()) {
         return Err(Refusal::definite(
             ErrorCode::Unauthenticated,
             "the certificate is of another region, or was revoked",
@@ -129,7 +136,7 @@ fn check(
 
 /// One connection of another region.
 struct Guest {
-    regions: Arc<Regions>,
+    local: Arc<LocalRegion>,
     region: String,
     origin: Origin,
     responses: mpsc::UnboundedSender<RegionResponse>,
@@ -140,16 +147,16 @@ struct Guest {
 }
 
 async fn serve(
-    regions: Arc<Regions>,
+    local: Arc<LocalRegion>,
     (stream, decoder): (Stream, Decoder),
     region: String,
     from: SocketAddr,
 ) {
-    let (security, peer) = (Arc::clone(&regions.context().config.security), stream.peer());
+    let (security, peer) = (Arc::clone(&local.context().config.security), stream.peer());
     let origin = Origin { from: Some(from), certificate: peer.as_ref().map(|peer| peer.digest) };
     let (responses, queue) = mpsc::unbounded_channel();
     let (requests, is_open) = (Arc::new(Semaphore::new(REQUESTS_MAX)), Arc::new(AtomicBool::new(true)));
-    let mut guest = Guest { regions, region, origin, responses, requests, callers: BTreeMap::new(), is_open };
+    let mut guest = Guest { local, region, origin, responses, requests, callers: BTreeMap::new(), is_open };
     let (read, write) = tokio::io::split(stream);
     tokio::select! {
         _ended = guest.read(read, decoder) => {}
@@ -201,11 +208,11 @@ impl Guest {
 
     /// Begins to answer a request.
     fn take(&mut self, id: u64, request: RouteRequest) -> Result<(), Refusal> {
-        let (regions, from) = (Arc::clone(&self.regions), self.region.clone());
-        regions.peer(&from, &request.prefix)?;
+        let (local, from) = (Arc::clone(&self.local), self.region.clone());
+        local.peer(&from, &request.prefix)?;
         let full = |_| Refusal::definite(ErrorCode::Overloaded, "the connection has too many requests");
         let slot = Arc::clone(&self.requests).try_acquire_owned().map_err(full)?;
-        let table = regions.context().routes.applied.table();
+        let table = local.context().routes.applied.table();
         let known = table.as_ref().and_then(|table| table.by_id(request.route));
         let is_news = known.is_some_and(|known| known.generation < request.generation);
         let RouteRequest { route, prefix, generation, ask } = request;
@@ -213,8 +220,8 @@ impl Guest {
             Task::Region((from.clone(), RouteRequest { route, prefix: prefix.clone(), generation, ask }))
         };
         if is_news && matches!(ask, RegionAsk::Pull(_) | RegionAsk::Calls(_)) {
-            let told = regions.ask(META_SHARD, of_route(RegionAsk::Calls(Vec::new())), TASK_TIMEOUT);
-            spawn_until(&regions.stop, async move { drop(told.await) });
+            let told = local.ask(META_SHARD, of_route(RegionAsk::Calls(Vec::new())), TASK_TIMEOUT);
+            spawn_until(&local.stop, async move { drop(told.await) });
         }
         let (shard, task, within) = match ask {
             RegionAsk::Calls(calls) => {
@@ -226,7 +233,7 @@ impl Guest {
                 }
                 return self.submit(id, &prefix, calls, slot);
             }
-            RegionAsk::Pull(pull) if pull.shard < regions.context().shards => {
+            RegionAsk::Pull(pull) if pull.shard < local.context().shards => {
                 let (shard, prefix) = (pull.shard, prefix.clone());
                 (
                     shard,
@@ -239,8 +246,8 @@ impl Guest {
             }
             ask => (META_SHARD, of_route(ask), CHANGE_TIMEOUT),
         };
-        let (answered, responses) = (regions.ask(shard, task, within), self.responses.clone());
-        spawn_until(&regions.stop, async move {
+        let (answered, responses) = (local.ask(shard, task, within), self.responses.clone());
+        spawn_until(&local.stop, async move {
             let reply = match answered.await {
                 Ok(RoutesReply::Region(reply)) => reply,
                 Ok(RoutesReply::Batch(batch)) => RegionReply::Batch(batch),
@@ -271,9 +278,9 @@ impl Guest {
         {
             return Err(Refusal::definite(ErrorCode::Forbidden, "a forwarded call is outside the route"));
         }
-        let front = self.regions.front.get().ok_or_else(unexpected_reply)?;
+        let front = self.local.front.get().ok_or_else(unexpected_reply)?;
         let sink = Box::new(Answers { id, responses: self.responses.clone(), _slot: slot });
-        let usage = self.regions.context().config.security.usage(&principal);
+        let usage = self.local.context().config.security.usage(&principal);
         let caller = Caller::of_region(principal, (self.origin, usage), sink, Arc::clone(&self.is_open));
         self.callers.insert(id, Arc::downgrade(&caller));
         let call = |(id, RegionCall { deadline_ms, request, trace, .. })| Call {

@@ -1,6 +1,8 @@
 //! A value in the meta shard that only a compare-and-set changes.
 
-use super::{Regions, leaders, unavailable, unexpected_reply};
+use super::leaders;
+use super::local::LocalRegion;
+use super::refusals::{unavailable, unexpected_reply};
 use bincode::{Decode, Encode};
 use hapax_core::regions::RegionVerb;
 use hapax_core::regions::verb::Store;
@@ -21,10 +23,10 @@ pub(super) struct Register {
 impl Register {
     /// Reads a register of the meta shard, which this node leads.
     pub(super) async fn read<T: Decode<()>>(
-        regions: &Regions,
+        region: &LocalRegion,
         name: &str,
     ) -> Result<(Self, Option<T>), Refusal> {
-        let replica = regions.router.replicas().of(META_SHARD).ok_or_else(crate::router::no_leader)?;
+        let replica = region.router.replicas().of(META_SHARD).ok_or_else(crate::router::no_leader)?;
         leaders::confirm(&replica).await?;
         let (state, address) = (Arc::clone(replica.state()), RegionVerb::register(name)?);
         let key = address.clone();
@@ -53,7 +55,7 @@ impl Register {
     /// Replaces the value, or removes it. After an error the register must be read again.
     pub(super) async fn write(
         &mut self,
-        regions: &Arc<Regions>,
+        region: &Arc<LocalRegion>,
         value: Option<&impl Encode>,
     ) -> Result<(), Refusal> {
         let bytes = value.map(|value| bincode::encode_to_vec((VERSION, value), bincode::config::standard()));
@@ -62,7 +64,7 @@ impl Register {
         );
         let store = Store { replaces: self.number, value };
         let number = store.next_number();
-        match regions.commit(META_SHARD, vec![RegionVerb::Store(store).on(self.address.clone())]).await?[..] {
+        match region.commit(META_SHARD, vec![RegionVerb::Store(store).on(self.address.clone())]).await?[..] {
             [Reply::Imported(_)] => self.number = number,
             _ => return Err(unavailable("another node has taken over the routes")),
         }

@@ -5,7 +5,8 @@
 //! go together.
 
 use super::link::Sent;
-use super::{Regions, millis, unavailable, unexpected_reply};
+use super::local::{LocalRegion, millis};
+use super::refusals::{unavailable, unexpected_reply};
 use crate::base::call::{Call, Caller};
 use crate::base::routes::RouteCount;
 use hapax_core::regions::{Duty, ShardRoute};
@@ -22,8 +23,13 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Takes calls that the access table allows; never blocks.
-pub(super) fn submit(regions: &Arc<Regions>, calls: Vec<Call>, caller: &Arc<Caller>, access: &Arc<Access>) {
-    let table = regions.context().routes.applied.table().unwrap_or_default();
+pub(super) fn submit(
+    region: &Arc<LocalRegion>,
+    calls: Vec<Call>,
+    caller: &Arc<Caller>,
+    access: &Arc<Access>,
+) {
+    let table = region.context().routes.applied.table().unwrap_or_default();
     let mut frames: BTreeMap<(u64, u64), (ShardRoute, Vec<Call>)> = BTreeMap::new();
     for call in calls {
         match call.request.ask.address().and_then(|address| table.find(address)) {
@@ -32,20 +38,20 @@ pub(super) fn submit(regions: &Arc<Regions>, calls: Vec<Call>, caller: &Arc<Call
                 .or_insert_with(|| (route.clone(), Vec::new()))
                 .1
                 .push(call),
-            None => refuse(regions, caller, [call], &unavailable("the route has just been removed")),
+            None => refuse(region, caller, [call], &unavailable("the route has just been removed")),
         }
     }
     for (route, calls) in frames.into_values() {
         let count = u32::try_from(calls.len()).unwrap_or(u32::MAX);
         let shares: Result<Vec<_>, _> =
-            calls.iter().map(|call| regions.context().payloads.take(&call.request.ask)).collect();
+            calls.iter().map(|call| region.context().payloads.take(&call.request.ask)).collect();
         let full =
             |_| Refusal::definite(ErrorCode::Overloaded, "too many calls are on their way to another region");
         let room = shares.and_then(|shares| {
-            Ok((shares, Arc::clone(&regions.forwarded).try_acquire_many_owned(count).map_err(full)?))
+            Ok((shares, Arc::clone(&region.forwarded).try_acquire_many_owned(count).map_err(full)?))
         });
-        let (regions, caller, access) = (Arc::clone(regions), Arc::clone(caller), Arc::clone(access));
-        let frame = Frame { regions, caller, access, route, arrived: Instant::now() };
+        let (region, caller, access) = (Arc::clone(region), Arc::clone(caller), Arc::clone(access));
+        let frame = Frame { region, caller, access, route, arrived: Instant::now() };
         match room {
             Ok(room) => drop(hapax_host::task::spawn(async move {
                 frame.serve(calls).await;
@@ -56,8 +62,8 @@ pub(super) fn submit(regions: &Arc<Regions>, calls: Vec<Call>, caller: &Arc<Call
     }
 }
 
-fn refuse(regions: &Regions, caller: &Caller, calls: impl IntoIterator<Item = Call>, refusal: &Refusal) {
-    let (context, answer) = (regions.context(), Answer::refused(refusal.clone()));
+fn refuse(region: &LocalRegion, caller: &Caller, calls: impl IntoIterator<Item = Call>, refusal: &Refusal) {
+    let (context, answer) = (region.context(), Answer::refused(refusal.clone()));
     for call in calls {
         let asked = (&call.request.ask, call.trace);
         context.observer.refused(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
@@ -67,7 +73,7 @@ fn refuse(regions: &Regions, caller: &Caller, calls: impl IntoIterator<Item = Ca
 
 /// The calls of one frame for one route.
 struct Frame {
-    regions: Arc<Regions>,
+    region: Arc<LocalRegion>,
     caller: Arc<Caller>,
     access: Arc<Access>,
     route: ShardRoute,
@@ -76,7 +82,7 @@ struct Frame {
 
 impl Frame {
     fn count(&self, what: RouteCount, calls: usize) {
-        self.regions.context().routes.count(&self.route.route.prefix, what, calls as u64);
+        self.region.context().routes.count(&self.route.route.prefix, what, calls as u64);
     }
 
     fn deadline(&self, call: &Call) -> Instant {
@@ -92,7 +98,7 @@ impl Frame {
             ErrorCode::Unavailable
         };
         let text = format!("{}: {}", self.route.refusal().text, refusal.text);
-        refuse(&self.regions, &self.caller, calls, &Refusal { code, text, field: None, ..refusal.clone() });
+        refuse(&self.region, &self.caller, calls, &Refusal { code, text, field: None, ..refusal.clone() });
     }
 
     async fn serve(&self, calls: Vec<Call>) {
@@ -114,7 +120,7 @@ impl Frame {
                 continue;
             };
             self.count(RouteCount::Replayed, 1);
-            self.regions.context().observer.served(&[self.caller.served(
+            self.region.context().observer.served(&[self.caller.served(
                 shard,
                 (&call.request.ask, call.trace),
                 &answer,
@@ -130,11 +136,10 @@ impl Frame {
 
     /// The stored result of a claim's request, with its shard.
     async fn replay(&self, call: &Call) -> Option<(Answer, u32)> {
-        let (context, Ask::Claim(claim)) = (self.regions.context(), &call.request.ask) else { return None };
+        let (context, Ask::Claim(claim)) = (self.region.context(), &call.request.ask) else { return None };
         let shard = claim.address.shard(context.shards);
-        let state = Arc::clone(
-            self.regions.router.replicas().of(shard).filter(|_| claim.revision.is_none())?.state(),
-        );
+        let state =
+            Arc::clone(self.region.router.replicas().of(shard).filter(|_| claim.revision.is_none())?.state());
         let (found, at) = match state.records.look_at(&claim.address) {
             (Look::Known(found), at) => (found, at),
             (Look::OnDisk, _) => {
@@ -145,7 +150,7 @@ impl Frame {
                 aside(read).await??
             }
         };
-        let now = self.regions.now();
+        let now = self.region.now();
         if !matches!(at.routes.table.as_ref()?.find(&claim.address)?.duty, Duty::Standby(until) if now < until)
         {
             return None;
@@ -169,7 +174,7 @@ impl Frame {
     async fn forward(&self, calls: &mut BTreeMap<u32, Call>) -> Result<(), Refusal> {
         let route = &self.route.route;
         let home = self.route.remote_home().ok_or_else(|| unavailable("the home has just changed"))?;
-        let link = &self.regions.links_to(home, &route.prefix)?.calls;
+        let link = &self.region.links_to(home, &route.prefix)?.calls;
         let first_deadline =
             |calls: &BTreeMap<u32, Call>| calls.values().map(|call| self.deadline(call)).min();
         let forwarded = |call: &Call| RegionCall {

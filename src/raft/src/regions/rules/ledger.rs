@@ -1,72 +1,82 @@
 //! What a region stores about its routes: its votes, and how far it has come in each change. Pure.
 //!
-//! Contract: the encoding is frozen. The shards' table is a function of the ledger alone.
+//! Contract: the encoding is frozen. The shards' table is a function of the ledger alone. Outside `rules`, it can only be read.
 
 use bincode::{Decode, Encode};
 use hapax_core::regions::{Duty, Extension, Gap, Prefix, Route, RouteTable, ShardRoute, Side, Vote};
 use hapax_core::{LogTime, Token};
+use hapax_wire::peer::routes::Chore;
 
 /// All routes of a region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Ledger {
     /// Drawn anew whenever votes may have been lost.
-    pub(crate) origin: u64,
+    pub(super) origin: u64,
     /// Rises with each change.
-    pub(crate) version: u64,
+    pub(super) version: u64,
     /// When the meta shard was last recovered or restored, as far as this ledger has seen.
-    pub(crate) meta_seeded: LogTime,
+    pub(super) meta_seeded: LogTime,
     /// The same for the data shards.
-    pub(crate) data_seeded: LogTime,
+    pub(super) data_seeded: LogTime,
     /// No token of a data shard is below this one.
-    pub(crate) floor: Token,
+    pub(super) floor: Token,
     /// The floor that a route is about to need. All ceilings stay above it.
-    pub(crate) next_floor: Token,
+    pub(super) next_floor: Token,
     /// By prefix.
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) lasting_gaps: Vec<(Prefix, Gap)>,
+    pub(super) entries: Vec<Entry>,
+    pub(super) lasting_gaps: Vec<(Prefix, Gap)>,
 }
 
 /// One route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Entry {
-    pub(crate) route: Route,
+    pub(super) route: Route,
     /// `None` in the witness.
-    pub(crate) side: Option<Side>,
-    pub(crate) vote: Vote,
-    pub(crate) phase: Phase,
+    pub(super) side: Option<Side>,
+    pub(super) vote: Vote,
+    pub(super) phase: Phase,
     /// When it promised its generation.
-    pub(crate) promised_at: LogTime,
+    pub(super) promised_at: LogTime,
     /// The highest generation of its own that it has stood for.
-    pub(crate) stood: u64,
+    pub(super) stood: u64,
     /// The highest generation of this region that the other one has drained.
-    pub(crate) shipped: u64,
+    pub(super) shipped: u64,
     /// The other region's data shards; 0 until it has reported.
-    pub(crate) peer_shards: u32,
-    pub(crate) copy: Copied,
-    pub(crate) gap: Option<Gap>,
+    pub(super) peer_shards: u32,
+    pub(super) copy: Copied,
+    pub(super) gap: Option<Gap>,
     /// Whether doubts of a gap may be left.
-    pub(crate) must_clear: bool,
-    pub(crate) is_forced: bool,
-    pub(crate) is_removing: bool,
+    pub(super) must_clear: bool,
+    pub(super) is_forced: bool,
+    pub(super) is_removing: bool,
     /// It then follows and ships, but neither votes nor stands.
-    pub(crate) has_lost_votes: bool,
+    pub(super) has_lost_votes: bool,
 }
 
 /// How much of the other region's records a region has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct Copied {
+pub(super) struct Copied {
     /// Rises whenever the feeds must begin again.
-    pub(crate) number: u64,
+    pub(super) number: u64,
     /// When they last did.
-    pub(crate) began: LogTime,
+    pub(super) began: LogTime,
     /// It has every change of this generation and the earlier ones.
-    pub(crate) drained: u64,
+    pub(super) drained: u64,
     /// It has everything that was acknowledged before this time; zero until the first copy is whole.
-    pub(crate) reached: LogTime,
+    pub(super) reached: LogTime,
     /// It may hold records whose removal it has missed.
-    pub(crate) must_empty: bool,
+    pub(super) must_empty: bool,
     /// It may lack records with changes of its own. It must not serve then: a new record's vector would pass for newer than theirs.
-    pub(crate) is_partial: bool,
+    pub(super) is_partial: bool,
+}
+
+/// The feeds of one copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WantedFeeds {
+    /// The number of the copy.
+    pub(super) copy: u64,
+    /// The other region's data shards.
+    pub(super) shards: u32,
 }
 
 /// Where a region is in the life of a route. The order of the variants is frozen.
@@ -102,6 +112,11 @@ pub(crate) enum Cause {
 }
 
 impl Phase {
+    /// Whether it sends ballots and answers them.
+    pub(crate) fn is_voting(self) -> bool {
+        !matches!(self, Self::Adding | Self::Retired { .. } | Self::Inheriting(_))
+    }
+
     /// For logs.
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -120,8 +135,70 @@ impl Phase {
 }
 
 impl Entry {
+    pub(crate) fn route(&self) -> &Route {
+        &self.route
+    }
+
+    /// `None` in the witness.
+    pub(crate) fn side(&self) -> Option<Side> {
+        self.side
+    }
+
+    pub(crate) fn vote(&self) -> Vote {
+        self.vote
+    }
+
+    pub(crate) fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    /// The highest generation of its own that it has stood for.
+    pub(crate) fn stood(&self) -> u64 {
+        self.stood
+    }
+
+    /// It has every change of this generation of the other region, and of the earlier ones.
+    pub(crate) fn drained(&self) -> u64 {
+        self.copy.drained
+    }
+
+    pub(crate) fn gap(&self) -> Option<Gap> {
+        self.gap
+    }
+
+    /// Whether doubts of a gap may be left.
+    pub(crate) fn must_clear(&self) -> bool {
+        self.must_clear
+    }
+
+    pub(crate) fn is_forced(&self) -> bool {
+        self.is_forced
+    }
+
+    pub(crate) fn is_removing(&self) -> bool {
+        self.is_removing
+    }
+
+    pub(crate) fn has_lost_votes(&self) -> bool {
+        self.has_lost_votes
+    }
+
+    /// Rule 8: the generation of its own that all shards must have sealed before it reports a vote.
+    pub(crate) fn must_seal(&self) -> Option<u64> {
+        (self.vote.promised > self.stood && !self.has_shipped()).then_some(self.stood)
+    }
+
+    /// The work on all its records that is due.
+    pub(crate) fn chore(&self) -> Option<Chore> {
+        match self.phase {
+            Phase::Emptying | Phase::Retired { is_empty: false } => Some(Chore::Drop(self.route.id)),
+            Phase::Home(_) if self.must_clear && self.is_drained() => Some(Chore::Clear(self.route.id)),
+            _ => None,
+        }
+    }
+
     /// A route in its first generation.
-    pub(crate) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
+    pub(super) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
         let (mut vote, is_first) = (Vote::default(), side == Some(Side::First));
         vote.accept(first);
         Self {
@@ -143,8 +220,8 @@ impl Entry {
         }
     }
 
-    /// Sees a generation. One that is new ends this region's own.
-    pub(crate) fn observe(&mut self, generation: u64, now: LogTime) {
+    /// Sees a generation. Rule 8: one that is new ends this region's own.
+    pub(super) fn observe(&mut self, generation: u64, now: LogTime) {
         if self.vote.promise(generation) {
             self.promised_at = now;
             self.step_down();
@@ -152,14 +229,14 @@ impl Entry {
     }
 
     /// Ends its own generation, if it has one; the next table seals it.
-    pub(crate) fn step_down(&mut self) {
+    pub(super) fn step_down(&mut self) {
         if matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. }) {
             (self.phase, self.is_forced, self.is_removing) = (Phase::Standby, false, false);
         }
     }
 
     /// Promises itself a new generation.
-    pub(crate) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
+    pub(super) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
         self.stood = side.generation_after(self.vote.promised);
         self.vote.promise(self.stood);
         (self.phase, self.promised_at) = (Phase::Candidate { cause, has_promise: false }, now);
@@ -184,35 +261,36 @@ impl Entry {
     }
 
     /// Whether the other region has every change of this one.
-    pub(crate) fn has_shipped(&self) -> bool {
+    pub(super) fn has_shipped(&self) -> bool {
         self.shipped >= self.stood
     }
 
     /// Whether it is a candidate that serves at the end, drained or not.
-    pub(crate) fn is_failing_over(&self) -> bool {
+    pub(super) fn is_failing_over(&self) -> bool {
         matches!(self.phase, Phase::Candidate { cause, .. } if cause != Cause::Handover)
     }
 
-    /// Whether its feeds should run.
-    pub(crate) fn pulls(&self) -> bool {
+    /// The feeds that should run, if any should.
+    pub(crate) fn feeds(&self) -> Option<WantedFeeds> {
         let takes = match self.phase {
             Phase::Home(_) | Phase::Candidate { .. } => true,
             Phase::Standby => !self.copy.must_empty,
             _ => false,
         };
-        takes && self.side.is_some() && self.peer_shards > 0
+        let wanted = WantedFeeds { copy: self.copy.number, shards: self.peer_shards };
+        (takes && self.side.is_some() && self.peer_shards > 0).then_some(wanted)
     }
 
     /// Has its feeds begin again. A home keeps its copy: it takes all records again, and merges them. What is drained stays so,
     /// and a last home can thus take the route back after any time.
-    pub(crate) fn restart_copy(&mut self, now: LogTime) {
+    pub(super) fn restart_copy(&mut self, now: LogTime) {
         let must_empty = !matches!(self.phase, Phase::Home(_) | Phase::Adding);
         let (number, reached) = (self.copy.number + 1, LogTime::ZERO);
         self.copy = Copied { number, began: now, reached, must_empty, ..self.copy };
     }
 
     /// The same, when records are gone or about to go. Only a home serves on.
-    pub(crate) fn lose_records(&mut self, now: LogTime) {
+    pub(super) fn lose_records(&mut self, now: LogTime) {
         self.restart_copy(now);
         if self.copy.must_empty {
             (self.copy.drained, self.copy.is_partial) = (0, true);
@@ -220,7 +298,7 @@ impl Entry {
     }
 
     /// The highest token that either region may have granted.
-    pub(crate) fn ceiling(&self) -> Token {
+    pub(super) fn ceiling(&self) -> Token {
         self.vote.of(Side::First).ceiling.max(self.vote.of(Side::Second).ceiling)
     }
 
@@ -262,26 +340,52 @@ impl Entry {
 }
 
 impl Ledger {
+    /// That of a meta shard which has stored none.
+    pub(crate) fn empty(origin: u64, meta_seeded: LogTime) -> Self {
+        Self { origin, version: 1, meta_seeded, ..Self::default() }
+    }
+
+    /// By prefix.
+    pub(crate) fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    pub(crate) fn lasting_gaps(&self) -> &[(Prefix, Gap)] {
+        &self.lasting_gaps
+    }
+
+    /// The route with exactly this prefix.
+    pub(crate) fn by_prefix(&self, prefix: &Prefix) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.route.prefix == *prefix)
+    }
+
     pub(crate) fn entry(&self, id: u64) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.route.id == id)
     }
 
-    pub(crate) fn entry_mut(&mut self, id: u64) -> Option<&mut Entry> {
+    pub(super) fn entry_mut(&mut self, id: u64) -> Option<&mut Entry> {
         self.entries.iter_mut().find(|entry| entry.route.id == id)
     }
 
+    /// Changes a route, if it is still there.
+    pub(super) fn change_entry(&mut self, id: u64, change: impl FnOnce(&mut Entry)) {
+        if let Some(entry) = self.entry_mut(id) {
+            change(entry);
+        }
+    }
+
     /// A route that shares a tenant with this prefix.
-    pub(crate) fn overlapping(&self, prefix: &Prefix) -> Option<&Entry> {
+    pub(super) fn overlapping(&self, prefix: &Prefix) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.route.prefix.overlaps(prefix))
     }
 
-    pub(crate) fn insert(&mut self, entry: Entry) {
+    pub(super) fn insert(&mut self, entry: Entry) {
         self.entries.push(entry);
         self.entries.sort_by(|a, b| a.route.prefix.cmp(&b.route.prefix));
     }
 
-    /// Removes a route. Its gap stays, unless this region keeps none of its records.
-    pub(crate) fn remove(&mut self, id: u64) {
+    /// Removes a route. Rule 17: its gap stays, unless this region keeps none of its records.
+    pub(super) fn remove(&mut self, id: u64) {
         let removed: Vec<Entry> = self.entries.extract_if(.., |entry| entry.route.id == id).collect();
         for entry in removed.into_iter().filter(|entry| !matches!(entry.phase, Phase::Retired { .. })) {
             if let Some(gap) = entry.gap {
@@ -290,25 +394,41 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
+    pub(super) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
         match self.lasting_gaps.iter_mut().find(|(own, _)| own == prefix) {
             Some((_, own)) => *own = Gap { end: own.end.max(gap.end), floor: own.floor.max(gap.floor) },
             None => self.lasting_gaps.push((prefix.clone(), gap)),
         }
     }
 
-    /// Takes no further part in votes: the meta shard may have lost some.
-    pub(crate) fn lose_votes(&mut self, origin: u64, now: LogTime) {
-        self.origin = origin;
-        self.entries.iter_mut().for_each(|entry| entry.lose_votes(now));
+    /// Rule 4: a meta shard that was recovered or restored may have lost votes, and takes no further part in any.
+    pub(super) fn start(&mut self, origin: u64, meta_seeded: LogTime, now: LogTime) {
+        if std::mem::replace(&mut self.meta_seeded, meta_seeded) != meta_seeded {
+            self.origin = origin;
+            self.entries.iter_mut().for_each(|entry| entry.lose_votes(now));
+        }
     }
 
-    /// Takes in what a shard has from a ledger that was lost, and moves past its version.
-    pub(crate) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
-        self.version = self.version.max(table.version);
+    /// Whether a shard with this table would refuse the ledger's as an old one.
+    fn is_behind(&self, table: &RouteTable) -> bool {
+        table.version >= self.version && !table.says_the_same(&self.table())
+    }
+
+    /// Whether a shard's table may have something that the ledger lacks.
+    pub(crate) fn must_adopt(&self, table: &RouteTable) -> bool {
+        self.is_behind(table) || (table.origin != 0 && table.origin != self.origin)
+    }
+
+    /// Rule 18: takes in what a shard has from a ledger that was lost, and moves past its version.
+    pub(super) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
+        if !self.must_adopt(table) {
+            return;
+        }
+        self.version = self.version.max(table.version) + u64::from(self.is_behind(table));
         if table.origin == self.origin {
             return;
         }
+
         self.floor = self.floor.max(table.floor);
         table.lasting_gaps.iter().for_each(|(prefix, gap)| self.add_lasting_gap(prefix, *gap));
         for found in &table.routes {

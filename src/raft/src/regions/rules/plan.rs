@@ -9,100 +9,41 @@
 //! 3. It has the ceilings of its other routes extended above that extension's ceiling, its floor.
 //! 4. It gets an extension. One table then raises a shard's tokens to the floor, and lets it serve.
 
+use super::known::{Known, KnownRoute, LastReport};
 use super::ledger::{Cause, Entry, Ledger, Phase};
 use hapax_core::regions::{Extension, Gap, Side};
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The oldest report on which a region deposes another, ms.
 const REPORT_AGE_MAX_MS: u64 = 1_000;
 /// How long a candidate may take after the end to get its extension, ms.
 const OPENING_MAX_MS: u64 = 3_000;
 
-/// What the coordinator knows beyond the ledger.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
-    /// Its wall clock.
-    pub(crate) now: LogTime,
-    /// Whether it has run long enough for a home that started at the same time to have been heard.
-    pub(crate) has_listened: bool,
-    /// The highest next token of its shards.
-    pub(crate) next_token: Token,
-    /// When a data shard was last recovered or restored.
-    pub(crate) data_seeded: LogTime,
-    /// The longest time for which a policy remembers a success, ms.
-    pub(crate) memory_ms: u64,
-    /// The routes that all its shards have.
-    pub(crate) enrolled: BTreeSet<u64>,
-    /// By route.
-    pub(crate) routes: BTreeMap<u64, KnownRoute>,
-}
-
-/// What it knows of one route.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct KnownRoute {
-    /// The last report of the other data region.
-    pub(crate) peer: Option<LastReport>,
-    /// That of the witness.
-    pub(crate) witness: Option<LastReport>,
-    /// How far the feeds have come.
-    pub(crate) fed: Option<FeedProgress>,
-}
-
-/// A voter's reply to a ballot.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LastReport {
-    pub(crate) report: Report,
-    /// When it arrived.
-    pub(crate) at: LogTime,
-}
-
-/// The least that all feeds of a route have committed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FeedProgress {
-    /// The number of the copy that they are for.
-    pub(crate) copy: u64,
-    pub(crate) sealed: u64,
-    pub(crate) reached: LogTime,
-}
-
-impl KnownRoute {
-    fn reports(&self) -> impl Iterator<Item = &Report> {
-        self.peer.iter().chain(&self.witness).map(|heard| &heard.report)
-    }
-
-    /// The time before which this region has everything; zero without a whole copy.
-    pub(crate) fn reached(&self, entry: &Entry) -> LogTime {
-        let fed = self.fed.filter(|fed| fed.copy == entry.copy.number);
-        entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
-    }
-}
-
 /// Takes the steps that are due.
-pub(crate) fn step(ledger: &mut Ledger, known: &Known) {
+pub(super) fn step(ledger: &mut Ledger, known: &Known) {
     if known.data_seeded > ledger.data_seeded && !ledger.entries.is_empty() {
         ledger.data_seeded = known.data_seeded;
         ledger.entries.iter_mut().for_each(|entry| entry.lose_records(known.now));
     }
-    let is_remembered = |gap: &Gap| !gap.end.after(known.memory_ms).has_passed_at(known.now);
-    ledger.lasting_gaps.retain(|(_, gap)| is_remembered(gap));
+    ledger.lasting_gaps.retain(|(_, gap)| is_remembered(*gap, known));
+
     let is_above = |entry: &Entry| match entry.phase {
         Phase::Home(held) => has_room(held, ledger.next_floor) || held.horizon <= known.now,
         _ => true,
     };
     let are_ceilings_ready = ledger.entries.iter().all(is_above);
     let mut floors = Floors { now: ledger.floor, next: ledger.next_floor, are_ceilings_ready };
-    let (nothing, mut inherited) = (KnownRoute::default(), Vec::new());
+
+    let nothing = KnownRoute::default();
+    let mut inherited = Vec::new();
     for entry in &mut ledger.entries {
         let Some(side) = entry.side else { continue };
         let turn = Turn { side, known, route: known.routes.get(&entry.route.id).unwrap_or(&nothing) };
         turn.note_progress(entry);
         match entry.phase {
             Phase::Home(held) => turn.serve(entry, held, &floors),
-            Phase::Candidate { cause, has_promise } => {
-                turn.campaign(entry, (cause, has_promise), &mut floors)
-            }
+            Phase::Candidate { cause, has_promise } => turn.campaign(entry, cause, has_promise, &mut floors),
             Phase::Standby | Phase::Emptying => turn.follow(entry),
             Phase::Inheriting(gap) if gap.end.has_passed_at(known.now) => {
                 floors.now = floors.now.max(gap.floor);
@@ -110,17 +51,24 @@ pub(crate) fn step(ledger: &mut Ledger, known: &Known) {
             }
             Phase::Inheriting(_) | Phase::Adding | Phase::Retired { .. } => {}
         }
-        entry.gap.take_if(|gap| !is_remembered(gap));
+        entry.gap.take_if(|gap| !is_remembered(*gap, known));
     }
-    (ledger.floor, ledger.next_floor) = (floors.now, floors.next);
+
+    ledger.floor = floors.now;
+    ledger.next_floor = floors.next;
     for (id, prefix, gap) in inherited {
         ledger.add_lasting_gap(&prefix, gap);
         ledger.remove(id);
     }
 }
 
+/// Whether a run in this gap could still be remembered.
+pub(super) fn is_remembered(gap: Gap, known: &Known) -> bool {
+    !gap.end.after(known.memory_ms).has_passed_at(known.now)
+}
+
 /// The last extension that a region may have had of which no voter is left: one made just now, in this token's epoch.
-pub(crate) fn assumed_extension(entry: &Entry, known: &Known) -> Extension {
+pub(super) fn assumed_extension(entry: &Entry, known: &Known) -> Extension {
     let epoch = entry.ceiling().max(known.next_token).epoch().saturating_add(1).min(Token::EPOCH_MAX);
     let ceiling = Token::of_grant(epoch, 0, 0).unwrap_or_default().max(entry.ceiling());
     Extension { generation: 0, horizon: known.now.after(entry.route.settings.horizon_ms), ceiling }
@@ -159,6 +107,7 @@ impl Turn<'_> {
                 entry.stood = entry.stood.max(report.vote.of(self.side).generation);
             }
         }
+
         let Some(fed) = self.route.fed.filter(|fed| fed.copy == entry.copy.number) else { return };
         entry.copy.drained = entry.copy.drained.max(fed.sealed);
         entry.copy.is_partial &= fed.reached == LogTime::ZERO;
@@ -169,11 +118,13 @@ impl Turn<'_> {
     }
 
     fn serve(&self, entry: &mut Entry, held: Extension, floors: &Floors) {
-        // The extension that goes with this news covers what the shards granted before they had the route.
+        // Rule 11. The extension that goes with this news covers what the shards granted before they had the route.
         let is_news = !entry.vote.is_enrolled && self.known.enrolled.contains(&entry.route.id);
         entry.vote.is_enrolled |= is_news;
         let holds = self.extend(entry, floors, is_news);
         entry.phase = Phase::Home(holds.map_or(held, |holds| held.join(holds)));
+
+        // Rule 9.
         if entry.is_drained() {
             entry.gap = None;
         }
@@ -189,12 +140,15 @@ impl Turn<'_> {
         if let Some((own, stored)) = entry.proposal().zip(stored) {
             entry.is_forced &= own.join(stored) != stored;
         }
+
         let is_fresh = |own: &Extension| {
             own.horizon.after(settings.extension_interval_ms()) > horizon && has_room(*own, highest)
         };
         if is_due || !entry.proposal().is_some_and(|own| is_fresh(&own)) {
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
         }
+
+        // Rule 1: only as much holds as a second voter has stored.
         let own = entry.vote.of(self.side);
         if entry.is_forced {
             return Some(own);
@@ -206,33 +160,41 @@ impl Turn<'_> {
         })
     }
 
-    fn campaign(&self, entry: &mut Entry, (cause, has_promise): (Cause, bool), floors: &mut Floors) {
+    fn campaign(&self, entry: &mut Entry, cause: Cause, has_promise: bool, floors: &mut Floors) {
         let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
         if cause == Cause::Handover && entry.promised_at.after(settings.horizon_ms).has_passed_at(now) {
             return entry.step_down();
         }
+
+        // Rule 2: the second promise says how far the other region may have come.
         if !has_promise {
             match self.route.reports().find(|report| report.vote.promised == generation) {
                 Some(report) => entry.vote.learn(report.vote.of(self.side.other())),
-                // Only a route without a witness is forced, so this region has stored every extension that held.
+                // Rule 10: only a route without a witness is forced, so this region has stored every extension that held.
                 None if entry.is_forced => {}
                 None => return,
             }
             entry.phase = Phase::Candidate { cause, has_promise: true };
         }
+
         let gap = entry.theirs().gap(settings.max_skew_ms);
         let is_announced = floors.next >= gap.floor;
         floors.next = floors.next.max(gap.floor);
+
+        // Rules 6 and 12: the other region has stopped, and the copy is whole.
         let has_ended = cause != Cause::Handover && gap.end.has_passed_at(now);
-        // A route whose voters are away must not keep this one waiting.
-        let has_waited = entry.promised_at.after(settings.extension_interval_ms()).has_passed_at(now);
         if entry.copy.is_partial || !(entry.is_drained() || has_ended) {
             return;
         }
+
+        // A route whose voters are away must not keep this one waiting.
+        let has_waited = entry.promised_at.after(settings.extension_interval_ms()).has_passed_at(now);
         let holds = self.extend(entry, floors, false);
         let Some(held) = holds.filter(|_| (is_announced && floors.are_ceilings_ready) || has_waited) else {
             return;
         };
+
+        // Rule 7: the table that lets a shard serve also lifts its tokens.
         floors.now = floors.now.max(gap.floor);
         entry.gap = (!entry.is_drained()).then_some(gap);
         (entry.phase, entry.must_clear, entry.copy.must_empty) = (Phase::Home(held), true, false);
@@ -244,47 +206,54 @@ impl Turn<'_> {
         if !entry.copy.must_empty && since.after(settings.grace_ms) < now {
             entry.restart_copy(now);
         }
+
         let is_fresh = |heard: &LastReport| heard.at.after(REPORT_AGE_MAX_MS) >= now;
         let peer = self.route.peer.filter(is_fresh).map(|heard| heard.report);
         let witness = self.route.witness.filter(is_fresh).map(|heard| heard.report);
+
+        // Rule 16.
         let has_home = peer.is_some_and(|peer| peer.is_home && peer.vote.promised == entry.vote.promised);
         if entry.phase == Phase::Standby && entry.copy.must_empty && entry.has_shipped() && has_home {
             entry.phase = Phase::Emptying;
             entry.lose_records(now);
         }
+
         if let Some(cause) = self.cause_to_stand(entry, peer, witness) {
             entry.vote.is_enrolled = true;
             entry.stand(self.side, cause, now);
         }
     }
 
-    /// A standby asks a second voter before it stores anything: if it is cut off, it deposes no home.
+    /// Why a standby stands by itself, if it does. It asks a second voter before it stores anything: if it is cut off, it
+    /// deposes no home.
     fn cause_to_stand(&self, entry: &Entry, peer: Option<Report>, witness: Option<Report>) -> Option<Cause> {
-        let (now, settings, other) = (self.known.now, entry.route.settings, self.side.other());
+        let now = self.known.now;
+        let settings = entry.route.settings;
         let second = witness.or(peer)?;
-        let theirs = entry.theirs().join(second.vote.of(other));
-        // The witness's report may be from just before the other region's first extension.
-        let newer = peer.map(|peer| peer.vote.of(other)).filter(|it| it.generation > theirs.generation);
-        let theirs = newer.map_or(theirs, |newer| theirs.join(newer));
+
+        // Rules 4 and 11.
         let is_enrolled = entry.vote.is_enrolled || second.vote.is_enrolled || self.side == Side::First;
-        let has_candidate = entry.vote.promised > theirs.generation;
-        let is_last_home = entry.vote.of(self.side).generation > theirs.generation;
-        // A candidate gets one horizon; or the time to wait for the end, unless it has said that it needs none. After that the
-        // last home comes first.
-        let needs_no_end =
-            |it: LastReport| it.report.vote.promised == entry.vote.promised && !it.report.is_failing_over;
-        let end_ms =
-            if self.route.peer.is_some_and(needs_no_end) { 0 } else { settings.max_skew_ms + OPENING_MAX_MS };
-        let patience_ms =
-            settings.horizon_ms + end_ms + if is_last_home { 0 } else { settings.horizon_ms / 2 };
-        if entry.has_lost_votes
-            || !is_enrolled
-            || !self.known.has_listened
-            || !theirs.horizon.has_passed_at(now.min(second.time))
-            || (has_candidate && !entry.promised_at.after(patience_ms).has_passed_at(now))
-        {
+        if entry.has_lost_votes || !is_enrolled || !self.known.has_listened {
             return None;
         }
+
+        // The other region no longer serves, by the clocks of both voters. The witness's report may be from just before that
+        // region's first extension.
+        let other = self.side.other();
+        let theirs = entry.theirs().join(second.vote.of(other));
+        let newer = peer.map(|peer| peer.vote.of(other)).filter(|it| it.generation > theirs.generation);
+        let theirs = newer.map_or(theirs, |newer| theirs.join(newer));
+        if !theirs.horizon.has_passed_at(now.min(second.time)) {
+            return None;
+        }
+
+        // A candidate has had its time.
+        let has_candidate = entry.vote.promised > theirs.generation;
+        if has_candidate && !entry.promised_at.after(self.patience_ms(entry, theirs)).has_passed_at(now) {
+            return None;
+        }
+
+        // This region lacks nothing, or little enough.
         if entry.copy.drained >= theirs.generation {
             return Some(Cause::Vacancy);
         }
@@ -292,7 +261,16 @@ impl Turn<'_> {
         let is_close = reached > LogTime::ZERO && reached.after(settings.max_auto_lag_ms) >= theirs.horizon;
         (witness.is_some() && settings.max_auto_lag_ms > 0 && is_close).then_some(Cause::Automatic)
     }
-}
 
-#[cfg(test)]
-mod tests;
+    /// How long a candidate is left alone: one horizon, and the time to wait for the end unless it has said that it needs none.
+    /// After that the last home comes first.
+    fn patience_ms(&self, entry: &Entry, theirs: Extension) -> u64 {
+        let settings = entry.route.settings;
+        let needs_no_end =
+            |it: LastReport| it.report.vote.promised == entry.vote.promised && !it.report.is_failing_over;
+        let end_ms =
+            if self.route.peer.is_some_and(needs_no_end) { 0 } else { settings.max_skew_ms + OPENING_MAX_MS };
+        let is_last_home = entry.vote.of(self.side).generation > theirs.generation;
+        settings.horizon_ms + end_ms + if is_last_home { 0 } else { settings.horizon_ms / 2 }
+    }
+}

@@ -1,12 +1,12 @@
 //! Asks one other member of a route for its vote, again and again.
 //!
 //! A ballot carries this region's generation and its newest extension, both stored already. Only the reply is kept: what
-//! follows from it is for [`crate::regions::plan`].
+//! follows from it is for the next step of the rules.
 
 use crate::regions::coordinator::Coordinator;
-use crate::regions::ledger::{Entry, Phase};
-use crate::regions::plan::LastReport;
-use crate::regions::{millis, unexpected_reply};
+use crate::regions::local::millis;
+use crate::regions::refusals::unexpected_reply;
+use crate::regions::rules::{Entry, Event, LastReport, Phase};
 use hapax_core::Refusal;
 use hapax_wire::region::{Ballot, RegionAsk, RegionReply, Report, RouteRequest};
 use std::sync::Arc;
@@ -14,20 +14,20 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long another region may take to vote.
-pub(crate) const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The pause between two ballots after a failure, and while no home is known.
 const BALLOT_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Runs for one member until the route is removed.
-pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
+pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
     let content = |entry: &Entry| {
-        (entry.vote.promised, entry.proposal(), entry.copy.drained, entry.phase.name(), entry.is_removing)
+        (entry.vote().promised, entry.proposal(), entry.drained(), entry.phase().name(), entry.is_removing())
     };
     while let Some(entry) = coordinator.entry(id) {
-        let mut pause = Duration::from_millis(entry.route.settings.extension_interval_ms());
-        if !matches!(entry.phase, Phase::Adding | Phase::Retired { .. } | Phase::Inheriting(_)) {
-            if entry.is_removing
-                && entry.route.side_of(&voter).is_some()
+        let mut pause = Duration::from_millis(entry.route().settings.extension_interval_ms());
+        if entry.phase().is_voting() {
+            if entry.is_removing()
+                && entry.route().side_of(&voter).is_some()
                 && remove(&coordinator, &entry).await.is_ok()
             {
                 return;
@@ -36,8 +36,8 @@ pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
                 sleep(BALLOT_BACKOFF.min(pause)).await;
                 continue;
             }
-            if !matches!(entry.phase, Phase::Home(_)) {
-                let left = Duration::from_millis(entry.theirs().horizon.left_at(coordinator.regions.now()));
+            if !matches!(entry.phase(), Phase::Home(_)) {
+                let left = Duration::from_millis(entry.theirs().horizon.left_at(coordinator.region.now()));
                 pause = pause.min(left.max(BALLOT_BACKOFF));
             }
         }
@@ -51,27 +51,29 @@ pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
 }
 
 /// Sends a request about a route to another member.
-pub(crate) async fn ask(
+pub(super) async fn ask(
     coordinator: &Coordinator,
     entry: &Entry,
-    (to, ask): (&str, RegionAsk),
+    to: &str,
+    ask: RegionAsk,
     within: Duration,
 ) -> Result<RegionReply, Refusal> {
-    let (route, generation) = (&entry.route, entry.vote.promised);
+    let route = entry.route();
+    let generation = entry.vote().promised;
     let request = RouteRequest { route: route.id, prefix: route.prefix.clone(), generation, ask };
-    let reply = coordinator.regions.links_to(to, &route.prefix)?.votes.ask(request, within).await;
+    let reply = coordinator.region.links_to(to, &route.prefix)?.votes.ask(request, within).await;
     reply.map_err(|refusal| Refusal { text: format!("region {to}: {}", refusal.text), ..refusal })
 }
 
 /// Sends one ballot, and keeps the reply.
-pub(crate) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
-    let (id, began) = (entry.route.id, Instant::now());
+pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
+    let (id, began) = (entry.route().id, Instant::now());
     let ballot = Ballot { extension: entry.proposal(), report: coordinator.report(entry) };
-    let report = match ask(coordinator, entry, (voter, RegionAsk::Vote(ballot)), VOTE_TIMEOUT).await {
+    let report = match ask(coordinator, entry, voter, RegionAsk::Vote(ballot), VOTE_TIMEOUT).await {
         Ok(RegionReply::Voted(report)) => Ok(report),
         other => Err(other.err().unwrap_or_else(unexpected_reply)),
     };
-    let (at, took_ms) = (coordinator.regions.now(), millis(began.elapsed()));
+    let (at, took_ms) = (coordinator.region.now(), millis(began.elapsed()));
     if let Ok(report) = &report {
         coordinator.observe(id, report.vote.promised).await?;
     }
@@ -87,7 +89,7 @@ pub(crate) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
         }
         Err(refusal) => {
             if member.error.replace(refusal.text.clone()).is_none() {
-                tracing::warn!(route = %entry.route.prefix, voter, why = refusal.text, "a member of a route does not vote");
+                tracing::warn!(route = %entry.route().prefix, voter, why = refusal.text, "a member of a route does not vote");
             }
         }
     }
@@ -96,18 +98,13 @@ pub(crate) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
 
 /// Removes a route. Once its standby has left, no other region can become home.
 async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
-    let mut others = entry.side.into_iter().flat_map(|side| entry.route.other_voters(side));
-    ask(coordinator, entry, (others.next().ok_or_else(unexpected_reply)?, RegionAsk::Leave), VOTE_TIMEOUT)
+    let mut others = entry.side().into_iter().flat_map(|side| entry.route().other_voters(side));
+    ask(coordinator, entry, others.next().ok_or_else(unexpected_reply)?, RegionAsk::Leave, VOTE_TIMEOUT)
         .await?;
     if let Some(witness) = others.next()
-        && let Err(refusal) = ask(coordinator, entry, (witness, RegionAsk::Leave), VOTE_TIMEOUT).await
+        && let Err(refusal) = ask(coordinator, entry, witness, RegionAsk::Leave, VOTE_TIMEOUT).await
     {
-        tracing::warn!(route = %entry.route.prefix, %refusal, "the witness keeps a removed route: remove it there with --force");
+        tracing::warn!(route = %entry.route().prefix, %refusal, "the witness keeps a removed route: remove it there with --force");
     }
-    coordinator
-        .update(|ledger| {
-            ledger.remove(entry.route.id);
-            Ok(())
-        })
-        .await
+    coordinator.apply(Event::StandbyLeft { id: entry.route().id }).await.map(drop)
 }

@@ -4,7 +4,9 @@
 //! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
 //! every change before that is sent.
 
-use crate::regions::{Regions, leaders, millis, unavailable};
+use crate::regions::leaders;
+use crate::regions::local::{LocalRegion, millis};
+use crate::regions::refusals::unavailable;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
@@ -33,14 +35,18 @@ const COLLECT_ENTRIES_MAX: u64 = 256;
 const SCAN_BYTES_PER_S: u64 = 16 << 20;
 
 /// The approximate size of a record in a batch.
-pub(crate) fn size_bytes((address, record): &(Address, Record)) -> usize {
+pub(super) fn size_bytes((address, record): &(Address, Record)) -> usize {
     256 + address.canonical().len() + record.payload_bytes()
 }
 
 /// The next batch, from a shard that this node leads.
-pub(crate) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -> Result<FeedBatch, Refusal> {
+pub(in crate::regions) async fn batch(
+    region: &LocalRegion,
+    replica: &Replica,
+    ask: FeedPull,
+) -> Result<FeedBatch, Refusal> {
     let (began, state) = (Instant::now(), Arc::clone(replica.state()));
-    let (seeded, pull) = (regions.seeded(state.shard), &ask.pull);
+    let (seeded, pull) = (region.seeded(state.shard), &ask.pull);
     while began.elapsed() < IDLE_INTERVAL && pull.cursor.scan.is_none() {
         let meta = state.records.applied();
         let waiting = index_of(&meta).saturating_sub(pull.cursor.index);
@@ -57,7 +63,7 @@ pub(crate) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -
     let meta = state.records.applied();
     let route = route_in(&meta, &ask)?.clone();
     let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.sealed() });
-    let log = regions.context().log.group(replica.placement().log_group());
+    let log = region.context().log.group(replica.placement().log_group());
     let source = Source { state: Arc::clone(&state), meta, route, seeded };
     let mut cursor = pull.cursor.clone();
     if cursor.index == 0 || cursor.seeded != seeded {
@@ -67,7 +73,7 @@ pub(crate) async fn batch(regions: &Regions, replica: &Replica, ask: FeedPull) -
     let (records, next, is_all) = if cursor.scan.is_none() {
         leaders::read(move || source.follow_log(&log, cursor)).await?
     } else if pull.may_scan {
-        let _slot = regions.scans.acquire().await;
+        let _slot = region.scans.acquire().await;
         let page = leaders::read(move || source.scan(cursor)).await?;
         let bytes: usize = page.0.iter().map(size_bytes).sum();
         sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;

@@ -1,4 +1,4 @@
-//! The work on routes that waits for shards and for other regions.
+//! The work on routes that waits for shards and for other regions. A task changes the ledger only by giving the coordinator an event.
 
 pub(super) mod ballots;
 pub(super) mod changes;

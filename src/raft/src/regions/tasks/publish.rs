@@ -1,10 +1,12 @@
 //! Keeps a data shard's table equal to the ledger's, and collects what the shard reports.
 //!
 //! Contract: a shard's table is read before it is replaced. What it has from a ledger that was lost is adopted first, so a
-//! restore or a recovery never turns a routed tenant into an unrouted one.
+//! restore or a recovery never turns a routed tenant into an unrouted one (rule 18).
 
 use crate::regions::coordinator::Coordinator;
-use crate::regions::{TASK_TIMEOUT, unexpected_reply};
+use crate::regions::leaders::TASK_TIMEOUT;
+use crate::regions::refusals::unexpected_reply;
+use crate::regions::rules::Event;
 use hapax_core::Refusal;
 use hapax_core::regions::RouteTable;
 use hapax_wire::peer::routes::{RoutesReply, Task};
@@ -18,8 +20,9 @@ const FACTS_INTERVAL: Duration = Duration::from_secs(2);
 const PUBLISH_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Runs for one shard until the coordinator ends.
-pub(crate) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
-    let (mut tables, mut has) = (coordinator.table.subscribe(), None::<Arc<RouteTable>>);
+pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, shard: u32) {
+    let mut tables = coordinator.watch_table();
+    let mut has = None::<Arc<RouteTable>>;
     loop {
         let wanted = Arc::clone(&tables.borrow_and_update());
         let is_due = match &has {
@@ -53,20 +56,14 @@ async fn exchange(
     shard: u32,
     table: Option<Arc<RouteTable>>,
 ) -> Result<Arc<RouteTable>, Refusal> {
-    let regions = &coordinator.regions;
-    let RoutesReply::Facts(facts) = regions.ask(shard, Task::Publish(table), TASK_TIMEOUT).await? else {
+    let region = &coordinator.region;
+    let RoutesReply::Facts(facts) = region.ask(shard, Task::Publish(table), TASK_TIMEOUT).await? else {
         return Err(unexpected_reply());
     };
-    let (has, ledger) = (Arc::clone(&facts.table), coordinator.committed());
-    // The shard would refuse the ledger's table as an old one.
-    let is_ahead = has.version >= ledger.version && !has.says_the_same(&ledger.table());
-    if is_ahead || (has.origin != 0 && has.origin != ledger.origin) {
-        let adopt = |ledger: &mut crate::regions::ledger::Ledger| {
-            ledger.adopt(&has, regions.now());
-            ledger.version += u64::from(is_ahead);
-            Ok(())
-        };
-        coordinator.update(adopt).await?;
+
+    let has = Arc::clone(&facts.table);
+    if coordinator.committed().must_adopt(&has) {
+        coordinator.apply(Event::FoundTable(Arc::clone(&has))).await?;
     }
     coordinator.facts.send_modify(|all| drop(all.insert(shard, facts)));
     Ok(has)

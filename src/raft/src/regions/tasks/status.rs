@@ -1,51 +1,52 @@
 //! The routes as operators see them.
 
 use crate::regions::coordinator::{Coordinator, Live};
-use crate::regions::ledger::{Entry, Phase};
+use crate::regions::rules::{Entry, Phase};
 use hapax_core::regions::orders::{LastingGap, RegionStatus, RouteRole, RouteStatus, VoterStatus};
 
 /// A voter that has missed this many extensions is down.
 const MISSED_VOTES_MAX: u64 = 3;
 
-pub(crate) fn of(coordinator: &Coordinator) -> RegionStatus {
+pub(in crate::regions) fn of(coordinator: &Coordinator) -> RegionStatus {
     let ledger = coordinator.committed();
     let gaps = ledger
-        .lasting_gaps
+        .lasting_gaps()
         .iter()
         .map(|(prefix, gap)| LastingGap { prefix: prefix.clone(), end_ms: gap.end.0 });
     RegionStatus {
-        region: coordinator.regions.config().map(|config| config.name.clone()),
-        routes: ledger.entries.iter().map(|entry| of_route(coordinator, entry)).collect(),
+        region: coordinator.region.config().map(|config| config.name.clone()),
+        routes: ledger.entries().iter().map(|entry| of_route(coordinator, entry)).collect(),
         lasting_gaps: gaps.collect(),
     }
 }
 
 fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
-    let (route, now) = (&entry.route, coordinator.regions.now());
+    let route = entry.route();
+    let now = coordinator.region.now();
     let live: Live = coordinator.live.lock().get(&route.id).cloned().unwrap_or_default();
     let known = coordinator.known_route(entry);
-    let mut vote = entry.vote;
+    let mut vote = entry.vote();
     // A standby that is cut off from the home learns of it from the witness.
     let reports = known.witness.iter().flat_map(|heard| heard.report.vote.accepted);
     reports.for_each(|extension| vote.learn(extension));
     let is_recent =
         |at: hapax_core::LogTime| at.after(MISSED_VOTES_MAX * route.settings.extension_interval_ms()) > now;
-    let (role, home) = match (entry.side, entry.phase) {
+    let (role, home) = match (entry.side(), entry.phase()) {
         (None, _) => (RouteRole::Witness, vote.last_home()),
         (Some(side), Phase::Adding) => (RouteRole::Adding, side),
         (Some(side), Phase::Home(_)) => (RouteRole::Home, side),
         (Some(side), Phase::Inheriting(_)) => (RouteRole::Inheriting, side),
         (Some(side), Phase::Candidate { .. }) => (RouteRole::Candidate, side.other()),
         (Some(side), Phase::Retired { .. }) => (RouteRole::Retired, side.other()),
-        (Some(side), _) if entry.has_lost_votes => (RouteRole::Standby, side.other()),
+        (Some(side), _) if entry.has_lost_votes() => (RouteRole::Standby, side.other()),
         (Some(_), Phase::Standby | Phase::Emptying) => (RouteRole::Standby, vote.last_home()),
     };
-    let (horizon, lag_ms) = match entry.phase {
+    let (horizon, lag_ms) = match entry.phase() {
         Phase::Home(held) => (
             held.horizon,
             known.peer.filter(|heard| is_recent(heard.at)).and_then(|heard| heard.report.lag_ms),
         ),
-        _ => (vote.of(home).horizon, coordinator.lag_ms(entry)),
+        _ => (vote.of(home).horizon, known.lag_ms(entry, now)),
     };
     let voter = |name: &str| {
         let member = live.members.get(name).cloned().unwrap_or_default();
@@ -66,31 +67,31 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         standby: route.region(home.other()).to_owned(),
         witness: route.witness.clone(),
         settings: route.settings,
-        generation: entry.vote.promised,
+        generation: entry.vote().promised,
         is_serving: role == RouteRole::Home && now < horizon,
         horizon_left_ms: horizon.left_at(now),
         lag_ms,
-        gap_end_ms: entry.gap.filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),
-        is_forced: entry.is_forced,
+        gap_end_ms: entry.gap().filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),
+        is_forced: entry.is_forced(),
         policies_differ: known
             .peer
             .is_some_and(|heard| heard.report.policies != coordinator.report(entry).policies),
-        has_lost_votes: entry.has_lost_votes,
+        has_lost_votes: entry.has_lost_votes(),
         in_doubt: counts.map(|(doubts, _)| doubts),
         conflicts: counts.map(|(_, conflicts)| conflicts),
         voters: entry
-            .side
+            .side()
             .filter(|_| has_voters)
             .into_iter()
             .flat_map(|side| route.other_voters(side))
             .map(voter)
             .collect(),
-        feed_error: live.feed_errors.into_values().next().filter(|_| entry.pulls()),
+        feed_error: live.feed_errors.into_values().next().filter(|_| entry.feeds().is_some()),
     }
 }
 
 /// The records of a route in doubt and with a conflict, if all shards have reported them.
-pub(crate) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
+pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
     let facts = coordinator.facts.borrow();
     coordinator.has_all_facts(&facts).then_some(())?;
     facts.values().try_fold((0, 0), |(doubts, conflicts), facts| {

@@ -4,8 +4,10 @@
 //! notes the end only after all shards; an interrupted sweep begins again.
 
 use crate::regions::coordinator::Coordinator;
-use crate::regions::ledger::{Entry, Phase};
-use crate::regions::{Regions, leaders, unavailable, unexpected_reply};
+use crate::regions::leaders;
+use crate::regions::local::LocalRegion;
+use crate::regions::refusals::{unavailable, unexpected_reply};
+use crate::regions::rules::{Entry, Event};
 use crate::shard::replica::Replica;
 use hapax_core::regions::{Duty, Prefix, RegionVerb};
 use hapax_core::{Address, Refusal};
@@ -20,52 +22,34 @@ const PAGE: PageSize = PageSize { rows: 1024, bytes: 4 << 20 };
 /// The pause after a sweep has failed.
 const SWEEP_BACKOFF: Duration = Duration::from_millis(200);
 
-fn due(entry: &Entry) -> Option<Chore> {
-    match entry.phase {
-        Phase::Emptying | Phase::Retired { is_empty: false } => Some(Chore::Drop(entry.route.id)),
-        Phase::Home(_) if entry.must_clear && entry.is_drained() => Some(Chore::Clear(entry.route.id)),
-        _ => None,
-    }
-}
-
 /// Runs for one route until it is removed.
-pub(crate) async fn run(coordinator: Arc<Coordinator>, id: u64) {
-    let mut ledger = coordinator.ledger.subscribe();
-    while ledger.wait_for(|ledger| ledger.entry(id).and_then(due).is_some()).await.is_ok() {
-        let Some((chore, before)) = coordinator.entry(id).and_then(|entry| Some((due(&entry)?, entry)))
-        else {
-            continue;
-        };
-        let finish = |entry: &mut Entry| match entry.phase {
-            // Records may have come in between.
-            _ if due(entry) != Some(chore) || entry.stood != before.stood => {}
-            Phase::Emptying => {
-                entry.restart_copy(coordinator.regions.now());
-                (entry.phase, entry.copy.must_empty, entry.gap) = (Phase::Standby, false, None);
-            }
-            Phase::Retired { .. } => entry.phase = Phase::Retired { is_empty: true },
-            _ => entry.must_clear = false,
-        };
-        let swept = sweep(&coordinator.regions, &before.route.prefix, chore).await;
-        if swept.is_err() || coordinator.update_entry(id, finish).await.is_err() {
+pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, id: u64) {
+    let mut ledger = coordinator.watch_ledger();
+    while ledger.wait_for(|ledger| ledger.entry(id).and_then(Entry::chore).is_some()).await.is_ok() {
+        let Some(entry) = coordinator.entry(id) else { continue };
+        let Some(chore) = entry.chore() else { continue };
+
+        let swept = sweep(&coordinator.region, &entry.route().prefix, chore).await;
+        let event = Event::Swept { id, chore, stood: entry.stood() };
+        if swept.is_err() || coordinator.apply(event).await.is_err() {
             sleep(SWEEP_BACKOFF).await;
         }
     }
 }
 
 /// Whether any record is under a prefix.
-pub(crate) async fn has_records(regions: &Arc<Regions>, prefix: &Prefix) -> Result<bool, Refusal> {
-    sweep(regions, prefix, Chore::Find).await
+pub(super) async fn has_records(region: &Arc<LocalRegion>, prefix: &Prefix) -> Result<bool, Refusal> {
+    sweep(region, prefix, Chore::Find).await
 }
 
 /// Works through all shards; returns whether there was a record to work on.
-async fn sweep(regions: &Arc<Regions>, prefix: &Prefix, chore: Chore) -> Result<bool, Refusal> {
+async fn sweep(region: &Arc<LocalRegion>, prefix: &Prefix, chore: Chore) -> Result<bool, Refusal> {
     let mut has_found = false;
-    for shard in 0..regions.context().shards {
+    for shard in 0..region.context().shards {
         let mut after = None;
         loop {
             let task = Task::Sweep(Sweep { prefix: prefix.clone(), after, chore });
-            let RoutesReply::Swept((found, next)) = regions.ask_again(shard, task).await? else {
+            let RoutesReply::Swept((found, next)) = region.ask_again(shard, task).await? else {
                 return Err(unexpected_reply());
             };
             has_found |= found;
@@ -82,8 +66,8 @@ async fn sweep(regions: &Arc<Regions>, prefix: &Prefix, chore: Chore) -> Result<
 }
 
 /// Works on one page of a shard that this node leads.
-pub(crate) async fn sweep_page(
-    regions: &Regions,
+pub(in crate::regions) async fn sweep_page(
+    region: &LocalRegion,
     replica: &Replica,
     Sweep { prefix, after, chore }: Sweep,
 ) -> Result<(bool, Option<Address>), Refusal> {
@@ -122,7 +106,7 @@ pub(crate) async fn sweep_page(
     };
     let has_found = !commands.is_empty();
     if has_found {
-        leaders::commit_here(regions, replica, commands).await?;
+        leaders::commit_here(region, replica, commands).await?;
     }
     Ok((has_found, next))
 }

@@ -1,321 +1,14 @@
-//! The ledgers of two data regions and a witness, with the ballots, feeds and tables between them done by hand.
-//!
-//! At each tick every region that may serve grants, and the grant is checked: no earlier generation grants after a later one,
-//! tokens rise, and whatever the region lacks is within its gap.
+//! Who is home, whatever is cut, lost or late.
 
-use super::super::ledger::{Cause, Entry, Ledger, Phase};
-use super::{FeedProgress, Known, KnownRoute, LastReport, step};
-use hapax_core::regions::{
-    Admission, Duty, Extension, Prefix, Route, RouteSettings, RouteTable, ShardRoute, Side,
-};
+use super::world::{ACME, AP, BETA, EU, HORIZON_MS, SKEW_MS, US, World, with_witness};
+use crate::regions::rules::ledger::{Cause, Entry, Ledger, Phase};
+use crate::regions::rules::plan::step;
+use crate::regions::rules::{Event, Known};
+use hapax_core::regions::{Duty, Extension, Prefix, RouteSettings, RouteTable, Side};
 use hapax_core::{LogTime, Token};
-use hapax_wire::region::Report;
 use std::collections::BTreeMap;
 
-const NAMES: [&str; 3] = ["eu", "us", "ap"];
-const EU: usize = 0;
-const US: usize = 1;
-const AP: usize = 2;
-/// The route whose first home is eu, and one whose first home is us.
-const ACME: u64 = 1;
-const BETA: u64 = 2;
 const SEEDS: u64 = 120;
-const TICK_MS: u64 = 250;
-const SKEW_MS: u64 = 2_000;
-const HORIZON_MS: u64 = 10_000;
-
-#[derive(Default)]
-struct Member {
-    ledger: Ledger,
-    /// How far its clock is ahead, ms.
-    ahead_ms: u64,
-    heard: BTreeMap<u64, KnownRoute>,
-    /// What its shard has.
-    table: RouteTable,
-    next_token: u64,
-    /// By route: its shard has the other region's grants up to this token.
-    copied: BTreeMap<u64, u64>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Grant {
-    region: usize,
-    generation: u64,
-    token: u64,
-    /// By the clock of its region.
-    at: LogTime,
-}
-
-enum Message {
-    Ballot { generation: u64, extension: Option<Extension>, is_enrolled: bool },
-    Voted(Report),
-}
-
-struct Letter {
-    due_ms: u64,
-    from: usize,
-    to: usize,
-    route: u64,
-    message: Message,
-}
-
-struct World {
-    now_ms: u64,
-    members: [Member; 3],
-    /// By sender and receiver.
-    is_cut: [[bool; 3]; 3],
-    are_feeds_stuck: bool,
-    /// Of a hundred messages, batches and tables, how many are lost or late.
-    faults: u64,
-    random: u64,
-    letters: Vec<Letter>,
-    grants: BTreeMap<u64, Vec<Grant>>,
-}
-
-impl World {
-    /// Regions that have served a route for a while.
-    fn new(has_witness: bool, ahead_ms: [u64; 3]) -> Self {
-        let mut world = Self {
-            now_ms: 1_000_000,
-            members: ahead_ms.map(|ahead_ms| Member { ahead_ms, next_token: 1, ..Member::default() }),
-            is_cut: [[false; 3]; 3],
-            are_feeds_stuck: false,
-            faults: 0,
-            random: 0,
-            letters: Vec::new(),
-            grants: BTreeMap::new(),
-        };
-        world.members[EU].next_token = 1 << 40;
-        world.add_route(ACME, EU, has_witness);
-        world
-    }
-
-    fn add_route(&mut self, id: u64, home: usize, has_witness: bool) {
-        let route = Route {
-            id,
-            prefix: Prefix::new(if id == ACME { "acme" } else { "beta" }).unwrap(),
-            regions: [NAMES[home].to_owned(), NAMES[1 - home].to_owned()],
-            witness: has_witness.then(|| NAMES[AP].to_owned()),
-            settings: RouteSettings::default(),
-        };
-        let ceiling = Extension::ceiling_above(Token::from(self.members[home].next_token));
-        let first = Extension { generation: 1, horizon: self.clock(home).after(HORIZON_MS), ceiling };
-        for (member, name) in NAMES.iter().enumerate().take(2 + usize::from(has_witness)) {
-            let mut entry = Entry::new(route.clone(), route.side_of(name), first, self.clock(member));
-            if member == home {
-                entry.phase = Phase::Home(first);
-            }
-            self.members[member].ledger.insert(entry);
-        }
-        self.run(3_000);
-    }
-
-    fn clock(&self, member: usize) -> LogTime {
-        LogTime(self.now_ms + self.members[member].ahead_ms)
-    }
-
-    /// A number below `bound`.
-    fn draw(&mut self, bound: u64) -> u64 {
-        self.random =
-            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) % bound
-    }
-
-    fn is_faulty(&mut self) -> bool {
-        self.draw(100) < self.faults
-    }
-
-    fn entry(&mut self, member: usize, id: u64) -> &mut Entry {
-        self.members[member].ledger.entry_mut(id).unwrap()
-    }
-
-    fn cut(&mut self, a: usize, b: usize) {
-        (self.is_cut[a][b], self.is_cut[b][a]) = (true, true);
-    }
-
-    fn isolate(&mut self, member: usize) {
-        (0..3).for_each(|other| self.cut(member, other));
-    }
-
-    fn heal(&mut self) {
-        (self.is_cut, self.are_feeds_stuck, self.faults) = ([[false; 3]; 3], false, 0);
-    }
-
-    /// What an operator's order stores.
-    fn stand(&mut self, member: usize, id: u64, cause: Cause, is_forced: bool) {
-        let now = self.clock(member);
-        let entry = self.entry(member, id);
-        entry.stand(entry.side.unwrap(), cause, now);
-        (entry.is_forced, entry.vote.is_enrolled) = (is_forced, true);
-    }
-
-    fn send(&mut self, (from, to): (usize, usize), route: u64, message: Message) {
-        if !self.is_cut[from][to] && !self.is_faulty() {
-            let due_ms = self.now_ms + if self.is_faulty() { self.draw(15_000) } else { 0 };
-            self.letters.push(Letter { due_ms, from, to, route, message });
-        }
-    }
-
-    fn receive(&mut self, Letter { from, to, route, message, .. }: Letter) {
-        let time = self.clock(to);
-        let Some(entry) = self.members[to].ledger.entry_mut(route) else { return };
-        match message {
-            Message::Ballot { generation, extension, is_enrolled } => {
-                entry.observe(generation, time);
-                if entry.has_lost_votes {
-                    return;
-                }
-                if let Some(extension) = extension.filter(|it| it.generation >= entry.vote.promised) {
-                    entry.vote.accept(extension);
-                    entry.vote.is_enrolled |= is_enrolled;
-                }
-                let (vote, is_home, drained) =
-                    (entry.vote, matches!(entry.phase, Phase::Home(_)), entry.copy.drained);
-                let report = Report {
-                    vote,
-                    time,
-                    is_home,
-                    shards: 1,
-                    drained,
-                    lag_ms: None,
-                    policies: 0,
-                    is_failing_over: entry.is_failing_over(),
-                };
-                self.send((to, from), route, Message::Voted(report));
-            }
-            Message::Voted(report) => {
-                entry.observe(report.vote.promised, time);
-                let known = self.members[to].heard.entry(route).or_default();
-                *(if from == AP { &mut known.witness } else { &mut known.peer }) =
-                    Some(LastReport { report, at: time });
-            }
-        }
-    }
-
-    /// A whole batch of a feed, with the seal that the source's shard has.
-    fn pull(&mut self, to: usize, entry: &Entry) {
-        let (from, id) = (1 - to, entry.route.id);
-        if !entry.pulls()
-            || self.are_feeds_stuck
-            || self.is_cut[from][to]
-            || self.is_cut[to][from]
-            || self.is_faulty()
-        {
-            return;
-        }
-        let Some(source) = self.members[from].table.by_id(id).cloned() else { return };
-        let (there, here) = (self.clock(from), self.clock(to));
-        self.entry(from, id).observe(entry.vote.promised, there);
-        self.entry(to, id).observe(source.generation, here);
-        let fed = FeedProgress { copy: entry.copy.number, sealed: source.sealed(), reached: here };
-        self.members[to].heard.entry(id).or_default().fed = Some(fed);
-        let copied = self.members[from].next_token;
-        self.members[to].copied.insert(id, copied);
-    }
-
-    fn tick(&mut self) {
-        self.now_ms += TICK_MS;
-        for member in [EU, US] {
-            let (now, is_late) = (self.clock(member), self.is_faulty());
-            let own = &mut self.members[member];
-            let known = Known {
-                now,
-                has_listened: true,
-                next_token: Token::from(own.next_token),
-                data_seeded: LogTime::ZERO,
-                memory_ms: 3_600_000,
-                enrolled: own.table.routes.iter().map(|it| it.route.id).collect(),
-                routes: own.heard.clone(),
-            };
-            step(&mut own.ledger, &known);
-            if !is_late {
-                own.table = own.ledger.table();
-                own.next_token = own.next_token.max(own.table.floor.as_u64());
-            }
-            for entry in own.ledger.entries.clone() {
-                let (generation, is_enrolled) = (entry.vote.promised, entry.vote.is_enrolled);
-                for voter in [1 - member, AP] {
-                    let ballot = Message::Ballot { generation, extension: entry.proposal(), is_enrolled };
-                    self.send((member, voter), entry.route.id, ballot);
-                }
-                self.pull(member, &entry);
-            }
-        }
-        while let Some(due) = self.letters.iter().position(|letter| letter.due_ms <= self.now_ms) {
-            let letter = self.letters.remove(due);
-            self.receive(letter);
-        }
-        for id in [ACME, BETA] {
-            assert!(!self.serves(EU, id) || !self.serves(US, id), "R1: two homes");
-            [EU, US].into_iter().for_each(|member| self.grant(member, id));
-        }
-    }
-
-    fn in_shard(&self, member: usize, id: u64) -> Option<&ShardRoute> {
-        self.members[member].table.by_id(id)
-    }
-
-    fn serves(&self, member: usize, id: u64) -> bool {
-        let Some(route) = self.in_shard(member, id) else { return false };
-        route.admission(self.clock(member)) == Admission::All
-            && matches!(route.duty, Duty::Home(held) if self.members[member].next_token < held.ceiling.as_u64())
-    }
-
-    fn grant(&mut self, region: usize, id: u64) {
-        let Some(route) = self.in_shard(region, id).filter(|_| self.serves(region, id)).cloned() else {
-            return;
-        };
-        let (token, at) = (self.members[region].next_token, self.clock(region));
-        let copied = self.members[region].copied.get(&id).copied().unwrap_or_default();
-        let grants = self.grants.entry(id).or_default();
-        if let Some(last) = grants.last() {
-            assert!(
-                route.generation >= last.generation,
-                "R1: generation {} after {last:?}",
-                route.generation
-            );
-            assert!(token > last.token, "R2: {token} after {last:?}");
-        }
-        if let Some(missing) = grants.iter().rfind(|it| it.region != region).filter(|it| it.token >= copied) {
-            let is_within = route
-                .gap
-                .is_some_and(|gap| missing.at.after(SKEW_MS) < gap.end && missing.token < gap.floor.as_u64());
-            assert!(is_within, "R4: {missing:?} is outside of the gap {:?}", route.gap);
-        }
-        grants.push(Grant { region, generation: route.generation, token, at });
-        self.members[region].next_token += 1 << 28;
-    }
-
-    fn run(&mut self, ms: u64) {
-        (0..ms / TICK_MS).for_each(|_| self.tick());
-    }
-
-    /// The simulated time until something holds, ms.
-    fn until(&mut self, holds: impl Fn(&Self) -> bool) -> u64 {
-        let began_ms = self.now_ms;
-        while !holds(self) {
-            assert!(self.now_ms < began_ms + 120_000, "it never happens");
-            self.tick();
-        }
-        self.now_ms - began_ms
-    }
-
-    /// Checks at each tick for a minute that this region serves, or that none does.
-    fn assert_home_stays(&mut self, home: Option<usize>) {
-        for _ in 0..60_000 / TICK_MS {
-            self.tick();
-            assert_eq!([EU, US].into_iter().find(|member| self.serves(*member, ACME)), home);
-        }
-    }
-
-    fn has_gap(&self, member: usize) -> bool {
-        self.in_shard(member, ACME).unwrap().gap.is_some()
-    }
-}
-
-fn with_witness() -> World {
-    World::new(true, [0; 3])
-}
 
 #[test]
 fn no_single_cut_link_and_no_cut_off_standby_or_witness_moves_the_home() {
@@ -475,7 +168,7 @@ fn a_home_that_has_lost_its_votes_seals_ships_and_never_stands() {
     let mut world = with_witness();
     let (table, now) = (world.members[EU].table.clone(), world.clock(EU));
     world.members[EU].ledger = Ledger { origin: 9, ..Ledger::default() };
-    world.members[EU].heard.clear();
+    world.kill(EU);
     world.members[EU].ledger.adopt(&RouteTable { version: 40, ..table }, now);
     assert!(world.members[EU].ledger.version >= 40);
     world.tick();
@@ -489,8 +182,7 @@ fn a_home_that_has_lost_its_votes_seals_ships_and_never_stands() {
 #[test]
 fn a_witness_that_has_lost_its_votes_elects_no_region() {
     let mut world = with_witness();
-    let now = world.clock(AP);
-    world.members[AP].ledger.lose_votes(9, now);
+    world.apply(AP, Event::Started { origin: 9, meta_seeded: world.clock(AP) }).unwrap();
     world.assert_home_stays(Some(EU));
     world.cut(EU, US);
     world.run(HORIZON_MS);
@@ -534,7 +226,7 @@ fn a_standby_that_lags_beyond_grace_drops_its_copy_only_beside_a_home() {
     world.cut(EU, US);
     world.run(30_000);
     let entry = world.entry(US, ACME);
-    assert!(entry.copy.must_empty && !entry.pulls() && entry.phase == Phase::Standby);
+    assert!(entry.copy.must_empty && entry.feeds().is_none() && entry.phase == Phase::Standby);
     assert_eq!((entry.copy.number, entry.copy.drained, entry.copy.reached), (1, 0, LogTime::ZERO));
     world.heal();
     world.until(|world| world.in_shard(US, ACME).unwrap().duty == Duty::Emptying);

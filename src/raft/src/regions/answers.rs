@@ -1,0 +1,85 @@
+//! Carries out the tasks for a shard that this node leads.
+
+use super::leaders::{commit_here, confirm, read};
+use super::local::LocalRegion;
+use super::supervisor::Supervisor;
+use super::tasks::{changes, feed_source, status, sweeps, voter};
+use crate::shard::replica::Replica;
+use crate::shard::serve::scheduler::refusals::not_leader;
+use hapax_core::regions::{RegionVerb, RouteTable};
+use hapax_core::{Address, Refusal};
+use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, ShardFacts, Task};
+use std::sync::Arc;
+
+/// The most conflicts in one page.
+const CONFLICTS_MAX: u32 = 1000;
+
+pub(super) async fn carry_out(
+    region: &LocalRegion,
+    supervisor: &Supervisor,
+    RoutesAsk { shard, task }: RoutesAsk,
+) -> Result<RoutesReply, Refusal> {
+    let replica = region.router.replicas().of(shard).filter(|_| region.router.leads(shard));
+    let replica = replica.ok_or_else(|| not_leader(region.router.leader_hint(shard)))?;
+    Ok(match task {
+        Task::Commit(commands) => RoutesReply::Replies(commit_here(region, &replica, commands).await?),
+        Task::Publish(table) => RoutesReply::Facts(publish(region, &replica, table).await?),
+        Task::Pull(pull) => RoutesReply::Batch(feed_source::batch(region, &replica, pull).await?),
+        Task::Sweep(sweep) => RoutesReply::Swept(sweeps::sweep_page(region, &replica, sweep).await?),
+        Task::Conflicts(ask) => RoutesReply::Conflicts(conflicts(&replica, ask).await?),
+        Task::Region((from, request)) => {
+            RoutesReply::Region(Box::pin(voter::answer(&supervisor.coordinator()?, &from, request)).await?)
+        }
+        Task::Status => RoutesReply::Status(status::of(&*supervisor.coordinator()?)),
+        Task::Change((route, change)) => {
+            let coordinator = supervisor.coordinator()?;
+            Box::pin(changes::carry_out(&coordinator, &route, change)).await?;
+            RoutesReply::Status(status::of(&coordinator))
+        }
+    })
+}
+
+async fn publish(
+    region: &LocalRegion,
+    replica: &Replica,
+    table: Option<Arc<RouteTable>>,
+) -> Result<ShardFacts, Refusal> {
+    if let Some(table) = table {
+        let command = RegionVerb::SetRoutes(table).on(RegionVerb::register("routes")?);
+        commit_here(region, replica, vec![command]).await?;
+    }
+    let records = &replica.state().records;
+    let meta = records.applied();
+    let (table, now) =
+        (meta.routes.table.clone().unwrap_or_default(), replica.state().stamp().unwrap_or(meta.time));
+    let counts = table.routes.iter().map(|it| records.doubts_and_conflicts(&it.route.prefix, now));
+    let counts = counts.map(|(doubts, conflicts)| (doubts as u64, conflicts as u64)).collect();
+    let next_token = meta.routes.token_after(meta.epoch, meta.position.map_or(0, |position| position.index));
+    Ok(ShardFacts { table, next_token, counts })
+}
+
+async fn conflicts(replica: &Replica, ask: ConflictsAsk) -> Result<Vec<Conflict>, Refusal> {
+    confirm(replica).await?;
+    let state = Arc::clone(replica.state());
+    read(move || {
+        let (addresses, has_outcomes): (Vec<Address>, bool) = match ask {
+            ConflictsAsk::One(address) => (vec![address], true),
+            ConflictsAsk::Page((prefix, after, limit)) => {
+                (state.records.conflicts(&prefix, after.as_ref(), limit.min(CONFLICTS_MAX) as usize), false)
+            }
+        };
+        let (now, mut conflicts) = (state.stamp().unwrap_or_default(), Vec::new());
+        for address in addresses {
+            let stored = state.record(&address).map_err(|error| error.to_string())?;
+            let Some(record) = stored.as_deref().and_then(|record| record.settle(now)) else { continue };
+            let (mut kept, Some(mut others)) = (record.run(), record.conflicts().cloned()) else { continue };
+            if !has_outcomes {
+                kept.outcome = None;
+                others.erase();
+            }
+            conflicts.push(Conflict { address, kept, others });
+        }
+        Ok(conflicts)
+    })
+    .await
+}

@@ -1,0 +1,37 @@
+//! What the ledger notes about the records of a route: a sweep has ended, or the other region has lost some.
+
+use super::ledger::{Entry, Ledger, Phase};
+use hapax_core::LogTime;
+use hapax_core::regions::Extension;
+use hapax_wire::peer::routes::Chore;
+
+pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTime) {
+    // Records may have come in between.
+    if entry.chore() != Some(chore) || entry.stood != stood {
+        return;
+    }
+
+    match entry.phase {
+        Phase::Emptying => {
+            entry.restart_copy(now);
+            entry.phase = Phase::Standby;
+            entry.copy.must_empty = false;
+            entry.gap = None;
+        }
+        Phase::Retired { .. } => entry.phase = Phase::Retired { is_empty: true },
+        _ => entry.must_clear = false,
+    }
+}
+
+/// Rule 17: a source shard was recovered or restored at `seeded`. What it had not shipped by then may be lost for ever, although
+/// its feed will end with a seal.
+pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime) {
+    let Some(entry) = ledger.entry(id).filter(|entry| !entry.is_drained()) else { return };
+    let theirs = entry.theirs();
+
+    // If this region is home, the other one has stopped at its horizon.
+    let horizon = if entry.gap.is_some() { theirs.horizon.min(seeded) } else { seeded };
+    let gap = Extension { horizon, ..theirs }.gap(entry.route.settings.max_skew_ms);
+    let prefix = entry.route.prefix.clone();
+    ledger.add_lasting_gap(&prefix, gap);
+}

@@ -1,0 +1,87 @@
+//! What a coordinator knows without storing it. The next one learns it again.
+
+use super::ledger::{Entry, Phase};
+use hapax_core::{LogTime, Token};
+use hapax_wire::region::Report;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the coordinator knows beyond the ledger.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Known {
+    /// Its wall clock.
+    pub(crate) now: LogTime,
+    /// Whether it has run long enough for a home that started at the same time to have been heard.
+    pub(crate) has_listened: bool,
+    /// The highest next token of its shards.
+    pub(crate) next_token: Token,
+    /// When a data shard was last recovered or restored.
+    pub(crate) data_seeded: LogTime,
+    /// The longest time for which a policy remembers a success, ms.
+    pub(crate) memory_ms: u64,
+    /// The routes that all its shards have.
+    pub(crate) enrolled: BTreeSet<u64>,
+    /// By route.
+    pub(crate) routes: BTreeMap<u64, KnownRoute>,
+}
+
+/// What it knows of one route.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KnownRoute {
+    /// The last report of the other data region.
+    pub(crate) peer: Option<LastReport>,
+    /// That of the witness.
+    pub(crate) witness: Option<LastReport>,
+    /// How far the feeds have come.
+    pub(crate) fed: Option<FeedProgress>,
+}
+
+/// A voter's reply to a ballot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastReport {
+    pub(crate) report: Report,
+    /// When it arrived.
+    pub(crate) at: LogTime,
+}
+
+/// The least that all feeds of a route have committed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FeedProgress {
+    /// The number of the copy that they are for.
+    pub(super) copy: u64,
+    /// They have every change of this generation and the earlier ones.
+    pub(crate) sealed: u64,
+    /// They have everything that was acknowledged before this time.
+    pub(super) reached: LogTime,
+}
+
+impl KnownRoute {
+    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.peer.iter().chain(&self.witness).map(|heard| &heard.report)
+    }
+
+    /// The time before which this region has everything; zero without a whole copy.
+    pub(super) fn reached(&self, entry: &Entry) -> LogTime {
+        let fed = self.fed.filter(|fed| fed.copy == entry.copy.number);
+        entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
+    }
+
+    /// How far this region's copy is behind, ms; `None` while it has no whole copy.
+    pub(crate) fn lag_ms(&self, entry: &Entry, now: LogTime) -> Option<u64> {
+        let reached = self.reached(entry);
+        (reached > LogTime::ZERO).then(|| now.left_at(reached))
+    }
+
+    /// What this region tells the other members, given the number of its shards and the checksum of its policies.
+    pub(crate) fn report(&self, entry: &Entry, now: LogTime, shards: u32, policies: u32) -> Report {
+        Report {
+            vote: entry.vote,
+            time: now,
+            is_home: matches!(entry.phase, Phase::Home(_)),
+            is_failing_over: entry.is_failing_over(),
+            shards,
+            drained: entry.copy.drained,
+            lag_ms: self.lag_ms(entry, now),
+            policies,
+        }
+    }
+}

@@ -1,0 +1,5 @@
+mod cursors;
+mod homes;
+mod invariants;
+mod stories;
+mod world;

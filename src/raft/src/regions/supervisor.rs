@@ -1,0 +1,93 @@
+//! Runs a coordinator, and the tasks of each route, whenever this node leads the meta shard.
+
+use super::coordinator::Coordinator;
+use super::local::LocalRegion;
+use super::refusals::unavailable;
+use super::rules::Event;
+use super::spawn::{StopOnDrop, spawn_until};
+use super::tasks::{ballots, feed_pull, publish, sweeps};
+use hapax_core::{META_SHARD, Refusal};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// The longest time between two steps, and between two looks at who leads.
+const STEP_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Holds the coordinator while this node leads the meta shard of a cluster that has to do with regions.
+#[derive(Default)]
+pub(super) struct Supervisor {
+    coordinator: Mutex<Option<Arc<Coordinator>>>,
+}
+
+impl Supervisor {
+    pub(super) fn coordinator(&self) -> Result<Arc<Coordinator>, Refusal> {
+        let running = self.coordinator.lock().clone().filter(|it| !it.stop.is_up());
+        running.ok_or_else(|| unavailable("the leader of the meta shard has not read its routes yet"))
+    }
+
+    /// Runs until the node stops.
+    pub(super) async fn run(&self, region: &Arc<LocalRegion>) {
+        let mut changes = region.context().leader_changes.subscribe();
+        while !region.stop.is_up() {
+            if region.is_involved() && region.router.leads(META_SHARD) {
+                match Coordinator::read(region).await {
+                    Ok(coordinator) => Box::pin(self.lead(coordinator)).await,
+                    Err(refusal) => tracing::debug!(%refusal, "the routes could not be read"),
+                }
+            }
+
+            let pause = if region.is_involved() { STEP_INTERVAL } else { 10 * STEP_INTERVAL };
+            tokio::select! {
+                () = region.stop.raised() => {}
+                _either = timeout(pause, changes.changed()) => {}
+            }
+        }
+    }
+
+    /// Runs one coordinator until it ends.
+    async fn lead(&self, coordinator: Arc<Coordinator>) {
+        let region = &coordinator.region;
+        let _stop = StopOnDrop(coordinator.stop.clone());
+        *self.coordinator.lock() = Some(Arc::clone(&coordinator));
+        for shard in 0..region.context().shards {
+            spawn_until(&coordinator.stop, publish::run(Arc::clone(&coordinator), shard));
+        }
+
+        let mut routes = BTreeMap::new();
+        while !coordinator.stop.is_up() && !region.stop.is_up() && region.router.leads(META_SHARD) {
+            // First, so that no feed begins on a copy that must be dropped.
+            if coordinator.apply(Event::Tick).await.is_err() {
+                break;
+            }
+            run_tasks(&coordinator, &mut routes);
+            let _either = timeout(STEP_INTERVAL, coordinator.wake.notified()).await;
+        }
+        *self.coordinator.lock() = None;
+    }
+}
+
+/// Ends the tasks of removed routes, and starts those of new ones.
+fn run_tasks(coordinator: &Arc<Coordinator>, routes: &mut BTreeMap<u64, StopOnDrop>) {
+    let ledger = coordinator.committed();
+    for (id, _stop) in routes.extract_if(.., |id, _| ledger.entry(*id).is_none()) {
+        coordinator.live.lock().remove(&id);
+        spawn_until(&coordinator.stop, feed_pull::remove_cursors(Arc::clone(&coordinator.region), id));
+    }
+
+    for entry in ledger.entries() {
+        let Some(side) = entry.side() else { continue };
+        let id = entry.route().id;
+        routes.entry(id).or_insert_with(|| {
+            let stop = StopOnDrop::default();
+            for voter in entry.route().other_voters(side) {
+                spawn_until(&stop.0, ballots::run(Arc::clone(coordinator), id, voter.to_owned()));
+            }
+            spawn_until(&stop.0, feed_pull::run(Arc::clone(coordinator), id));
+            spawn_until(&stop.0, sweeps::run(Arc::clone(coordinator), id));
+            stop
+        });
+    }
+}
