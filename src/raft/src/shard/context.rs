@@ -14,9 +14,10 @@ use crate::shard::serve::LeaderHints;
 use crate::shard::serve::group_commit::GroupCommit;
 use crate::shard::serve::payload_memory::Payloads;
 use crate::transport::links::Links;
+use hapax_core::META_SHARD;
 use hapax_host::env::Env;
 use hapax_store::log::Log;
-use hapax_store::records::RecordStore;
+use hapax_store::records::{Counting, RecordStore};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -72,4 +73,16 @@ pub struct Context {
     pub routes: Arc<crate::base::routes::NodeRoutes>,
     /// How many data shards the cluster has.
     pub shards: u32,
+}
+
+impl Context {
+    /// Whether a replica of this shard that is being opened keeps counts for quotas.
+    #[must_use]
+    pub fn counting(&self, shard: u32) -> Counting {
+        if self.map.policies().has_quotas && shard != META_SHARD {
+            Counting::FromStart
+        } else {
+            Counting::Off
+        }
+    }
 }

@@ -9,8 +9,11 @@ use crate::node::Storage;
 use hapax_core::request::{ClaimAsk, RenewAsk};
 use hapax_core::{Address, Ask, ErrorCode, Key, Operation, Policy, PolicyTable, Reply, Tenant, Token};
 use hapax_raft::base::config::NodeLimits;
-use hapax_store::records::MemoryEngine;
+use hapax_raft::base::own_replicas::Placement;
+use hapax_raft::shard::replica::open::open;
+use hapax_raft::shard::replica::rebuild;
 use hapax_store::records::engine::RecordEngine as _;
+use hapax_store::records::{MemoryEngine, ShardRecords};
 use hapax_wire::map::{Change, PackedPolicies};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -208,6 +211,45 @@ async fn a_quota_set_at_run_time_counts_earlier_records_and_refuses_nothing_mean
 
     set_quota(&cluster, 1, None).await;
     token_of(&cluster.ask(leader, claim("third", 3, 0)).await);
+}
+
+/// Whether a replica that has just been opened needs no count of its records.
+fn has_counts(records: &ShardRecords) -> bool {
+    records.with_quotas(|quotas| quotas.is_counted()) == Some(true)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_records_of_a_recovery_are_counted_while_they_are_copied() {
+    let cluster =
+        Cluster::form_with(one_shard(1, Policy { max_records: Some(9), ..Policy::default() })).await;
+    token_of(&cluster.ask(0, claim("kept", 1, 0)).await);
+    let node = &cluster.node(0).node;
+    let map = node.map().with(&[crate::recovery::order(&cluster, 0)]).unwrap().unwrap();
+    let replica = map.rows[0].lineage.seed.unwrap().replica;
+    node.shutdown().await;
+    node.context().map.take(map).await.unwrap();
+
+    let opened =
+        open(node.context(), &Placement { shard: 0, replica, is_founder: false }, false).await.unwrap();
+    assert!(has_counts(&opened.records));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_that_are_rebuilt_from_a_peer_are_counted_while_they_arrive() {
+    let cluster =
+        Cluster::form_with(one_shard(3, Policy { max_records: Some(9), ..Policy::default() })).await;
+    let leader = cluster.leader_of(0).unwrap();
+    token_of(&cluster.ask(leader, claim("kept", 1, 0)).await);
+    let source = cluster.node(leader).node.replicas().placement(0).unwrap().replica;
+    let node = &cluster.node((leader + 1) % 3).node;
+    let id = node.replicas().placement(0).unwrap().log_group();
+    node.shutdown().await;
+    // As at a start that finds no records.
+    node.context().records.remove(id).unwrap();
+
+    let records =
+        rebuild::replace(node.context(), &[source], &node.context().log.group(id), 0).await.unwrap();
+    assert!(has_counts(&records));
 }
 
 mod slow {

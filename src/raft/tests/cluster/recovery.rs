@@ -10,7 +10,7 @@ use hapax_wire::map::{Change, Map};
 use std::time::Duration;
 
 /// The order to recover shard 0 from the replica of node `i`.
-fn order(cluster: &Cluster, i: usize) -> Change {
+pub(crate) fn order(cluster: &Cluster, i: usize) -> Change {
     let node = &cluster.node(i).node;
     let (map, now) = (node.map(), LogTime(node.context().env.clock.wall_ms()));
     let from = node.replicas().placement(0).unwrap().replica;

@@ -148,6 +148,19 @@ fn a_count_goes_on_where_it_was_and_an_idle_replica_stores_its_result() {
 }
 
 #[test]
+fn an_idle_replica_stores_how_far_a_count_has_come() {
+    let home = Home::memory(MemoryEngine::new(), SimDisk::new());
+    let mut replica = home.replica();
+    run(&mut replica, 0..600, LASTING_MS);
+    replica = restart(replica, &home);
+    assert!(replica.shard.count_page().expect("no error"));
+
+    replica = restart(replica, &home);
+    assert_eq!(count_all(&replica), 2);
+    assert_eq!(records(&replica), Some(600));
+}
+
+#[test]
 fn a_snapshot_is_counted_while_it_arrives() {
     for (name, home) in homes() {
         let mut source = Home::memory(MemoryEngine::new(), SimDisk::new()).replica();

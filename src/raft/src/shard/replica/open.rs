@@ -13,12 +13,12 @@ use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
-use crate::shard::replica::rebuild;
+use crate::shard::replica::{rebuild, seed};
 use hapax_core::command::FORMAT;
 use hapax_core::{META_SHARD, ShardState};
 use hapax_host::stop::StopFlag;
 use hapax_store::log::{GroupLog, LogError, LogPosition};
-use hapax_store::records::{Counting, ShardRecords};
+use hapax_store::records::ShardRecords;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
@@ -49,13 +49,8 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
     let seed = context.map.row(id.shard).and_then(|row| row.lineage.seed);
     if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
         let may_have_routes = context.config.region.is_some() && id.shard != META_SHARD;
-        crate::shard::replica::seed::recover(
-            &context.log,
-            &context.records,
-            (id.shard, may_have_routes),
-            seed,
-        )
-        .await?;
+        let counting = context.counting(id.shard);
+        seed::recover(&context.log, &context.records, id.shard, seed, may_have_routes, counting).await?;
     }
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
@@ -127,8 +122,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         is_retired: false,
         digests: Default::default(),
     };
-    let has_quotas = context.map.policies().has_quotas && placement.shard != META_SHARD;
-    opened.records.count_quotas(if has_quotas { Counting::FromStart } else { Counting::Off });
+    opened.records.count_quotas(context.counting(placement.shard));
     context.links.note_format(meta.format);
     let clock = context.clocks.clock(placement.shard);
     clock.lock().open(opened.newest);

@@ -103,6 +103,7 @@ async fn replace_from(
     context.observer.anomaly(shard, Anomaly::RecordsDamaged);
     tracing::error!(shard, why, "the records are damaged and are rebuilt from another replica");
     let records = context.records.replaceable(log.id())?;
+    records.count_quotas(context.counting(shard));
     fetch(context, sources, &records, needed, why).await?;
     // The committed hint may refer to entries that were applied before and no longer are.
     log.save_committed(records.applied().position)?;

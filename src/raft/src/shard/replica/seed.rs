@@ -14,7 +14,7 @@ use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Toke
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
-use hapax_store::records::{AppliedMeta, RecordStore, ShardRecords, StoreError};
+use hapax_store::records::{AppliedMeta, Counting, RecordStore, ShardRecords, StoreError};
 use hapax_wire::map::Seed;
 use std::collections::BTreeSet;
 use std::io;
@@ -224,11 +224,14 @@ pub fn source(
 pub async fn recover(
     log: &Log,
     store: &RecordStore,
-    (shard, may_have_routes): (u32, bool),
+    shard: u32,
     seed: Seed,
+    may_have_routes: bool,
+    counting: Counting,
 ) -> Result<(), SeedError> {
     let Some(mut writer) = SeedWriter::begin(log, store, shard, seed)? else { return Ok(()) };
     tracing::warn!(shard, replica = %seed.replica, "recovering the shard: writing its first replica");
+    writer.records.count_quotas(counting);
     if let Some(from) = seed.from {
         let (records, old) = source(log, store, GroupId { shard, replica: from.as_u64() })?;
         records.flush().await?;

@@ -46,8 +46,8 @@ impl ShardRecords {
         let mut state = self.state.lock();
         let Some(quotas) = &mut state.counts.quotas else { return Ok(false) };
         quotas.add_page(&page, read.rows.iter().map(|(address, record)| (address, &**record)), read.next);
-        // An idle shard would write no batch that stores the result.
-        if quotas.is_counted() && state.applied.position.is_some() {
+        // An idle shard would write no batch that stores how far the count has come.
+        if state.applied.position.is_some() {
             state.sequence += 1;
             self.shared.signal.ring();
         }
