@@ -1,3 +1,5 @@
+//! The rules, without a cluster.
+
 mod cursors;
 mod homes;
 mod invariants;
