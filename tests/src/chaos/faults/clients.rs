@@ -27,6 +27,8 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 const OVERLOAD_TIMES: f64 = 5.0;
 const OVERLOAD_AIM: f64 = 8.0;
 const OVERLOAD_TRIES: u32 = 3;
+/// Calls a second. A busy machine can show a peak near zero, at which a surge would be one frame for each connection.
+const SURGE_RATE_MIN: f64 = 10_000.0;
 /// How long a burst may take to be sent to every node, by ways that other faults may have cut.
 const BURST_WITHIN: Duration = Duration::from_secs(20);
 /// Gets that a slow reader asks for, and the bytes of each answer.
@@ -77,7 +79,8 @@ impl Field {
     async fn surge(&self, rng: &mut Rng) -> Result<String> {
         let (known, span) = (*self.peak.lock(), rng.span(1500, 2500));
         let targets = Targets { nodes: self.fleet.direct(), shards: self.shards };
-        let surge = self.load.surge(&targets, known * OVERLOAD_AIM, span).await;
+        let rate = (known * OVERLOAD_AIM).max(SURGE_RATE_MIN);
+        let surge = self.load.surge(&targets, rate, span).await;
         let (offered, goodput) = (surge.offered_rate(), surge.goodput());
         // A cluster that acknowledged more than ever before has shown that its peak was not known.
         let peak = known.max(goodput);
