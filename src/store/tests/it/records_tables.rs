@@ -107,7 +107,12 @@ fn journal_bytes(dir: &Path) -> u64 {
     let files = std::fs::read_dir(dir).expect("a directory");
     let journals =
         files.filter_map(Result::ok).filter(|file| file.file_name().to_string_lossy().ends_with(".jnl"));
-    journals.map(|file| file.metadata().expect("there").len()).sum()
+    // fjall removes journals on a thread of its own, also between the listing and this look.
+    let bytes = |file: std::fs::DirEntry| match file.metadata() {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
+        found => found.expect("its size").len(),
+    };
+    journals.map(bytes).sum()
 }
 
 /// A table takes the memtable with it. The journal of what was in there must go all the same, however often the two
