@@ -400,6 +400,16 @@ groups:
           action: "Make sure that the other data region is not forced too, and bring a voter back."
           runbook: docs/runbooks/region-forced.md
 
+      # `for` leaves the time to set them in both regions.
+      - alert: HapaxRegionPoliciesDiffer
+        expr: max by (job, route) (last_over_time(hapax_region_policies_differ[1m])) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the regions of the route {{ $labels.route }} have different policies"
+          action: "Set the same ones in both. Until then no handover works, and no failover to weaker ones is automatic."
+          runbook: docs/runbooks/region-policies-differ.md
+
       - alert: HapaxRegionGapOpen
         expr: max by (job, route) (last_over_time(hapax_region_gap_open[1m])) == 1
         labels: {severity: page}

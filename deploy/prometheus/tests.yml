@@ -962,6 +962,21 @@ tests:
     alert_rule_test:
       - {alertname: HapaxRegionTwoHomes, eval_time: 4m, exp_alerts: []}
 
+  - name: policies that differ between regions for longer than it takes to set them
+    interval: 15s
+    input_series:
+      - {series: 'hapax_region_policies_differ{job="us", instance="a", route="acme"}', values: "1x12 0x12 1x40"}
+    alert_rule_test:
+      - {alertname: HapaxRegionPoliciesDiffer, eval_time: 6m, exp_alerts: []}
+      - alertname: HapaxRegionPoliciesDiffer
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: us, route: acme}
+            exp_annotations:
+              summary: "the regions of the route acme have different policies"
+              action: "Set the same ones in both. Until then no handover works, and no failover to weaker ones is automatic."
+              runbook: docs/runbooks/region-policies-differ.md
+
   - name: no alert of a route ends or begins anew while the meta shard elects a leader
     interval: 15s
     input_series:

@@ -77,6 +77,15 @@ impl Session {
         self.client.send_waiting(ask).await
     }
 
+    /// The record of an address, for a remark that may be left out.
+    pub(crate) async fn view(&self, address: hapax_core::Address) -> Option<hapax_core::View> {
+        let get = hapax_core::request::GetAsk { address, fingerprint: None, wait_ms: 0, stale: false };
+        match self.call(Ask::Get(get)).await.ok()?.reply {
+            hapax_core::Reply::State(view) => Some(*view),
+            _ => None,
+        }
+    }
+
     /// Asks any node for a report of the whole cluster.
     pub(crate) async fn report<T: DeserializeOwned>(&self, question: &Question) -> anyhow::Result<T> {
         ask(&mut self.client.inspect().await?, question).await

@@ -26,11 +26,12 @@ use bincode::{Decode, Encode};
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
+/// | 4 | a dated claim is remembered until it is too old; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
 /// proposes a format only when every node of the cluster supports it.
-pub const FORMAT: u8 = 3;
+pub const FORMAT: u8 = 4;
 /// The oldest command format, known to every version.
 pub const FORMAT_OLDEST: u8 = 1;
 
@@ -110,10 +111,8 @@ impl Verb {
     pub fn format(&self) -> u8 {
         match self {
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
-            Self::Claim(Claim { on_gap: Some(_), .. })
-            | Self::Import(_)
-            | Self::GiveUp(_)
-            | Self::Region(_) => 3,
+            Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
+            Self::Region(verb) => verb.format(),
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
             Self::Complete(complete) => complete.outcome.format(),
             Self::Resolve(resolve) => match &resolve.verdict {

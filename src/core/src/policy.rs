@@ -5,6 +5,7 @@
 
 pub mod released;
 mod table;
+mod weaker;
 
 pub use table::{DURATION_MAX_MS, Policies, PolicyError, RULES_MAX};
 

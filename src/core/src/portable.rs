@@ -21,6 +21,7 @@ use crate::time::LogTime;
 use crate::token::Token;
 use crate::view::StateKind;
 use bincode::{Decode, Encode};
+use std::borrow::Cow;
 
 /// A record without what ties it to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -156,7 +157,12 @@ impl Record {
     /// This record at `now` as an export has it; `None` if it is absent, or if nothing would be lost without it.
     #[must_use]
     pub fn portable(&self, now: LogTime) -> Option<Portable> {
-        let record = self.settle(now)?;
+        let mut record = self.settle(now)?;
+        // The other runs of a conflict do not travel.
+        for run in self.conflicts().iter().flat_map(|conflicts| &conflicts.losers) {
+            let since = record.state.since();
+            record = Cow::Owned(record.into_owned().standing_for(run, since));
+        }
         let request = match record.imported {
             None | Some(Matching::Fingerprint) => PortableRequest::Known(record.forms()),
             Some(Matching::Unknown) => PortableRequest::Unknown,
@@ -212,7 +218,11 @@ impl Record {
             State::Spent(spent) => Some(PortableState::Spent(PortableSpent {
                 class: spent.class,
                 at: spent.completed_at,
-                forgotten_at: Some(spent.forgotten_at),
+                forgotten_at: Some(if self.is_erased_doubt() {
+                    spent.completed_at.after(DURATION_MAX_MS)
+                } else {
+                    spent.forgotten_at
+                }),
             })),
         }
     }
@@ -269,6 +279,7 @@ impl Portable {
             may_give_up: false,
             state,
             routed: None,
+            too_old_at: None,
         };
         record.history = self.revisions.map(|revisions| Box::new(self.history(revisions, &record)));
         Ok(record)

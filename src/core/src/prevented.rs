@@ -4,7 +4,7 @@
 //! It is an estimate: each replica remembers the counted calls on its own, in bounded memory. The value that was
 //! protected is counted once for each key instead: see [`crate::protect`].
 
-use crate::command::{Command, Resolve, Verb, Verdict};
+use crate::command::{Command, Complete, Resolve, Verb, Verdict};
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::record::{Record, State};
@@ -12,6 +12,7 @@ use crate::reply::{Granted, Reply};
 use crate::revision::Revision;
 use crate::time::LogTime;
 use crate::token::Token;
+use crate::verbs::complete::leaves_doubt;
 
 /// An event to count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +38,7 @@ pub enum Event {
     Fenced,
     /// An outcome arrived after its lease had lapsed, and was stored.
     LateComplete,
-    /// An outcome arrived that differs from the stored one.
+    /// An outcome arrived that differs from the stored one, or after a verdict had released its claim.
     Conflict {
         /// The stored one was decided by a resolve: an operator must look at this.
         resolved: bool,
@@ -95,6 +96,9 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
         }
         // Most claims that are given up were never granted, so `fenced` is no news.
         Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) => None,
+        Verb::Complete(complete) if refutes_release(complete, reply, record) => {
+            Some(Event::Conflict { resolved: true })
+        }
         Verb::Complete(complete) => complete_event(reply, record.filter(|it| it.token == complete.token)),
         Verb::Resolve(resolve) if is_correction(resolve, reply, record) => Some(Event::Corrected),
         Verb::Renew(_) | Verb::Release(_) | Verb::ReleaseUnknown(_) | Verb::Resolve(_) | Verb::Forget(_) => {
@@ -110,6 +114,15 @@ fn is_correction(resolve: &Resolve, reply: &Reply, record: Option<&Record>) -> b
     record.is_some_and(
         |record| matches!(&record.state, State::Completed(completed) if replaced(completed.digest)),
     )
+}
+
+/// Whether a holder has an outcome, although a verdict says that nothing happened.
+fn refutes_release(complete: &Complete, reply: &Reply, record: Option<&Record>) -> bool {
+    let record = record.filter(|record| !leaves_doubt(record, &complete.outcome));
+    let verdict =
+        record.and_then(|record| record.resolution.as_ref()).filter(|it| it.token == complete.token);
+    matches!(reply, Reply::Completed(_) | Reply::Fenced)
+        && verdict.is_some_and(|it| it.verdict_digest == Verdict::Release.digest())
 }
 
 fn claim_event(reply: &Reply, prevented: Option<Prevented>) -> Option<Event> {

@@ -10,10 +10,11 @@ use crate::command::{Command, Verb};
 use crate::fingerprint::Fingerprint;
 use crate::policy::Mode;
 use crate::record::Record;
+use crate::regions::Gap;
 use crate::reply::Reply;
 use crate::time::LogTime;
 use crate::token::Token;
-use crate::transition::{At, Change, decide, known_format};
+use crate::transition::{At, Change, Transition, decide, known_format};
 use crate::verbs;
 
 /// The two log times between which a read takes place.
@@ -52,19 +53,25 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     (first == second).then_some(first)
 }
 
-/// The reply to a claim that may have run in a part of the log that is lost: it was first sent before its shard was restored or
-/// recovered at `seeded`, and finds no record, or one of another revision. `None` for every other command.
+/// The reply to a claim that may have run in a part of the log that a restore or a recovery has `lost`: it was first sent before
+/// that, and would be granted. `None` for every other command.
+///
+/// As in the gap of a route, only a record that was granted or resolved since then clears it.
 #[must_use]
-pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, seeded: LogTime) -> Option<Reply> {
+pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Gap) -> Option<Reply> {
     let Verb::Claim(claim) = &command.verb else { return None };
-    let is_about_claim = |record: &Record| {
-        record.revisions().zip(claim.revision).is_none_or(|(kept, asked)| kept.last == asked.number())
-    };
-    let is_known =
-        || found.and_then(|record| record.settle(at.latest())).is_some_and(|it| is_about_claim(&it));
-    if claim.first_sent? >= seeded || is_known() {
+    if claim.first_sent? >= lost.end {
         return None;
     }
+
+    let now = at.latest();
+    let decided = decide(found, command, anywhere(now), now);
+    let is_granted = matches!(decided, Transition { reply: Reply::Granted(_), change: Change::Put(_) });
+    let settled = found.and_then(|record| record.settle(now));
+    if !is_granted || lost.is_cleared(claim, settled.as_deref()) == Some(true) {
+        return None;
+    }
+
     match claim.terms.mode {
         Mode::Enforce => Some(Reply::TooOld),
         Mode::Observe => Some(verbs::claim::shadow(claim, Some(Reply::TooOld))),
@@ -72,17 +79,14 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, seeded: 
     }
 }
 
+/// Stands for any later position in the log: a grant there would have a higher token than all others.
+fn anywhere(time: LogTime) -> At {
+    At { shard: 0, epoch: Token::EPOCH_MAX, index: Token::INDEX_MAX, position: Token::POSITION_MAX, time }
+}
+
 /// The reply at `time`, if it changes nothing.
 fn answer_at(found: Option<&Record>, command: &Command, time: LogTime, stamp: LogTime) -> Option<Reply> {
-    // Stands for any later position in the log: a grant there would have a higher token than all others.
-    let anywhere = At {
-        shard: 0,
-        epoch: Token::EPOCH_MAX,
-        index: Token::INDEX_MAX,
-        position: Token::POSITION_MAX,
-        time,
-    };
-    let transition = decide(found, command, anywhere, stamp);
+    let transition = decide(found, command, anywhere(time), stamp);
     matches!(transition.change, Change::Keep).then_some(transition.reply)
 }
 

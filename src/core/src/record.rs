@@ -5,6 +5,7 @@
 
 pub mod ancestry;
 mod bytes;
+mod conflict;
 mod expiry;
 mod history;
 mod show;
@@ -70,6 +71,9 @@ pub struct Record {
     pub may_give_up: bool,
     /// Its changes in both regions, if it was changed under a route.
     pub routed: Option<Box<Ancestry>>,
+    /// When its claims are too old, if they say when they were first sent. Once it has ended, it is remembered until then.
+    /// Left out if it lasts that long anyway.
+    pub too_old_at: Option<LogTime>,
     /// The state.
     pub state: State,
 }
@@ -80,6 +84,12 @@ impl Record {
     pub fn forms(&self) -> Forms {
         let sent = Forms::of(self.fingerprint, &self.fields);
         Forms { exact: self.exact.or(sent.exact), ..sent }
+    }
+
+    /// Whether it was erased while it may have happened. It is spent for claims, and is listed with the doubts.
+    #[must_use]
+    pub fn is_erased_doubt(&self) -> bool {
+        matches!(self.state, State::Spent(Spent { class: None, forgotten_at: Spent::NEVER, .. }))
     }
 }
 
@@ -219,4 +229,11 @@ pub struct Spent {
     pub completed_at: LogTime,
     /// When the memory ends; the record is absent from then on.
     pub forgotten_at: LogTime,
+}
+
+impl Spent {
+    /// The end of the memory of a doubt that was erased: like any doubt, it does not expire.
+    pub const NEVER: LogTime = LogTime(u64::MAX / 2);
+    /// What a correction replaces to end such a doubt. No caller sends it by chance.
+    pub const ERASED: [u8; 16] = [0xff; 16];
 }

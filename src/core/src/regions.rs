@@ -5,12 +5,17 @@
 //! every record keeps its bytes and every command its effect.
 //!
 //! Reading order: [`route`] (what an operator configures), [`table`] (what a shard knows of it), [`ancestry`] (what a record
-//! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `merge` (records of the other
-//! region). [`votes`] has the rules by which a home is chosen, and [`orders`] what operators ask.
+//! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `early` (outcomes of such
+//! claims), `forget`, `merge` (records of the other region), `order` (revisions on both sides of a gap), `conflict` (runs that a
+//! merge did not keep). [`votes`] has the rules by which a home is chosen, and [`orders`] what operators ask.
 
 pub(crate) mod apply;
+mod conflict;
+mod early;
+mod forget;
 mod gap;
 mod merge;
+mod order;
 pub mod orders;
 pub mod table;
 pub mod verb;
@@ -18,8 +23,8 @@ pub mod votes;
 
 pub use crate::record::ancestry;
 pub use crate::route;
-pub use ancestry::{Ancestry, Conflicts, Dot, Run, Suspect, Vector};
-pub use gap::{GapReply, gap_reply};
+pub use ancestry::{Ancestry, Conflicts, Dot, GapOrder, Run, RunDetail, Suspect, Vector};
+pub use gap::{GapReply, date_doubt, date_view, gap_reply};
 pub use route::{Prefix, Route, RouteSettings, Side};
 pub use table::{Admission, Duty, Gap, RouteTable, ShardRoute, ShardRoutes};
 pub use verb::RegionVerb;

@@ -3,8 +3,9 @@
 use crate::address::{Address, Tenant};
 use crate::error::Invalid;
 use crate::{decode_checked, tagged};
+use bincode::de::Decoder;
 use bincode::enc::Encoder;
-use bincode::error::EncodeError;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
@@ -213,6 +214,44 @@ pub struct Route {
 }
 
 impl Route {
+    /// Encodes the route as the first field of a structure, with the fields that later formats have `added` to that. While
+    /// they have their default, the bytes are the route's. Otherwise they come first, after a 0 in place of the id.
+    ///
+    /// # Errors
+    /// Those of the encoder.
+    pub fn encode_with<A, E>(&self, added: &A, encoder: &mut E) -> Result<(), EncodeError>
+    where
+        A: Encode + Default + PartialEq,
+        E: Encoder,
+    {
+        if *added != A::default() {
+            (0u64, added).encode(encoder)?;
+        }
+        self.encode(encoder)
+    }
+
+    /// Decodes the bytes of [`Route::encode_with`].
+    ///
+    /// # Errors
+    /// Those of the decoder.
+    pub fn decode_with<A, D>(decoder: &mut D) -> Result<(Self, A), DecodeError>
+    where
+        A: Decode<D::Context> + Default + PartialEq,
+        D: Decoder,
+    {
+        let id = u64::decode(decoder)?;
+        if id != 0 {
+            let (prefix, regions, witness, settings) = Decode::decode(decoder)?;
+            return Ok((Self { id, prefix, regions, witness, settings }, A::default()));
+        }
+
+        let (added, route): (A, Self) = Decode::decode(decoder)?;
+        if added == A::default() {
+            return Err(DecodeError::Other("a route without an id"));
+        }
+        Ok((route, added))
+    }
+
     /// The name of a data region.
     #[must_use]
     pub fn region(&self, side: Side) -> &str {

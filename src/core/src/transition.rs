@@ -96,6 +96,17 @@ pub(crate) fn known_format(command: &Command) -> Result<(), UnknownFormat> {
 /// Like [`transition`], but counts the remaining lease from `stamp`, which for a read is later than the log time at
 /// which expiry is applied to the record.
 pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: LogTime) -> Transition {
+    decide_in(command.format, found, command, at, stamp)
+}
+
+/// Like [`decide`], by the rules of a format that may be older than the command's.
+pub(crate) fn decide_in(
+    format: u8,
+    found: Option<&Record>,
+    command: &Command,
+    at: At,
+    stamp: LogTime,
+) -> Transition {
     let too_late = command.not_after.is_some_and(|not_after| at.time > not_after);
     if too_late {
         let text = "the log time is past not_after";
@@ -105,8 +116,7 @@ pub(crate) fn decide(found: Option<&Record>, command: &Command, at: At, stamp: L
         return noted;
     }
     let settled = found.and_then(|record| record.settle(at.time));
-    let (format, principal) = (command.format, &command.principal);
-    let scene = Scene { found: settled.as_deref(), format, principal, at, stamp };
+    let scene = Scene { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
     match &command.verb {
         Verb::Claim(claim) => verbs::claim::apply(claim, &scene),
         Verb::Renew(renew) => verbs::renew::apply(renew, &scene),

@@ -64,7 +64,8 @@ pub struct View {
     pub attempt: u32,
     /// When that state began; for a spent record, when it completed or was forgotten.
     pub since: Option<LogTime>,
-    /// When that state ends without a command: the end of the lease, the retention or the memory.
+    /// When that state ends without a command: the end of the lease, the retention or the memory. A doubt has no end, also
+    /// once it is erased and so spent.
     pub until: Option<LogTime>,
     /// Claimed, open, in doubt: whether the (last) attempt was marked.
     pub marked: bool,

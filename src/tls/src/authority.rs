@@ -75,7 +75,7 @@ impl Authority {
         let found = certificates("ca.crt", certificate.as_bytes())?;
         let parsed =
             found.first().and_then(|found| EndEntityCert::try_from(found).ok()).ok_or_else(foreign)?;
-        let cluster = parsed.valid_uri_names().find_map(cluster_of).ok_or_else(foreign)?;
+        let cluster = parsed.valid_uri_names().find_map(crate::regions::cluster_of).ok_or_else(foreign)?;
         Ok(Self { cluster, key: KeyPair::from_pem(key)?, pem: certificate.to_owned() })
     }
 
@@ -143,11 +143,6 @@ fn authority_of(cluster: [u8; 16]) -> Result<CertificateParams, rcgen::Error> {
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
-}
-
-fn cluster_of(uri: &str) -> Option<[u8; 16]> {
-    let id = uri.strip_prefix("hapax://")?.strip_suffix("/ca")?;
-    Some(Identity::parse(&format!("hapax://{id}/node/x"))?.cluster)
 }
 
 fn named(name: &str) -> DistinguishedName {

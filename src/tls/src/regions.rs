@@ -56,6 +56,24 @@ impl RegionAuthorities {
     }
 }
 
+/// Each certificate of a PEM file, with the cluster that it names if `hapax cert init` has made it as an authority.
+///
+/// # Errors
+/// [`CredentialsError::Content`] if the file has no usable certificate.
+pub fn authorities_in(pem: &[u8]) -> Result<Vec<(Vec<u8>, Option<[u8; 16]>)>, CredentialsError> {
+    let named = |found: CertificateDer<'_>| {
+        let parsed = webpki::EndEntityCert::try_from(&found).ok();
+        (found.to_vec(), parsed.and_then(|parsed| parsed.valid_uri_names().find_map(cluster_of)))
+    };
+    Ok(certificates("the authority", pem)?.into_iter().map(named).collect())
+}
+
+/// The cluster that the URI of an authority names.
+pub(crate) fn cluster_of(uri: &str) -> Option<[u8; 16]> {
+    let id = uri.strip_prefix("hapax://")?.strip_suffix("/ca")?;
+    Some(Identity::parse(&format!("hapax://{id}/node/x"))?.cluster)
+}
+
 impl ClientCertVerifier for RegionAuthorities {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]

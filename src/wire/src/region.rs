@@ -6,6 +6,7 @@
 use crate::cluster::ClusterId;
 use crate::codec::fields;
 use crate::limits::NAME_BYTES;
+use crate::map::PackedPolicies;
 use crate::message::message;
 use crate::version::Versions;
 use bincode::{Decode, Encode};
@@ -54,8 +55,10 @@ pub enum RequestBody {
     Cancel(Vec<u32>),
     /// A route.
     Route(Box<RouteRequest>),
+    /// What the region is like under this prefix: `Described`. From version 5.
+    Describe(Prefix),
 }
-tagged!(RequestBody { 1 => Ping, 2 => Cancel(Vec<u32>), 3 => Route(Box<RouteRequest>) });
+tagged!(RequestBody { 1 => Ping, 2 => Cancel(Vec<u32>), 3 => Route(Box<RouteRequest>), 4 => Describe(Prefix) });
 
 /// A request about one route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -103,10 +106,22 @@ pub enum RegionReply {
     Answers(Vec<(u32, Answer)>),
     /// It refuses.
     Refused(Refusal),
+    /// What it is like.
+    Described(Description),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
+    6 => Described(Description),
 });
+
+/// What any node of a region can say about it.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Description {
+    /// The newest command format that all its nodes support.
+    pub format: u8,
+    /// Its policies under the prefix; `None` if they are too many to send.
+    pub policies: Option<PackedPolicies>,
+}
 
 /// A new route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -9,6 +9,7 @@
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
 //! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
+//! | 5 | command format 4; a region [describes](crate::region::Description) itself |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -18,7 +19,7 @@ use hapax_core::command::FORMAT_OLDEST;
 use hapax_core::{ErrorCode, Refusal};
 
 /// The version that this code writes.
-pub const VERSION: u16 = 4;
+pub const VERSION: u16 = 5;
 /// The first version whose nodes follow a map of the cluster.
 pub const VERSION_OF_MAPS: u16 = 3;
 /// The first version whose replicas compare their stored records.
@@ -33,6 +34,8 @@ pub const VERSION_OF_INSPECTION: u16 = 4;
 pub const VERSION_OF_HTTP_HINTS: u16 = 4;
 /// The first version with routes between regions.
 pub const VERSION_OF_REGIONS: u16 = 4;
+/// The first version in which a region describes itself.
+pub const VERSION_OF_DESCRIPTIONS: u16 = 5;
 /// The last version whose nodes may be unable to read windows in their own data directory.
 pub const VERSION_BEFORE_WINDOWS: u16 = 4;
 /// The oldest version that this code speaks.
@@ -84,7 +87,8 @@ pub fn format_of(version: u16) -> u8 {
     match version {
         ..2 => FORMAT_OLDEST,
         2 | 3 => 2,
-        4.. => 3,
+        4 => 3,
+        5.. => 4,
     }
 }
 

@@ -1,5 +1,6 @@
 //! `hapax backup`: saves every shard of a running cluster.
 
+use super::copies::Copies;
 use crate::args::Globals;
 use crate::exit::Exit;
 use crate::render::Screen;
@@ -12,6 +13,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
+use hapax_core::regions::Prefix;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
@@ -31,8 +33,8 @@ const ROUNDS_MIN: u32 = 3;
 
 /// Save all records and policies of a running cluster
 ///
-/// The backup has everything that was acknowledged before it began. The cluster keeps serving. With TLS it needs the role
-/// reader for `*`. The files contain every result, and are not encrypted.
+/// The backup has everything that was acknowledged before it began; in the standby of a route, as far as the copy has come.
+/// The cluster keeps serving. With TLS it needs the role reader for `*`. The files contain every result, and are not encrypted.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
@@ -56,6 +58,7 @@ impl BackupArgs {
         // From all nodes: one that is cut off may have old policies.
         let map = Survey::take(session.client()).await?.map;
         let founding = session.founding().await?;
+        let mut copies = Copies::before(&session, &Prefix::ALL, began_ms).await;
         let say = |what: &str, dirs: &[PathBuf]| {
             dirs.iter().try_for_each(|it| screen.err(&format!("{what} {}\n", it.display())))
         };
@@ -75,13 +78,20 @@ impl BackupArgs {
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
-        let manifest =
-            backup.finish(&map, founding, began_ms, shards).context("cannot write the manifest")?;
+        copies.look_again(&session).await;
+        let manifest = backup
+            .finish(&map, founding, began_ms, shards, copies.all())
+            .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
-        let text = format!("{saved}: all that was acknowledged before {}\n", utc(began_ms));
+        copies.check_whole().with_context(|| format!("{saved}, and deleted no other backup"))?;
+
+        let shortfalls = copies.shortfalls();
+        let but = if shortfalls.is_empty() { "" } else { ", but for the following" };
+        let text = format!("{saved}: all that was acknowledged before {}{but}\n", utc(began_ms));
         screen.show(&serde_json::to_value(&manifest)?, &text)?;
-        if let Some(keep) = self.keep {
+        screen.warn(&shortfalls)?;
+        if let Some(keep) = self.keep.filter(|_| copies.are_known()) {
             let pruned = series::prune(&self.dir, began_ms, keep).context("the new backup is complete")?;
             say("deleted", &pruned.deleted)?;
             say("left for you to delete, since it may have records that this backup lacks:", &pruned.spared)?;

@@ -70,15 +70,18 @@ enum CertCommand {
         #[command(flatten)]
         by: By,
     },
-    /// Trust the authority of another region: writes it to regions/NAME.crt in the security directories of nodes
+    /// Trust the authority of another region: adds it to regions/NAME.crt in the security directories of nodes
     ///
-    /// It counts only on the region port, and only for nodes of that region's cluster id. An earlier file is replaced.
+    /// It counts only on the region port, and only for nodes of that region's cluster id. Earlier authorities stay.
     Trust {
         /// Name the region as in region.peers
         region: String,
         /// Read the authority from this file: ca.crt of that region
         #[arg(long, value_name = "FILE")]
         authority: PathBuf,
+        /// Remove all other authorities of that region, once none of its nodes uses them
+        #[arg(long)]
+        only: bool,
         /// Write to these security directories, of this region's nodes
         #[arg(value_name = "DIR", required = true)]
         dirs: Vec<PathBuf>,
@@ -234,10 +237,10 @@ impl CertArgs {
                     by.out.display()
                 )
             }
-            CertCommand::Trust { region, authority, dirs } => {
-                pki::trust(region, authority, dirs)?;
+            CertCommand::Trust { region, authority, only, dirs } => {
+                let trusted = pki::trust(region, authority, dirs, *only)?;
                 format!(
-                    "wrote regions/{region}.crt in each directory\n\nnext: copy it to every node, give each [region.peers.{region}], \
+                    "wrote regions/{region}.crt in each directory\n{trusted}\nnext: copy it to every node, give each [region.peers.{region}], \
                      and have {region} trust this region's ca.crt\n"
                 )
             }

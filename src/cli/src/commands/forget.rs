@@ -26,7 +26,7 @@ pub(super) struct ForgetArgs {
     /// Also delete the memory that the key was used, so that it may run again; an entity loses its revisions, so that all old ones may
     #[arg(long)]
     reset: bool,
-    /// Also delete a running claim
+    /// Also delete a running claim; with --reset, also a conflict between regions, and a doubt of a gap
     #[arg(long)]
     force: bool,
     /// Write this reason to the audit log: at most 512 bytes
@@ -60,6 +60,17 @@ impl ForgetArgs {
             Reply::State(view) => Ok(Found::Token(self.token.unwrap_or(view.token))),
             other => anyhow::bail!("a get was answered with {}", other.name()),
         }
+    }
+
+    /// What to do after a reply, if the key needs attention.
+    pub(super) async fn next(&self, globals: &Globals, session: &Session, reply: &Reply) -> Option<String> {
+        if self.reset {
+            let advice = "if the key has a conflict between regions, settle that with `hapax region ack`";
+            return (*reply == Reply::Changed && !self.force).then(|| advice.to_owned());
+        }
+
+        let advice = "the key may have run, and stays listed as in doubt: once you know, decide it with `hapax resolve --force`";
+        session.view(self.target.address(globals)).await?.is_erased_doubt().then(|| advice.to_owned())
     }
 
     /// The request.

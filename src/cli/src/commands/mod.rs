@@ -11,6 +11,7 @@ mod claim;
 mod cluster;
 mod complete;
 mod completions;
+mod copies;
 mod dev;
 mod doctor;
 mod explain;
@@ -203,6 +204,7 @@ next: check that the nodes are running, and that --cluster or HAPAX_CLUSTER name
 /// Prints an error.
 fn fail(screen: Screen, error: &anyhow::Error) -> Exit {
     let _closed = match error.downcast_ref::<hapax_client::Error>() {
+        Some(error) if error.is_held_back() => screen.error(&shown(error)),
         Some(error) if error.code() == ErrorCode::Unavailable && error.is_definite() && !screen.json => {
             screen.error(&shown(error)).and_then(|()| screen.err(NO_CLUSTER))
         }
@@ -329,6 +331,10 @@ async fn verb(
         Command::Renew(args) => (None, args.asked()),
         Command::Complete(args) => (None, args.asked()),
         Command::Resolve(args) => (None, args.asked()),
+        Command::Get(_) => {
+            (copies::gap_advice(session, address.as_ref(), &answer.reply).await, Asked::default())
+        }
+        Command::Forget(args) => (args.next(globals, session, &answer.reply).await, Asked::default()),
         _ => (None, Asked::default()),
     };
     screen.answer(&answer, next.as_deref())?;

@@ -9,6 +9,7 @@ use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use hapax_client::map::{Change, PackedPolicies};
 use hapax_core::PolicyTable;
+use hapax_core::regions::orders::RouteStatus;
 use hapax_server::config::{self, policies};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -85,10 +86,21 @@ impl PolicyArgs {
                 let change = Change::Policies { replaces: replaces.unwrap_or(version), table };
                 let version = session.client().map(vec![change]).await?.policies_version();
                 let lines = current.map(|current| policies::differences(&current, &new)).unwrap_or_default();
+                screen.warn(&differing_regions(&session).await)?;
                 report(screen, version, &lines, &format!("the policies have version {version}"))
             }
         }
     }
+}
+
+/// A warning for each route whose other data region has other policies.
+async fn differing_regions(session: &Session) -> Vec<String> {
+    let status = super::copies::status_for_remark(session, &hapax_core::regions::Prefix::ALL).await;
+    let warning = |it: &RouteStatus| {
+        let other = if status.region.as_ref() == Some(&it.home) { &it.standby } else { &it.home };
+        format!("route {}: the region {other} has other policies; set the same ones there", it.route)
+    };
+    status.routes.iter().filter(|route| route.policies_differ).map(warning).collect()
 }
 
 /// Reads and checks a file, and prints its warnings.

@@ -4,6 +4,7 @@ use crate::args::{About, Globals, Holder, Target, outcome_class, reason};
 use crate::render::clamped::Asked;
 use clap::{ArgGroup, Args};
 use hapax_core::OutcomeClass;
+use hapax_core::record::Spent;
 use hapax_core::request::{Ask, CorrectAsk, ResolveAsk};
 use hapax_server::text::values;
 
@@ -36,6 +37,9 @@ pub(super) struct ResolveArgs {
     /// Correct the outcome that an earlier resolve stored; give its digest, as shown by `hapax get`
     #[arg(long, value_name = "DIGEST", value_parser = values::digest, requires = "complete")]
     replaces: Option<[u8; 16]>,
+    /// Decide a doubt that `hapax forget` has erased. No result is stored; if it did not happen, use `forget --reset`
+    #[arg(long, requires = "complete", conflicts_with_all = ["replaces", "release"])]
+    force: bool,
     #[command(flatten)]
     about: About,
     /// Store this reason with the record: at most 512 bytes
@@ -54,7 +58,7 @@ impl ResolveArgs {
         let (address, token) = (self.target.address(globals), self.holder.token);
         let outcome = self.complete.map(|class| self.about.outcome(class)).transpose()?;
         let (retention_ms, reason) = (self.about.retention_ms(), reason(&self.reason)?);
-        Ok(match (self.replaces, outcome) {
+        Ok(match (self.replaces.or(self.force.then_some(Spent::ERASED)), outcome) {
             (Some(replaces), Some(outcome)) => {
                 Ask::Correct(CorrectAsk { address, token, replaces, outcome, retention_ms, reason })
             }

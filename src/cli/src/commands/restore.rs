@@ -81,12 +81,14 @@ impl RestoreArgs {
         let progress = Progress { bar: bar("restoring", manifest.bytes().saturating_mul(2)), screen };
         let running = runtime.block_on(restore.run(&config, world, progress))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
-        let (dir, began) = (config.node.data_dir.display(), utc(began_ms));
+        let reached_ms = manifest.routes.iter().filter_map(|copy| copy.reached_ms).fold(began_ms, u64::min);
+        let (dir, began) = (config.node.data_dir.display(), utc(reached_ms));
         let text = format!(
             "restored {records} records into {dir}; work done after {began} may be missing\n\
              {running} claims were running, and are marked as possibly done\n"
         );
-        screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms }), &text)?;
+        screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms, "reached_ms": reached_ms }), &text)?;
+        screen.warn(&Vec::from_iter(manifest.routes.iter().flat_map(|copy| copy.shortfalls(began_ms))))?;
         let init =
             if config.cluster.founding.is_some() { "; then run `hapax init` with all nodes" } else { "" };
         screen.err(&format!(

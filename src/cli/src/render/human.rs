@@ -218,6 +218,9 @@ fn view(page: &mut Page, it: &View) {
         StateKind::Open => "open: no caller holds it, the next claim takes it over",
         StateKind::InDoubt => "in doubt: it may have happened",
         StateKind::Completed => "completed",
+        StateKind::Spent if it.is_erased_doubt() => {
+            "spent: it was erased while in doubt, and may have happened"
+        }
         StateKind::Spent => "spent: it ran, and its result has expired",
     });
     if it.state == StateKind::Absent {

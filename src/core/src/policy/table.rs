@@ -151,6 +151,20 @@ impl Policies {
         PolicyTable { default: self.find(root, "").clone(), rules: scopes.into_iter().map(rule).collect() }
     }
 
+    /// The tenants that have a rule.
+    pub(super) fn tenants(&self) -> impl Iterator<Item = &str> {
+        self.tenants.keys().map(String::as_str)
+    }
+
+    /// The operations that the rules of a tenant, and of those above it, name.
+    pub(super) fn operations_of<'a>(&'a self, tenant: &'a str) -> impl Iterator<Item = &'a str> {
+        let paths = std::iter::successors(Some(tenant), |path| Some(path.rsplit_once('/')?.0));
+        paths
+            .filter_map(|path| self.tenants.get(path))
+            .flat_map(|rules| rules.operations.keys())
+            .map(String::as_str)
+    }
+
     fn add(&mut self, i: usize, rule: &PolicyRule) -> Result<(), Invalid> {
         if i >= RULES_MAX {
             return Err(Invalid::new("tenant", "more than 100000 rules"));

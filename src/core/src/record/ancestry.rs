@@ -5,6 +5,7 @@
 
 use crate::bytes::Blob;
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::forms::Forms;
 use crate::limits;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::record::{Record, Settled, Spent, State};
@@ -74,7 +75,7 @@ impl PartialOrd for Vector {
 }
 
 /// What a routed record keeps about its changes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ancestry {
     /// Its version vector.
     pub vector: Vector,
@@ -92,6 +93,36 @@ pub struct Ancestry {
     pub suspect: Option<Suspect>,
     /// Runs that may have happened beside its own.
     pub conflicts: Option<Box<Conflicts>>,
+    /// Its vector before [early outcomes](RunDetail::is_early) were stored beside it, while nothing else has changed since.
+    pub unchanged: Option<Vector>,
+    /// Its doubt also stands for an acknowledged run, so its holder's release does not end it.
+    pub needs_verdict: bool,
+    /// What this region has done to the entity under its open gap.
+    pub order: Option<Box<GapOrder>>,
+}
+
+impl Ancestry {
+    /// Drops the results of the other runs that a forget in either region covers.
+    pub(crate) fn drop_forgotten(&mut self) {
+        let forgotten = self.forgotten;
+        let is_erased = forgotten.has_seen(self.granted);
+        for run in self.conflicts.iter_mut().flat_map(|conflicts| &mut conflicts.losers) {
+            run.outcome.take_if(|_| is_erased || forgotten.has_seen(Dot { side: run.side, at: run.token }));
+        }
+    }
+}
+
+/// What a home has done to an entity while it lacked the last records of the old home.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct GapOrder {
+    /// The end of the gap.
+    pub end: LogTime,
+    /// The last change of this region before that.
+    pub before: Dot,
+    /// No revision below this one has run here since. 0 if that is unknown, or if a grant has relied on `expect`.
+    pub lowest: u64,
+    /// The last token of the old home and the digest of its outcome, if it had one here when the next token was made.
+    pub replaced: Option<(Token, [u8; 16])>,
 }
 
 /// A doubt that a gap has made.
@@ -117,7 +148,7 @@ pub struct Conflicts {
 }
 
 /// One side of a conflict.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
     /// Its token.
     pub token: Token,
@@ -135,9 +166,29 @@ pub struct Run {
     pub is_verdict: bool,
     /// Its outcome, unless that has expired, was forgotten or does not fit.
     pub outcome: Option<Outcome>,
+    /// What only its record stores of it.
+    pub detail: RunDetail,
+}
+crate::fields_except!(Run { token, side, state, since, revisions, ending, is_verdict, outcome } detail);
+
+/// What it takes to make a run the kept one. Empty before command format 4.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct RunDetail {
+    /// Its request, if that is known.
+    pub request: Option<Forms>,
+    /// Until when its result was promised.
+    pub expires_at: Option<LogTime>,
+    /// Whether it is known to have run without the mark, if at all.
+    pub is_unmarked: bool,
+    /// Whether its holder has completed it here, before its claim has arrived from the old home.
+    pub is_early: bool,
 }
 
 impl Conflicts {
+    pub(super) fn has_details(&self) -> bool {
+        self.losers.iter().any(|run| run.detail != RunDetail::default())
+    }
+
     /// Adds a run, or what is newer about a known one.
     pub(crate) fn add(&mut self, mut run: Run) {
         let is_same = |known: &Run| {
@@ -185,6 +236,9 @@ impl Record {
                 forgotten: Vector::default(),
                 suspect: None,
                 conflicts: None,
+                unchanged: None,
+                needs_verdict: false,
+                order: None,
             })
         };
         self.routed.as_deref().map_or_else(first, Cow::Borrowed)
@@ -200,6 +254,16 @@ impl Record {
     #[must_use]
     pub fn gap_doubt(&self) -> Option<Suspect> {
         self.routed.as_ref()?.suspect.filter(|_| matches!(self.state, State::InDoubt(_)))
+    }
+
+    /// Whether its token was never granted. An outcome that it has is then a statement about a run in the gap.
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.routed.as_ref().and_then(|it| it.suspect).is_some_and(|suspect| suspect.is_placeholder)
+    }
+
+    /// Whether it is a placeholder that an early outcome has made: not even its request is known.
+    pub(crate) fn awaits_claim(&self) -> bool {
+        self.imported == Some(super::Matching::Unknown) && self.is_placeholder()
     }
 
     /// What must be stored of it at `now`: the record, its tombstone, or nothing.
@@ -224,6 +288,7 @@ impl Record {
             is_protected: false,
             history: None,
             imported: None,
+            too_old_at: None,
             ..self.with_state(State::Spent(Spent {
                 class: None,
                 digest: [0; 16],
@@ -254,6 +319,7 @@ impl Record {
             ending: self.ending(),
             is_verdict: self.resolution.as_ref().is_some_and(|it| it.token == self.token),
             outcome: if let State::Completed(it) = &self.state { Some(it.outcome.clone()) } else { None },
+            detail: RunDetail::default(),
         }
     }
 

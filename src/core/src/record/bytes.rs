@@ -5,6 +5,7 @@
 //! same bytes, and the same digest, in every version.
 
 use super::Record;
+use super::ancestry::{Ancestry, Conflicts, RunDetail};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -21,6 +22,15 @@ const MAY_GIVE_UP: u8 = 64;
 /// A second byte follows the optional fields. Its bits say which further ones follow it.
 const HAS_MORE: u8 = 128;
 const MORE_IS_ROUTED: u8 = 1;
+const MORE_IS_DATED: u8 = 2;
+
+// The last byte of an ancestry's fixed fields. Its lowest bit is the tag of an `Option`; format 4 has added the others.
+const HAS_CONFLICTS: u8 = 1;
+const HAS_DETAILS: u8 = 2;
+const HAS_UNCHANGED: u8 = 4;
+/// This field is the bit alone.
+const NEEDS_VERDICT: u8 = 8;
+const HAS_ORDER: u8 = 16;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -44,10 +54,13 @@ impl Encode for Record {
             imported,
             may_give_up,
             routed,
+            too_old_at,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
         (principal, first_trace, value, label, terms).encode(encoder)?;
+        let more =
+            (u8::from(routed.is_some()) * MORE_IS_ROUTED) | (u8::from(too_old_at.is_some()) * MORE_IS_DATED);
         let present = (u8::from(resolution.is_some()) * HAS_RESOLUTION)
             | (u8::from(exact.is_some()) * HAS_EXACT)
             | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON)
@@ -55,14 +68,16 @@ impl Encode for Record {
             | (u8::from(history.is_some()) * HAS_HISTORY)
             | (u8::from(imported.is_some()) * HAS_IMPORTED)
             | (u8::from(*may_give_up) * MAY_GIVE_UP)
-            | (u8::from(routed.is_some()) * HAS_MORE);
+            | (u8::from(more != 0) * HAS_MORE);
         present.encode(encoder)?;
         encode_present(resolution.as_ref(), encoder)?;
         encode_present(exact.as_ref(), encoder)?;
         encode_present(release_reason.as_ref(), encoder)?;
         encode_present(history.as_ref(), encoder)?;
         encode_present(imported.as_ref(), encoder)?;
-        encode_present(routed.as_ref().map(|routed| (MORE_IS_ROUTED, routed)).as_ref(), encoder)?;
+        encode_present(Some(&more).filter(|more| **more != 0), encoder)?;
+        encode_present(routed.as_ref(), encoder)?;
+        encode_present(too_old_at.as_ref(), encoder)?;
         state.encode(encoder)
     }
 }
@@ -72,6 +87,18 @@ impl<C> Decode<C> for Record {
         let (fingerprint, fields, incarnation, token, nonce, attempt) = Decode::decode(decoder)?;
         let (principal, first_trace, value, label, terms) = Decode::decode(decoder)?;
         let present = u8::decode(decoder)?;
+        let resolution = decode_present(present & HAS_RESOLUTION, decoder)?;
+        let exact = decode_present(present & HAS_EXACT, decoder)?;
+        let release_reason = decode_present(present & HAS_RELEASE_REASON, decoder)?;
+        let history = decode_present(present & HAS_HISTORY, decoder)?;
+        let imported = decode_present(present & HAS_IMPORTED, decoder)?;
+
+        let more: Option<u8> = decode_present(present & HAS_MORE, decoder)?;
+        if more.is_some_and(|more| more == 0 || more > (MORE_IS_ROUTED | MORE_IS_DATED)) {
+            return Err(DecodeError::Other("unknown field of Record"));
+        }
+        let more = more.unwrap_or(0);
+
         Ok(Self {
             fingerprint,
             fields,
@@ -84,24 +111,112 @@ impl<C> Decode<C> for Record {
             value,
             label,
             terms,
-            resolution: decode_present(present & HAS_RESOLUTION, decoder)?,
-            exact: decode_present(present & HAS_EXACT, decoder)?,
-            release_reason: decode_present(present & HAS_RELEASE_REASON, decoder)?,
+            resolution,
+            exact,
+            release_reason,
             is_protected: present & IS_PROTECTED != 0,
-            history: decode_present(present & HAS_HISTORY, decoder)?,
-            imported: decode_present(present & HAS_IMPORTED, decoder)?,
+            history,
+            imported,
             may_give_up: present & MAY_GIVE_UP != 0,
-            routed: match decode_present(present & HAS_MORE, decoder)? {
-                None => None,
-                Some(MORE_IS_ROUTED) => Some(Decode::decode(decoder)?),
-                Some(_) => return Err(DecodeError::Other("unknown field of Record")),
-            },
+            routed: decode_present(more & MORE_IS_ROUTED, decoder)?,
+            too_old_at: decode_present(more & MORE_IS_DATED, decoder)?,
             state: Decode::decode(decoder)?,
         })
     }
 }
 
 bincode::impl_borrow_decode!(Record);
+
+impl Encode for Ancestry {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let Self {
+            vector,
+            kept_until,
+            granted,
+            current,
+            progress,
+            forgotten,
+            suspect,
+            conflicts,
+            unchanged,
+            needs_verdict,
+            order,
+        } = self;
+        (vector, kept_until, granted, current, progress, forgotten, suspect).encode(encoder)?;
+
+        let detailed = conflicts.as_ref().filter(|conflicts| conflicts.has_details());
+        let present = (u8::from(conflicts.is_some()) * HAS_CONFLICTS)
+            | (u8::from(detailed.is_some()) * HAS_DETAILS)
+            | (u8::from(unchanged.is_some()) * HAS_UNCHANGED)
+            | (u8::from(*needs_verdict) * NEEDS_VERDICT)
+            | (u8::from(order.is_some()) * HAS_ORDER);
+        present.encode(encoder)?;
+        encode_present(conflicts.as_ref(), encoder)?;
+        detailed.iter().flat_map(|it| &it.losers).try_for_each(|run| run.detail.encode(encoder))?;
+        encode_present(unchanged.as_ref(), encoder)?;
+        encode_present(order.as_ref(), encoder)
+    }
+}
+
+impl<C> Decode<C> for Ancestry {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (vector, kept_until, granted, current, progress, forgotten, suspect) = Decode::decode(decoder)?;
+        let present = u8::decode(decoder)?;
+        let mut conflicts: Option<Box<Conflicts>> = decode_present(present & HAS_CONFLICTS, decoder)?;
+        for run in conflicts.iter_mut().flat_map(|it| &mut it.losers) {
+            run.detail = decode_present::<RunDetail, D>(present & HAS_DETAILS, decoder)?.unwrap_or_default();
+        }
+
+        let has_details = conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details());
+        if present >= 2 * HAS_ORDER || has_details != (present & HAS_DETAILS != 0) {
+            return Err(DecodeError::Other("unknown field of Ancestry"));
+        }
+        Ok(Self {
+            vector,
+            kept_until,
+            granted,
+            current,
+            progress,
+            forgotten,
+            suspect,
+            conflicts,
+            unchanged: decode_present(present & HAS_UNCHANGED, decoder)?,
+            needs_verdict: present & NEEDS_VERDICT != 0,
+            order: decode_present(present & HAS_ORDER, decoder)?,
+        })
+    }
+}
+
+bincode::impl_borrow_decode!(Ancestry);
+
+impl Record {
+    /// Whether it has a field that nodes before command format 4 cannot read.
+    #[must_use]
+    pub fn needs_format_4(&self) -> bool {
+        let is_new = |it: &Ancestry| {
+            it.unchanged.is_some()
+                || it.needs_verdict
+                || it.order.is_some()
+                || it.conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details())
+        };
+        self.too_old_at.is_some() || self.routed.as_deref().is_some_and(is_new)
+    }
+
+    /// This record without those fields, for a region that runs an earlier version. It protects as that version does.
+    #[must_use]
+    pub fn in_format_3(mut self) -> Self {
+        self.too_old_at = None;
+        if let Some(ancestry) = &mut self.routed {
+            ancestry.unchanged = None;
+            ancestry.needs_verdict = false;
+            ancestry.order = None;
+            for run in ancestry.conflicts.iter_mut().flat_map(|it| &mut it.losers) {
+                run.detail = RunDetail::default();
+            }
+        }
+        self
+    }
+}
 
 fn encode_present<E: Encoder>(value: Option<&impl Encode>, encoder: &mut E) -> Result<(), EncodeError> {
     value.map_or(Ok(()), |value| value.encode(encoder))

@@ -58,7 +58,7 @@ impl Record {
         let settled = self.settle(now)?;
         match &settled.state {
             State::Claimed(claimed) => Some(claimed.deadline),
-            _ if settled.conflicts().is_some() => None,
+            _ if settled.conflicts().is_some() || settled.is_erased_doubt() => None,
             State::Open(open) => {
                 let end = settled.open_ends_at(open);
                 Some(settled.checkpoint_ends_at(open).map_or(end, |checkpoint| checkpoint.min(end)))
@@ -70,11 +70,11 @@ impl Record {
     }
 
     /// The log time from which this record is absent if no command changes it; `None` if it never is, because it is or
-    /// will be in doubt, or has a conflict.
+    /// will be in doubt, erased or not, or has a conflict.
     #[must_use]
     pub fn absent_at(&self) -> Option<LogTime> {
         match &self.state {
-            _ if self.conflicts().is_some() => None,
+            _ if self.conflicts().is_some() || self.is_erased_doubt() => None,
             State::Claimed(claimed) => match self.lapse(claimed) {
                 State::Open(open) => Some(self.open_ends_at(&open)),
                 _ => None,
@@ -109,13 +109,14 @@ impl Record {
             imported: self.imported,
             may_give_up: false,
             routed: self.routed.clone(),
+            too_old_at: self.too_old_at,
             state,
         }
     }
 
     /// This record reduced to the memory that the key was used.
     pub(crate) fn with_spent(&self, mut spent: Spent) -> Self {
-        spent.forgotten_at = spent.forgotten_at.max(self.kept_until());
+        spent.forgotten_at = spent.forgotten_at.max(self.spent_until());
         let fields = Fields::default();
         Self { fields, first_trace: None, label: None, ..self.with_state(State::Spent(spent)) }
     }
@@ -126,7 +127,27 @@ impl Record {
             class: Some(completed.outcome.class),
             digest: completed.digest,
             completed_at: completed.completed_at,
-            forgotten_at: completed.expires_at.after(self.terms.memory_ms).max(self.kept_until()),
+            forgotten_at: completed.expires_at.after(self.terms.memory_ms).max(self.spent_until()),
+        }
+    }
+
+    /// The earliest time at which it may be absent once it has ended.
+    fn spent_until(&self) -> LogTime {
+        self.kept_until().max(self.too_old_at.unwrap_or_default())
+    }
+
+    /// This record with an outcome, of which only the memory is stored.
+    pub(crate) fn with_erased_outcome(&self, completed: Completed) -> Self {
+        let spent = self.expire(&completed);
+        self.with_outcome(completed).with_spent(spent)
+    }
+
+    /// Whether it is in doubt, or will be unless its holder ends it.
+    pub(crate) fn is_doubtful(&self) -> bool {
+        match &self.state {
+            State::Claimed(claimed) => matches!(self.lapse(claimed), State::InDoubt(_)),
+            State::InDoubt(_) => true,
+            State::Open(_) | State::Completed(_) | State::Spent(_) => false,
         }
     }
 

@@ -54,7 +54,7 @@ impl History {
         self.keep_until(time);
     }
 
-    fn note_outcome(&mut self, token: Token, completed: &Completed, memory_ms: u64) {
+    fn note_outcome(&mut self, token: Token, completed: &Completed, forgotten_at: LogTime) {
         let Revisions { last, current, .. } = &mut self.revisions;
         if let Some(wrong) = self.success.take_if(|success| success.token == token) {
             *current = wrong.before;
@@ -66,7 +66,7 @@ impl History {
             let before = current.replace(*last);
             self.success = Some(Success { token, digest: completed.digest, before });
         }
-        self.keep_until(completed.expires_at.after(memory_ms));
+        self.keep_until(forgotten_at);
     }
 }
 
@@ -134,9 +134,15 @@ impl Record {
 
     /// This record with an outcome; a success makes its revision the current one.
     pub(crate) fn with_outcome(&self, completed: Completed) -> Self {
+        let forgotten_at = completed.expires_at.after(self.terms.memory_ms);
         let mut record = self.with_state(State::Completed(completed));
+        record.too_old_at.take_if(|too_old_at| *too_old_at <= forgotten_at);
         if let (Some(history), State::Completed(completed)) = (&mut record.history, &record.state) {
-            history.note_outcome(record.token, completed, record.terms.memory_ms);
+            history.note_outcome(
+                record.token,
+                completed,
+                forgotten_at.max(record.too_old_at.unwrap_or_default()),
+            );
         }
         record
     }

@@ -31,6 +31,7 @@ impl Record {
             State::Open(open) => (Some(self.open_ends_at(open)), open.marked, None),
             State::InDoubt(doubt) => (None, doubt.marked, None),
             State::Completed(completed) => (Some(completed.expires_at), false, Some(completed.outcome.class)),
+            State::Spent(_) if self.is_erased_doubt() => (None, false, None),
             State::Spent(spent) => (Some(spent.forgotten_at), false, spent.class),
         };
         View {
@@ -72,6 +73,12 @@ impl Record {
 }
 
 impl View {
+    /// Whether it shows a doubt that was erased: spent, and without an end.
+    #[must_use]
+    pub fn is_erased_doubt(&self) -> bool {
+        self.state == StateKind::Spent && self.until.is_none()
+    }
+
     /// Removes what this level does not include.
     pub fn limit(&mut self, level: ViewLevel) {
         match level {

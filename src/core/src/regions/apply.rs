@@ -5,10 +5,10 @@
 
 use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
-use super::table::{Admission, Duty, Gap, RouteTable, ShardRoute};
+use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{gap, merge};
-use crate::command::{Command, Forget, ForgetMode, Verb};
+use super::{conflict, early, forget, gap, merge, order};
+use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::nonce::Nonce;
@@ -18,8 +18,7 @@ use crate::protect;
 use crate::record::{Record, State};
 use crate::reply::Reply;
 use crate::time::LogTime;
-use crate::token::Token;
-use crate::transition::{At, Change, Transition, decide};
+use crate::transition::{At, Change, Transition, decide, decide_in};
 use crate::verbs::complete::completed;
 use crate::view::StateKind;
 use std::sync::Arc;
@@ -32,11 +31,15 @@ pub(super) struct Site<'a> {
     pub(super) route: Option<&'a ShardRoute>,
     /// Its position, with the shard's lift.
     pub(super) at: At,
+    /// The format whose rules apply: the command's, or the route's if that is older.
+    pub(super) format: u8,
 }
 
 /// Applies any command but [`RegionVerb::SetRoutes`] to the record as stored.
 pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &RouteTable) -> Transition {
-    let site = Site { table, route: table.find(&command.address), at };
+    let route = table.find(&command.address);
+    let format = route.map_or(command.format, |route| route.format.min(command.format));
+    let site = Site { table, route, at, format };
     match &command.verb {
         Verb::Region(RegionVerb::Store(store)) => write_register(stored, store, at),
         Verb::Region(RegionVerb::Merge(merge)) => merge::apply(stored, merge, site),
@@ -67,7 +70,8 @@ pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &
 pub(crate) fn may_change_ancestry(record: &Record, verb: &Verb) -> bool {
     match verb {
         Verb::Forget(_) => record.routed.is_some(),
-        Verb::ReleaseUnknown(_) | Verb::Complete(_) => record.gap_doubt().is_some(),
+        Verb::ReleaseUnknown(_) => record.gap_doubt().is_some(),
+        Verb::Complete(_) => record.gap_doubt().is_some() || record.conflicts().is_some(),
         _ => false,
     }
 }
@@ -88,39 +92,50 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
     let before = stored.and_then(|record| record.retained(now));
     let before = before.as_deref();
     let found = before.filter(|record| record.settle(now).is_some());
-    let decided = || decide(found, command, site.at, now);
+    let decided = || decide_in(site.format, found, command, site.at, now);
     let transition = match &command.verb {
         Verb::Claim(_) | Verb::Import(_) if is_at_ceiling(site) => {
             return unavailable("the shard's tokens have reached the ceiling of the route");
         }
         Verb::Claim(claim) => match (decided(), found.and_then(Record::conflicts)) {
             (Transition { reply: Reply::Granted(_), change: Change::Put(_) }, Some(_)) => {
-                let text = "the key may have run in two regions: see `hapax region conflicts`";
-                gap::unless_observed(claim, held_back("conflict", text))
+                gap::unless_observed(claim, conflict::refusal())
             }
             (decided, _) => gap::check(decided, (claim, &command.address), found, site),
         },
-        Verb::Forget(forget) => forgotten(decided(), forget, found, site),
+        Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
+        Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
-        Verb::Complete(complete) => gap::confirm(decided(), complete.token, found),
+        Verb::Complete(complete) => match decided() {
+            fenced @ Transition { reply: Reply::Fenced, .. } if site.format >= 4 => {
+                match conflict::complete(complete, found, site) {
+                    Some(taken) => taken,
+                    None => return early::store(complete, &command.address, before, site).unwrap_or(fenced),
+                }
+            }
+            decided => gap::confirm(decided, complete.token, found),
+        },
         Verb::Region(RegionVerb::Clear(token)) => gap::clear((*token, &command.address), found, site),
-        Verb::Region(RegionVerb::Acknowledge(token)) => acknowledge(*token, found),
+        Verb::Region(RegionVerb::Acknowledge(token)) => conflict::acknowledge(*token, found, site),
+        Verb::Region(RegionVerb::Keep(token)) => conflict::keep(*token, found, site),
         _ => decided(),
     };
     let Change::Put(mut record) = transition.change else { return transition };
     if site.route.is_some() || before.is_some_and(|before| before.routed.is_some()) {
-        note_change(Arc::make_mut(&mut record), before, site);
+        let record = Arc::make_mut(&mut record);
+        note_change(record, before, site);
+        order::note(record, before, &command.verb, site);
     }
     Transition { reply: transition.reply, change: Change::Put(record) }
 }
 
-fn is_at_ceiling(site: Site<'_>) -> bool {
+pub(super) fn is_at_ceiling(site: Site<'_>) -> bool {
     let Some(ShardRoute { duty: Duty::Home(extension), .. }) = site.route else { return false };
     site.at.token().is_none_or(|token| token >= extension.ceiling)
 }
 
 /// Gives a changed record the ancestry of the one `before` it, and adds this change.
-fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
+pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
     let is_new_token = before.is_none_or(|before| before.token != record.token);
     let mut ancestry = match (record.routed.take(), before) {
         (Some(own), _) => own,
@@ -132,6 +147,8 @@ fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
     };
     // A lapsed claim that has left the gap's doubt can only get into one of its own.
     ancestry.suspect.take_if(|it| !it.is_placeholder && !matches!(record.state, State::InDoubt(_)));
+    ancestry.needs_verdict &= matches!(record.state, State::InDoubt(_));
+    ancestry.unchanged = None;
     if let Some(before) = before.map(Record::ancestry) {
         ancestry.vector = ancestry.vector.join(before.vector);
         ancestry.forgotten = ancestry.forgotten.join(before.forgotten);
@@ -163,58 +180,6 @@ fn note_change(record: &mut Record, before: Option<&Record>, site: Site<'_>) {
 pub(super) fn advance(ancestry: &mut Ancestry, route: &ShardRoute, at: At) -> super::Dot {
     ancestry.kept_until = ancestry.kept_until.max(at.time.after(route.route.settings.grace_ms));
     ancestry.vector.advance(route.side, at.token().unwrap_or_default())
-}
-
-/// Makes a forget last against what the other region still has.
-fn forgotten(decided: Transition, forget: &Forget, found: Option<&Record>, site: Site<'_>) -> Transition {
-    if decided.reply != Reply::Forgotten {
-        return decided;
-    }
-    // The result that the caller wants gone may still arrive, under a token that is not known here.
-    let may_be_in = |gap: Gap| {
-        found.is_none_or(|record| {
-            let is_placeholder = record.ancestry().suspect.is_some_and(|suspect| suspect.is_placeholder);
-            let is_old = record.token < gap.floor && forget.mode == ForgetMode::Erase;
-            record.state.checkpoint().is_some() && (is_placeholder || is_old)
-        })
-    };
-    if site.route.and_then(|route| route.gap).is_some_and(may_be_in) {
-        return held_back(gap::FIELD, "the record may be in the gap of its route");
-    }
-    let Some(found) = found else { return decided };
-    if site.route.is_none() && (found.routed.is_none() || forget.mode == ForgetMode::Reset) {
-        return decided;
-    }
-    let mut ancestry = found.ancestry().into_owned();
-    // A repeated erase changes nothing.
-    if !ancestry.forgotten.has_seen(ancestry.granted) || forget.mode == ForgetMode::Reset {
-        ancestry.forgotten = ancestry.vector;
-    }
-    let mut record = match &decided.change {
-        Change::Remove => {
-            (ancestry.conflicts, ancestry.suspect) = (None, None);
-            found.tombstone()
-        }
-        Change::Put(erased) => Record::clone(erased),
-        Change::Keep => found.clone(),
-    };
-    ancestry.conflicts.iter_mut().for_each(|conflicts| conflicts.erase());
-    record.routed = Some(Box::new(ancestry));
-    if record == *found { decided } else { Transition::put(Reply::Forgotten, record) }
-}
-
-fn acknowledge(token: Token, found: Option<&Record>) -> Transition {
-    let is_listed = |record: &&Record| {
-        record.conflicts().is_some_and(|it| it.losers.iter().any(|run| run.token == token))
-    };
-    let Some(mut record) = found.filter(is_listed).cloned() else {
-        return Transition::keep(Reply::NotInDoubt);
-    };
-    if let Some(ancestry) = &mut record.routed {
-        ancestry.conflicts.iter_mut().for_each(|it| it.losers.retain(|run| run.token != token));
-        ancestry.conflicts.take_if(|it| it.losers.is_empty());
-    }
-    Transition::put(Reply::Resolved, record)
 }
 
 fn write_register(stored: Option<&Record>, store: &Store, at: At) -> Transition {
@@ -250,6 +215,7 @@ fn write_register(stored: Option<&Record>, store: &Store, at: At) -> Transition 
         imported: None,
         may_give_up: false,
         routed: None,
+        too_old_at: None,
         state: State::Completed(completed(&outcome, for_ever_ms, at.time)),
     };
     Transition::put(reply, record)

@@ -18,43 +18,64 @@ use crate::text::Reason;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{Change, Transition};
-use crate::verbs::claim::shadow;
+use crate::verbs::claim::{AHEAD_MAX_MS, shadow};
+use crate::view::{StateKind, View};
 
-/// A `first_sent` that is further in the future is wrong, perhaps in its unit, and clears no claim; ms.
-const AHEAD_MAX_MS: u64 = 60_000;
 /// The field of a refusal that a gap causes.
 pub(super) const FIELD: &str = "gap";
 const REFUSAL: &str = "the request may have run in a region that has failed: see `hapax region status`";
-const DOUBT_REASON: &str = "it may have run in another region";
+pub(super) const DOUBT_REASON: &str = "it may have run in another region";
 
 /// Whether a claim that would be granted may have run in this gap. Expiry must have been applied to `found`.
 fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime) -> bool {
     if is_forgotten(claim, gap, now) {
         return false;
     }
-    let is_own = |record: &&Record| {
-        matches!(record.state, State::Open(_))
-            && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
-    };
-    match found.filter(is_own) {
-        Some(record) => {
-            let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
-            record.token < gap.floor && resolved.is_none_or(|it| it.at < gap.end)
-        }
+    match gap.is_cleared(claim, found) {
+        Some(is_cleared) => !is_cleared,
         None => claim.first_sent.is_some_and(|sent| sent < gap.end || sent > now.after(AHEAD_MAX_MS)),
     }
+}
+
+impl Gap {
+    /// Whether the open record of a claim's request was granted or resolved after this gap; `None` if there is no such record.
+    /// Expiry must have been applied to `found`.
+    pub(crate) fn is_cleared(self, claim: &Claim, found: Option<&Record>) -> Option<bool> {
+        let is_own = |record: &&Record| {
+            matches!(record.state, State::Open(_))
+                && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
+        };
+        let record = found.filter(is_own)?;
+        let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
+        Some(record.token >= self.floor || resolved.is_some_and(|it| it.at >= self.end))
+    }
+}
+
+/// Dates the doubt in a reply no earlier than the end of each gap that its token is from: later attempts may have run until then.
+/// Callers wait for a doubt to reach a certain age before they trust a lookup.
+pub fn date_doubt(reply: &mut Reply, gaps: impl FnOnce() -> Vec<Gap>) {
+    match reply {
+        Reply::InDoubt(doubt) => doubt.since = not_before(doubt.since, doubt.token, &gaps()),
+        Reply::Granted(Granted { shadow_of: Some(real), .. }) => date_doubt(real, gaps),
+        Reply::State(view) => date_view(view, gaps),
+        _ => {}
+    }
+}
+
+/// The same for a view.
+pub fn date_view(view: &mut View, gaps: impl FnOnce() -> Vec<Gap>) {
+    if view.state == StateKind::InDoubt {
+        view.since = view.since.map(|since| not_before(since, view.token, &gaps()));
+    }
+}
+
+fn not_before(since: LogTime, token: Token, gaps: &[Gap]) -> LogTime {
+    gaps.iter().filter(|gap| token < gap.floor).map(|gap| gap.end).fold(since, LogTime::max)
 }
 
 /// Whether nothing that ran in the gap would be remembered by now.
 fn is_forgotten(claim: &Claim, gap: Gap, now: LogTime) -> bool {
     gap.end.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms).has_passed_at(now)
-}
-
-/// The gaps over an address, each with the route that can close it, or 0.
-fn gaps<'a>(table: &'a RouteTable, address: &'a Address) -> impl Iterator<Item = (u64, Gap)> + 'a {
-    let lasting = table.lasting_gaps.iter().filter(|(prefix, _)| prefix.covers(address));
-    let open = table.find(address).and_then(|it| Some((it.route.id, it.gap?)));
-    lasting.map(|(_, gap)| (0, *gap)).chain(open)
 }
 
 /// What a claim gets, given what it would get without gaps.
@@ -68,7 +89,7 @@ pub(super) fn check(
         return decided;
     };
     let now = site.at.time;
-    let Some((route, _)) = gaps(site.table, address).find(|(_, gap)| is_suspect(claim, found, *gap, now))
+    let Some((route, _)) = site.table.gaps(address).find(|(_, gap)| is_suspect(claim, found, *gap, now))
     else {
         return decided;
     };
@@ -183,7 +204,9 @@ pub(super) fn clear(
         return Transition::keep(Reply::Ignored);
     };
     // The other region may have lost what it ran, although it has shipped all that it has.
-    if gaps(site.table, address).any(|(_, gap)| suspect.first_sent < gap.end) {
+    // And an outcome whose claim has not come with them is a run.
+    let has_run = site.format >= 4 && record.conflicts().is_some();
+    if has_run || site.table.gaps(address).any(|(_, gap)| suspect.first_sent < gap.end) {
         let mut kept = record.clone();
         kept.routed.iter_mut().for_each(|it| it.suspect = Some(Suspect { route: 0, ..suspect }));
         return Transition::put(Reply::Ignored, kept);
@@ -217,9 +240,9 @@ pub fn gap_reply<'a>(step: &Step<'_>, table: &'a RouteTable) -> Option<(&'a supe
     let (Verb::Claim(claim), address, now) = (&step.command.verb, &step.command.address, step.at.time) else {
         return None;
     };
-    gaps(table, address).find(|(_, gap)| !is_forgotten(claim, *gap, now))?;
+    table.gaps(address).find(|(_, gap)| !is_forgotten(claim, *gap, now))?;
     let found = step.found.and_then(|record| record.settle(now));
-    let was_suspect = || gaps(table, address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now));
+    let was_suspect = || table.gaps(address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now));
     let reply = match (step.reply, step.change) {
         (Reply::InDoubt(_), Change::Put(_)) => GapReply::InDoubt,
         (Reply::Error(refusal), _) if refusal.text == REFUSAL => GapReply::Refused,

@@ -3,17 +3,18 @@
 //! A newer record replaces the local one, and an older one changes nothing. Concurrent ones are merged only by the home or a
 //! candidate, as a new change of its own: so the standby finds the result newer than what it has, and both agree.
 
-use super::ancestry::{Ancestry, Conflicts, Dot};
+use super::ancestry::{Ancestry, Conflicts, Run};
 use super::apply::{Site, advance, unavailable};
 use super::table::Duty;
 use super::verb::Merge;
+use super::{early, order};
 use crate::bytes::Blob;
 use crate::policy::OnLapse;
 use crate::record::{InDoubt, OpenCause, Record, State};
 use crate::reply::Reply;
 use crate::time::LogTime;
 use crate::transition::Transition;
-use crate::verbs::import::joined;
+use crate::verbs::import::{is_same, joined};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
@@ -33,8 +34,14 @@ pub(super) fn apply(stored: Option<&Record>, merge: &Merge, site: Site<'_>) -> T
         (Some(Some(Ordering::Less | Ordering::Equal)), _) => return Transition::keep(Reply::Ignored),
         (Some(None), Some(_)) if !route.merges() => return Transition::keep(Reply::Changed),
         (Some(None), Some(local)) => {
-            let incoming = incoming.settle(now).map_or_else(|| incoming.tombstone(), Cow::into_owned);
-            let (mut record, mut ancestry) = merged(&Version::of(&local, now), &Version::of(&incoming, now));
+            let mut incoming = incoming.settle(now).map_or_else(|| incoming.tombstone(), Cow::into_owned);
+            let mut local = local.into_owned();
+            early::join(&mut incoming, &mut local, now);
+            early::join(&mut local, &mut incoming, now);
+
+            let (mut record, mut ancestry) =
+                merged(&Version::of(&local, now), &Version::of(&incoming, now), site);
+            ancestry.unchanged = None;
             advance(&mut ancestry, route, site.at);
             record.routed = Some(Box::new(ancestry));
             record
@@ -60,9 +67,20 @@ impl<'a> Version<'a> {
         self.ancestry.forgotten.has_seen(other.ancestry.granted)
     }
 
-    /// Whether its token was never granted. An outcome that it has is then a statement about a run in the gap.
     fn is_placeholder(&self) -> bool {
-        self.ancestry.suspect.is_some_and(|suspect| suspect.is_placeholder)
+        self.record.is_placeholder()
+    }
+
+    /// Whether it only has early outcomes beside a record that the other side knows.
+    fn yields_to(&self, other: &Self) -> bool {
+        !other.is_absent && self.ancestry.unchanged.is_some_and(|vector| other.ancestry.vector >= vector)
+    }
+
+    /// Whether an import has made it, and says the same as the other side.
+    fn only_repeats(&self, other: &Self) -> bool {
+        let has_own_success = self.record.history.as_ref().is_some_and(|it| it.success.is_some());
+        let is_imported = self.record.imported.is_some() && !self.is_placeholder() && !has_own_success;
+        is_imported && is_same(self.record, other.record)
     }
 
     /// Whether it only doubts a lapsed claim that the other side knows, and has carried on from.
@@ -126,7 +144,7 @@ fn local_wins(local: &Version<'_>, incoming: &Version<'_>) -> bool {
     }
 }
 
-fn is_conflict(a: &Version<'_>, b: &Version<'_>) -> bool {
+fn is_conflict(a: &Version<'_>, b: &Version<'_>, site: Site<'_>) -> bool {
     let is_same_revision = a.record.revisions().map(|it| it.last) == b.record.revisions().map(|it| it.last);
     // A placeholder with an outcome says how the other side's attempt ended.
     let is_resolved = |it: &Version<'_>, other: &Version<'_>| {
@@ -138,13 +156,26 @@ fn is_conflict(a: &Version<'_>, b: &Version<'_>) -> bool {
     if a.record.token == b.record.token || is_resolved(a, b) || is_resolved(b, a) {
         return a.record.ending().zip(b.record.ending()).is_some_and(|(a, b)| a != b);
     }
+    if site.format >= 4
+        && (a.only_repeats(b)
+            || b.only_repeats(a)
+            || order::is_kept(a.record, b.record, b.may_have_run(a), site))
+    {
+        return false;
+    }
     a.may_have_run_any(b) && b.may_have_run_any(a)
 }
 
 /// The record that replaces two concurrent ones, and its ancestry before this change.
-fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
+fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Record, Ancestry) {
     let is_forgotten = local.has_forgotten(incoming) || incoming.has_forgotten(local);
-    let keeps_local = if is_forgotten { local.has_forgotten(incoming) } else { local_wins(local, incoming) };
+    let has_yielded = local.yields_to(incoming) || incoming.yields_to(local);
+    let keeps_local = match (is_forgotten, has_yielded) {
+        (true, _) => local.has_forgotten(incoming),
+        (false, true) => incoming.yields_to(local),
+        (false, false) => local_wins(local, incoming),
+    };
+    let is_conflict = !has_yielded && is_conflict(local, incoming, site);
     let (winner, loser) = if keeps_local { (local, incoming) } else { (incoming, local) };
     let mut ancestry = Ancestry {
         vector: winner.ancestry.vector.join(loser.ancestry.vector),
@@ -153,20 +184,15 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
         ..Ancestry::clone(&winner.ancestry)
     };
     if is_forgotten {
-        // Erasing a later attempt drops the result of an earlier one, but not the fact that both ran.
-        let is_takeover = winner.record.incarnation == loser.record.incarnation
-            && winner.record.token != loser.record.token;
-        if is_takeover && loser.record.ending().is_some() && is_conflict(winner, loser) {
-            ancestry.conflicts.get_or_insert_default().add(loser.record.run());
-        }
-        drop_forgotten(&mut ancestry);
-        return (winner.record.clone(), ancestry);
+        let record = after_forget(winner, loser, &mut ancestry, is_conflict, site);
+        return (record, ancestry);
     }
-    let mut record = joined(winner.record, &as_loser(loser, winner));
+    let mut record =
+        if has_yielded { winner.record.clone() } else { joined(winner.record, &as_loser(loser, winner)) };
     if record.revisions().and_then(|it| it.current) != winner.record.revisions().and_then(|it| it.current) {
         ancestry.current = loser.ancestry.current;
     }
-    if loser.record.token == record.token {
+    if loser.record.token == record.token && !has_yielded {
         record.may_give_up &= loser.record.may_give_up;
         // If the holder has moved its checkpoint in both regions, it has done so here last.
         if loser.has_unseen_progress(winner) && !winner.has_unseen_progress(loser) {
@@ -191,23 +217,59 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>) -> (Record, Ancestry) {
         conflicts.unlisted = conflicts.unlisted.max(theirs.unlisted);
         theirs.losers.iter().for_each(|run| conflicts.add(run.clone()));
     }
-    if is_conflict(winner, loser) {
-        conflicts.add(loser.record.run());
+    // A listed run takes what is newer about it, even if that would not have been a conflict.
+    let is_listed = site.format >= 4
+        && conflicts.losers.iter().any(|run| run.token == loser.record.token && run.ending.is_none());
+    if is_conflict || (is_listed && loser.record.ending().is_some()) {
+        conflicts.add(loser.record.lost_run(site.format));
         // The end of a gap answers no doubt that has a conflict.
         ancestry.suspect.iter_mut().for_each(|suspect| suspect.route = 0);
     }
     ancestry.conflicts = (!conflicts.losers.is_empty()).then(|| Box::new(conflicts));
-    drop_forgotten(&mut ancestry);
+    ancestry.drop_forgotten();
+
+    ancestry.needs_verdict &= matches!(record.state, State::InDoubt(_));
+    if loser.ancestry.needs_verdict && !has_yielded && record.state.checkpoint().is_some() {
+        record.routed = Some(Box::new(ancestry));
+        record = record.needing_verdict(site.at.time);
+        ancestry = record.ancestry().into_owned();
+    }
     (record, ancestry)
 }
 
-/// Drops the results of the losers that a forget in either region covers.
-fn drop_forgotten(ancestry: &mut Ancestry) {
-    let forgotten = ancestry.forgotten;
-    let is_erased = forgotten.has_seen(ancestry.granted);
-    for run in ancestry.conflicts.iter_mut().flat_map(|conflicts| &mut conflicts.losers) {
-        run.outcome.take_if(|_| is_erased || forgotten.has_seen(Dot { side: run.side, at: run.token }));
+/// The record of a side that has forgotten the other one's run. Adds to its `ancestry` the runs that the forget does not cover.
+fn after_forget(
+    winner: &Version<'_>,
+    loser: &Version<'_>,
+    ancestry: &mut Ancestry,
+    is_conflict: bool,
+    site: Site<'_>,
+) -> Record {
+    let mut record = winner.record.clone();
+    let is_same_token = record.token == loser.record.token;
+
+    // Erasing a later attempt drops the result of an earlier one, but not the fact that both ran.
+    let is_takeover = record.incarnation == loser.record.incarnation && !is_same_token;
+    if is_takeover && loser.record.ending().is_some() && is_conflict {
+        ancestry.conflicts.get_or_insert_default().add(loser.record.lost_run(site.format));
     }
+
+    // An outcome ends an erased doubt, also if the other region has taken it.
+    if site.format >= 4 && is_same_token && record.is_erased_doubt() {
+        let run = Run { outcome: None, ..loser.record.lost_run(site.format) };
+        let expires_at = run.since.after(record.terms.retention_success_ms);
+        record = record.with_outcome_of(&run, expires_at).unwrap_or(record);
+    }
+
+    for run in loser.record.conflicts().iter().flat_map(|it| &it.losers).filter(|run| run.detail.is_early) {
+        ancestry.conflicts.get_or_insert_default().add(run.clone());
+    }
+    if winner.is_absent && ancestry.conflicts.is_some() && site.format >= 4 {
+        record = early::placeholder(record.token, site.at.time);
+        ancestry.suspect = record.gap_doubt();
+    }
+    ancestry.drop_forgotten();
+    record
 }
 
 /// The loser as far as the winner's revisions are concerned: a doubt of the gap that never ran raises no floor.

@@ -35,6 +35,13 @@ pub enum RouteChange {
         /// Without a second vote.
         force: bool,
     },
+    /// The same, although the policies of this region protect less than the home's. From command format 4.
+    FailoverToWeaker {
+        /// Without a second vote.
+        force: bool,
+    },
+    /// Lets the former standby of a removed route serve its tenants, without any of their records. From command format 4.
+    Free,
 }
 
 impl RouteChange {
@@ -43,10 +50,16 @@ impl RouteChange {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Add { .. } => "route_add",
-            Self::Remove { .. } => "route_remove",
+            Self::Remove { .. } | Self::Free => "route_remove",
             Self::Handover { .. } => "handover",
-            Self::Failover { .. } => "failover",
+            Self::Failover { .. } | Self::FailoverToWeaker { .. } => "failover",
         }
+    }
+
+    /// The first command format whose nodes know it.
+    #[must_use]
+    pub fn format(&self) -> u8 {
+        if matches!(self, Self::FailoverToWeaker { .. } | Self::Free) { 4 } else { super::FORMAT }
     }
 }
 

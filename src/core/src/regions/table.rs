@@ -6,11 +6,15 @@
 use super::route::{Prefix, Route, Side};
 use super::votes::Extension;
 use crate::address::Address;
+use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::tagged;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::At;
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use std::sync::Arc;
 
@@ -44,7 +48,7 @@ pub enum Duty {
 tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(LogTime), 4 => Emptying, 5 => Retired, 6 => Inheriting, 7 => Witness });
 
 /// One route in a shard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardRoute {
     /// The route.
     pub route: Route,
@@ -58,7 +62,42 @@ pub struct ShardRoute {
     pub gap: Option<Gap>,
     /// The highest ceiling that it knows of either region.
     pub ceiling: Token,
+    /// The newest command format that both data regions support. No later rule applies to its records.
+    pub format: u8,
+    /// When this region found that its disks were set back to a copy, if ever. Its logs are another history since.
+    pub set_back_at: Option<LogTime>,
 }
+
+impl Encode for ShardRoute {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let Self { route, side, generation, duty, gap, ceiling, format, set_back_at } = self;
+        route
+            .encode_with(&(Some(*format).filter(|format| *format != super::FORMAT), *set_back_at), encoder)?;
+        (side, generation, duty, gap, ceiling).encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for ShardRoute {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (route, (format, set_back_at)): (Route, (Option<u8>, _)) = Route::decode_with(decoder)?;
+        if format.is_some_and(|format| format <= super::FORMAT) {
+            return Err(DecodeError::Other("format"));
+        }
+        let (side, generation, duty, gap, ceiling) = Decode::decode(decoder)?;
+        Ok(Self {
+            route,
+            side,
+            generation,
+            duty,
+            gap,
+            ceiling,
+            format: format.unwrap_or(super::FORMAT),
+            set_back_at,
+        })
+    }
+}
+
+bincode::impl_borrow_decode!(ShardRoute);
 
 impl ShardRoute {
     /// The highest generation in which this shard changes nothing any more.
@@ -163,6 +202,23 @@ impl RouteTable {
             return Admission::Nothing(Refusal::definite(ErrorCode::Unavailable, text));
         }
         self.find(address).map_or(Admission::All, |route| route.admission(now))
+    }
+
+    /// The gaps over an address, each with the route that can close it, or 0.
+    pub fn gaps<'a>(&'a self, address: &'a Address) -> impl Iterator<Item = (u64, Gap)> + 'a {
+        let lasting = self.lasting_gaps.iter().filter(|(prefix, _)| prefix.covers(address));
+        let open = self.find(address).and_then(|it| Some((it.route.id, it.gap?)));
+        lasting.map(|(_, gap)| (0, *gap)).chain(open)
+    }
+
+    /// Whether only apply can answer a command, since what it names may be in a gap.
+    #[must_use]
+    pub fn must_apply(&self, command: &Command) -> bool {
+        match &command.verb {
+            Verb::Forget(_) => self.find(&command.address).is_some(),
+            Verb::Complete(it) => self.gaps(&command.address).any(|(_, gap)| it.token < gap.floor),
+            _ => false,
+        }
     }
 
     /// Whether both say the same, whatever their versions.

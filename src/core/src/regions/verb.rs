@@ -28,10 +28,12 @@ pub enum RegionVerb {
     Acknowledge(Token),
     /// Writes a register of the meta shard: `Imported`, or `Changed` if it has another number.
     Store(Store),
+    /// Makes the run with this token the kept one of its conflict, with the replies of [`RegionVerb::Acknowledge`].
+    Keep(Token),
 }
 tagged!(RegionVerb {
     1 => SetRoutes(Arc<RouteTable>), 2 => Merge(Merge), 3 => Drop(u64), 4 => Clear(Token), 5 => Acknowledge(Token),
-    6 => Store(Store),
+    6 => Store(Store), 7 => Keep(Token),
 });
 
 /// A record from the feed.
@@ -69,10 +71,29 @@ impl RegionVerb {
         Ok(Address::new(&Tenant::new(RESERVED_TENANT)?, &Operation::new("region")?, &Key::new(name)?))
     }
 
-    /// The command with this verb.
+    /// The first command format that can carry it.
+    #[must_use]
+    pub fn format(&self) -> u8 {
+        match self {
+            Self::SetRoutes(table) if table.routes.iter().any(|it| it.set_back_at.is_some()) => 4,
+            Self::SetRoutes(table) => table.routes.iter().map(|it| it.format).fold(super::FORMAT, u8::max),
+            Self::Merge(merge) if merge.record.needs_format_4() => 4,
+            Self::Keep(_) => 4,
+            Self::Merge(_) | Self::Drop(_) | Self::Clear(_) | Self::Acknowledge(_) | Self::Store(_) => {
+                super::FORMAT
+            }
+        }
+    }
+
+    /// The command with this verb, in its first format. The leader raises that to the cluster's.
     #[must_use]
     pub fn on(self, address: Address) -> Command {
-        let (format, principal) = (super::FORMAT, Principal::of_cluster());
-        Command { format, principal, not_after: None, address, verb: Verb::Region(self) }
+        Command {
+            format: self.format(),
+            principal: Principal::of_cluster(),
+            not_after: None,
+            address,
+            verb: Verb::Region(self),
+        }
     }
 }

@@ -19,6 +19,8 @@ use crate::transition::{Scene, Transition};
 
 /// The maximum suggested retry delay, ms: most holders finish long before their lease ends.
 const RETRY_AFTER_MAX_MS: u64 = 1000;
+/// A `first_sent` that is further in the future is wrong, perhaps in its unit; ms.
+pub(crate) const AHEAD_MAX_MS: u64 = 60_000;
 
 pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
     if claim.terms.mode == Mode::Off {
@@ -42,7 +44,8 @@ pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
 fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
     let is_plain = record.history.is_none() && claim.revision.is_none();
-    scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene)
+    let was_no_request = record.awaits_claim() && matches!(record.state, State::Open(_));
+    was_no_request || (scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene))
 }
 
 /// Whether the claim is for the record's last revision, if it has revisions, and for its request.
@@ -112,6 +115,9 @@ fn answer(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> Option<Re
         return Some(Reply::TooOld);
     }
     let record = found?;
+    if let (State::InDoubt(doubt), true) = (&record.state, record.awaits_claim()) {
+        return Some(in_doubt(record, doubt, Blob::default()));
+    }
     if is_retry(record, claim, scene) {
         return answer_retry(claim, record, scene);
     }
@@ -173,9 +179,11 @@ fn answer_retry(claim: &Claim, record: &Record, scene: &Scene<'_>) -> Option<Rep
 
 /// Whether the request was first sent so long ago that its outcome may have been forgotten.
 fn is_too_old(claim: &Claim, now: LogTime) -> bool {
-    claim.first_sent.is_some_and(|sent| {
-        sent.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms).has_passed_at(now)
-    })
+    claim.first_sent.is_some_and(|sent| too_old_at(claim, sent).has_passed_at(now))
+}
+
+fn too_old_at(claim: &Claim, first_sent: LogTime) -> LogTime {
+    first_sent.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms)
 }
 
 /// The visible part of a difference: field names only, and only those for which both the caller and the record have a
@@ -292,6 +300,8 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         3.. => (claim.fields.without_exact(), forms(claim).exact),
         _ => (claim.fields.clone(), None),
     };
+    let first_sent =
+        claim.first_sent.filter(|_| scene.format >= 4).map(|sent| sent.min(now.after(AHEAD_MAX_MS)));
     let record = Record {
         fingerprint: claim.fingerprint,
         fields,
@@ -312,6 +322,9 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         imported: None,
         may_give_up: marked,
         routed: None,
+        too_old_at: first_sent
+            .map(|sent| too_old_at(claim, sent))
+            .max(last.and_then(|record| record.too_old_at)),
         state: State::Claimed(claimed),
     };
     Transition::put(Reply::Granted(granted), record)

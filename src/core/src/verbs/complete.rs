@@ -1,7 +1,7 @@
 //! complete: end a claim with an outcome.
 //!
-//! A token whose lease lapsed may still complete until another caller takes over: the work was done, and discarding its
-//! result would invite a second run.
+//! A token whose lease lapsed, or that a verdict has released, may still complete until another caller takes over: the work was
+//! done, and discarding its result would invite a second run.
 //!
 //! With revisions, an error may have changed the entity. It is not stored: the record is in doubt instead.
 
@@ -29,10 +29,17 @@ pub(crate) fn apply(complete: &Complete, scene: &Scene<'_>) -> Transition {
         State::Claimed(_) => keep_outcome(complete, record, scene, false),
         State::Open(open) => match open.cause {
             OpenCause::Lapsed => keep_outcome(complete, record, scene, true),
+            // The verdict was wrong, so the record no longer names it.
+            OpenCause::Resolved if scene.format >= 4 && !leaves_doubt(record, &complete.outcome) => {
+                keep_outcome(complete, &Record { resolution: None, ..record.clone() }, scene, true)
+            }
             OpenCause::Released | OpenCause::Vouched | OpenCause::Resolved => Transition::keep(Reply::Fenced),
         },
         State::InDoubt(_) => keep_outcome(complete, record, scene, true),
         State::Completed(completed) => Transition::keep(compare(complete, Some(completed.digest))),
+        State::Spent(_) if scene.format >= 4 && record.is_erased_doubt() => {
+            end_erased(complete, record, scene)
+        }
         State::Spent(spent) => Transition::keep(compare(complete, spent.class.map(|_| spent.digest))),
     }
 }
@@ -48,12 +55,27 @@ pub(crate) fn completed(outcome: &Outcome, retention_ms: u64, now: LogTime) -> C
 }
 
 fn keep_outcome(complete: &Complete, record: &Record, scene: &Scene<'_>, late: bool) -> Transition {
-    if record.history.is_some() && complete.outcome.class == OutcomeClass::Error {
+    if leaves_doubt(record, &complete.outcome) {
         return leave_in_doubt(record, scene, late);
     }
     let completed = completed(&complete.outcome, complete.retention_ms, scene.now());
     let reply = Reply::Completed(CompletedReply { late, expires_at: completed.expires_at });
     Transition::put(reply, record.with_outcome(completed))
+}
+
+/// Whether an outcome says nothing about its effect: the error of a revision.
+pub(crate) fn leaves_doubt(record: &Record, outcome: &Outcome) -> bool {
+    record.history.is_some() && outcome.class == OutcomeClass::Error
+}
+
+/// Ends an erased doubt. The result is not stored, since the erasure covers it.
+fn end_erased(complete: &Complete, record: &Record, scene: &Scene<'_>) -> Transition {
+    let reply = |expires_at| Reply::Completed(CompletedReply { late: true, expires_at });
+    if leaves_doubt(record, &complete.outcome) {
+        return Transition::keep(reply(record.state.since()));
+    }
+    let completed = completed(&complete.outcome, complete.retention_ms, scene.now());
+    Transition::put(reply(scene.now()), record.with_erased_outcome(completed))
 }
 
 fn leave_in_doubt(record: &Record, scene: &Scene<'_>, late: bool) -> Transition {
@@ -69,6 +91,6 @@ fn leave_in_doubt(record: &Record, scene: &Scene<'_>, late: bool) -> Transition 
 }
 
 /// Compares with the outcome already stored; there is none if the claim was forgotten while it ran.
-fn compare(complete: &Complete, kept_digest: Option<[u8; 16]>) -> Reply {
+pub(crate) fn compare(complete: &Complete, kept_digest: Option<[u8; 16]>) -> Reply {
     if kept_digest == Some(complete.outcome.digest()) { Reply::AlreadyCompleted } else { Reply::Conflict }
 }

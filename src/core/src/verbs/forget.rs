@@ -2,11 +2,13 @@
 //!
 //! An erase keeps the memory that the key was used for at least as long as it would have lasted, so it never causes a
 //! second run; a reset explicitly allows one.
+//!
+//! An erased doubt is spent for claims: a lookup without its checkpoint could release a key that has run. It stays listed with
+//! the doubts, since it may never have run.
 
 use crate::command::{Forget, ForgetMode};
 use crate::record::{Record, Spent, State};
 use crate::reply::Reply;
-use crate::time::LogTime;
 use crate::transition::{Scene, Transition};
 use crate::verbs::Owner;
 
@@ -17,16 +19,20 @@ pub(crate) fn apply(forget: &Forget, scene: &Scene<'_>) -> Transition {
         Owner::Other => return Transition::keep(Reply::Changed),
         Owner::Own(record) => record,
     };
-    if matches!(record.state, State::Claimed(_)) && !forget.force {
+    let drops_conflict =
+        scene.format >= 4 && forget.mode == ForgetMode::Reset && record.conflicts().is_some();
+    if (matches!(record.state, State::Claimed(_)) || drops_conflict) && !forget.force {
         return Transition::keep(Reply::Changed);
     }
     match forget.mode {
         ForgetMode::Reset => Transition::remove(Reply::Forgotten),
-        ForgetMode::Erase => erase(record, scene.now()),
+        ForgetMode::Erase => erase(record, scene),
     }
 }
 
-fn erase(record: &Record, now: LogTime) -> Transition {
+fn erase(record: &Record, scene: &Scene<'_>) -> Transition {
+    let now = scene.now();
+    let stays_listed = scene.format >= 4 && record.is_doubtful();
     let spent = match &record.state {
         State::Spent(spent) => spent.clone(),
         State::Completed(completed) => record.expire(completed),
@@ -35,7 +41,7 @@ fn erase(record: &Record, now: LogTime) -> Transition {
             class: None,
             digest: [0; 16],
             completed_at: now,
-            forgotten_at: record.remembered_until(now),
+            forgotten_at: if stays_listed { Spent::NEVER } else { record.remembered_until(now) },
         },
     };
     let erased = record.with_spent(spent);

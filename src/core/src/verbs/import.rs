@@ -157,7 +157,7 @@ fn join(ours: &mut History, theirs: &History, loser: &Record) {
 }
 
 /// Whether the record found agrees with the imported one. If not, the operation may have run twice.
-fn is_same(new: &Record, found: &Record) -> bool {
+pub(crate) fn is_same(new: &Record, found: &Record) -> bool {
     match order(new, found) {
         Some(Ordering::Less) => true,
         Some(Ordering::Equal) => requests_agree(new, found) && outcomes_agree(new, found),

@@ -27,6 +27,8 @@ pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
             let cause = if vouched { OpenCause::Vouched } else { OpenCause::Released };
             open(cause, &claimed.checkpoint, claimed.marked)
         }
+        // The holder can vouch only for its own run.
+        State::InDoubt(_) if record.ancestry().needs_verdict => Transition::keep(Reply::Released),
         State::InDoubt(doubt) => open(OpenCause::Released, &doubt.checkpoint, doubt.marked),
         State::Open(last) => match last.cause {
             OpenCause::Lapsed => open(OpenCause::Released, &last.checkpoint, last.marked),

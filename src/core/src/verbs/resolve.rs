@@ -5,12 +5,12 @@
 //!
 //! A wrong outcome that a resolve decided can be corrected by a caller that names its digest; all later replays return
 //! the new one. It is kept at least as long as the wrong one would have been, so a correction never brings a second run
-//! closer.
+//! closer. An erased doubt takes only such a correction, of [`Spent::ERASED`], and stores no result.
 
 use crate::command::{Resolve, Verdict, VerdictComplete};
 use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
-use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, State};
+use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, Spent, State};
 use crate::reply::Reply;
 use crate::transition::{Scene, Transition};
 use crate::verbs::{Owner, complete};
@@ -24,6 +24,12 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
     };
     let state = match &record.state {
         State::Claimed(_) => return Transition::keep(Reply::NotInDoubt),
+        State::Spent(_) if scene.format >= 4 && record.is_erased_doubt() => match &resolve.verdict {
+            Verdict::Correct(it) if it.replaces == Spent::ERASED => {
+                State::Completed(completed(&it.complete, scene))
+            }
+            _ => return Transition::keep(Reply::NotInDoubt),
+        },
         State::InDoubt(doubt) => decided(&resolve.verdict, doubt, scene),
         State::Open(_) | State::Completed(_) | State::Spent(_) => {
             let Some(last) = own_resolution(resolve, record) else {
@@ -43,6 +49,7 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
             let why = "an error leaves a revision in doubt: resolve it as success, rejected or released";
             return Transition::keep(Reply::Error(Invalid::new("outcome", why).into()));
         }
+        State::Completed(completed) if record.is_erased_doubt() => record.with_erased_outcome(completed),
         State::Completed(completed) => record.with_outcome(completed),
         state => record.with_state(state),
     };

@@ -104,3 +104,18 @@ fn the_value_at_stake_is_the_records() {
         assert_eq!(prevented.value, euros(1200));
     }
 }
+
+#[test]
+fn an_outcome_after_a_verdict_of_release_contradicts_it_whether_or_not_it_is_stored() {
+    for is_granted_again in [false, true] {
+        let mut staged = stage(Stage::ResolvedRelease);
+        if is_granted_again {
+            staged.world.grant(staged.now, &claim(9));
+        }
+        let found = staged.world.record().cloned();
+        let reply = staged.world.run(staged.now, &complete(staged.token));
+        assert_eq!(reply.name(), if is_granted_again { "fenced" } else { "completed" });
+        let seen = event(found.as_ref(), &complete(staged.token), &reply, LogTime(staged.now));
+        assert_eq!(seen, Some(Event::Conflict { resolved: true }));
+    }
+}

@@ -81,7 +81,7 @@ fn erase_drops_what_was_said_and_leaves_the_memory_of_it() {
 
 #[test]
 fn erase_of_what_never_ended_is_remembered_like_a_success_from_now_on() {
-    for at in [Stage::Claimed, Stage::Released, Stage::Lapsed, Stage::InDoubt] {
+    for at in [Stage::Claimed, Stage::Released, Stage::Lapsed] {
         let mut staged = stage(at);
         staged.world.run(staged.now, &forget(staged.token, Erase, true));
         let State::Spent(spent) = &staged.world.record().unwrap().state else { panic!() };

@@ -15,6 +15,7 @@ mod golden;
 mod history;
 mod imports;
 mod late_retries;
+mod lost_log;
 mod model;
 mod omitted;
 mod policies;

@@ -113,14 +113,13 @@ impl Script {
                         let outcome = outcome_of(args)?;
                         let retention_ms = self.retention(&outcome, args)?;
                         // The wrong outcome is named by its result; it was a success.
-                        let wrong = args
-                            .take_key("replaces")
-                            .map(|it| crate::world::outcome(OutcomeClass::Success, it));
+                        let wrong = args.take_key("replaces").map(|it| match it {
+                            "nothing" => hapax_core::record::Spent::ERASED,
+                            result => crate::world::outcome(OutcomeClass::Success, result).digest(),
+                        });
                         let complete = VerdictComplete { outcome, retention_ms };
                         match wrong {
-                            Some(wrong) => {
-                                Verdict::Correct(Correction { replaces: wrong.digest(), complete })
-                            }
+                            Some(replaces) => Verdict::Correct(Correction { replaces, complete }),
                             None => Verdict::Complete(complete),
                         }
                     }

@@ -16,7 +16,7 @@ const TABLE: &str = "
     Marked            renewed claimed  completed completed     released open  released in_doubt  not_in_doubt =    not_in_doubt =      not_in_doubt =
     Released          fenced =         fenced =                released =     released =         not_in_doubt =    not_in_doubt =      not_in_doubt =
     Lapsed            fenced =         completed completed     released open  released in_doubt  not_in_doubt =    not_in_doubt =      not_in_doubt =
-    ResolvedRelease   fenced =         fenced =                fenced =       fenced =           resolved =        not_in_doubt =      not_in_doubt =
+    ResolvedRelease   fenced =         completed completed     fenced =       fenced =           resolved =        not_in_doubt =      not_in_doubt =
     InDoubt           fenced =         completed completed     released open  released =         resolved open     resolved completed  resolved completed
     Completed         fenced =         already_completed =     fenced =       fenced =           not_in_doubt =    not_in_doubt =      not_in_doubt =
     ResolvedComplete  fenced =         already_completed =     fenced =       fenced =           not_in_doubt =    resolved =          resolved completed

@@ -2,12 +2,14 @@
 //!
 //! `tests/golden/format_N.txt` was written by the last version whose newest format was N. Each line is an
 //! entry of its log, the rolling digest after it, and the hash of the replies that it gave; an empty line
-//! begins a new log. Replicas
+//! begins a new log, and `region N` the log of a region that has N entries. Replicas
 //! of both versions apply such entries side by side while a cluster is upgraded; where one made
 //! another record of one of them, the digests would differ and one of the two be halted.
 
 use crate::world::World;
 use hapax_core::command::Batch;
+use hapax_core::regions::ShardRoutes;
+use hapax_core::{ShardState, apply_routed};
 
 fn bytes(hex: &str) -> Vec<u8> {
     let digits = hex.as_bytes().chunks(2);
@@ -24,12 +26,24 @@ fn entries_of_format_2_do_what_they_always_did() {
     replay(include_str!("../golden/format_2.txt"));
 }
 
+/// Also those of both regions of a route.
+#[test]
+fn entries_of_format_3_do_what_they_always_did() {
+    replay(include_str!("../golden/format_3.txt"));
+}
+
 fn replay(logs: &str) {
     let mut world = World::new();
+    let mut routes = ShardRoutes::default();
     let mut commands = 0;
     for (number, line) in (1..).zip(logs.lines()) {
         if line.is_empty() {
             world = World::new();
+            routes = ShardRoutes::default();
+            continue;
+        }
+        if let Some(index) = line.strip_prefix("region ") {
+            world.state = ShardState { index: index.parse().unwrap(), ..ShardState::new(0, 0) };
             continue;
         }
         let [entry, digest, replies] = line.split(' ').collect::<Vec<_>>().try_into().unwrap();
@@ -37,7 +51,10 @@ fn replay(logs: &str) {
         let (batch, _): (Batch, usize) = bincode::decode_from_slice(&bytes(entry), config).unwrap();
         assert_eq!(bincode::encode_to_vec(&batch, config).unwrap(), bytes(entry), "line {number}");
         commands += batch.commands.len();
-        let answered = world.batch(batch.time.0, batch.commands.clone(), |_| ());
+        let index = world.state.index + 1;
+        let answered =
+            apply_routed((&mut world.state, &mut routes), &batch, index, &mut world.records, |_, _| ())
+                .unwrap();
         assert_eq!(format!("{:032x}", world.state.digest), digest, "line {number}: {:?}", batch.commands);
         let answered = bincode::encode_to_vec(&answered, config).unwrap();
         assert_eq!(format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&answered)), replies, "line {number}");

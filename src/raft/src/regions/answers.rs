@@ -2,6 +2,7 @@
 
 use super::leaders::{commit_here, confirm, read};
 use super::local::LocalRegion;
+use super::rules::Event;
 use super::supervisor::Supervisor;
 use super::tasks::{changes, feed_source, status, sweeps, voter};
 use crate::shard::replica::Replica;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 const CONFLICTS_MAX: u32 = 1000;
 
 pub(super) async fn carry_out(
-    region: &LocalRegion,
+    region: &Arc<LocalRegion>,
     supervisor: &Supervisor,
     RoutesAsk { shard, task }: RoutesAsk,
 ) -> Result<RoutesReply, Refusal> {
@@ -31,6 +32,11 @@ pub(super) async fn carry_out(
             RoutesReply::Region(Box::pin(voter::answer(&supervisor.coordinator()?, &from, request)).await?)
         }
         Task::Status => RoutesReply::Status(status::of(&*supervisor.coordinator()?)),
+        Task::SetBack(id) => {
+            let coordinator = supervisor.coordinator()?;
+            coordinator.apply(Event::SetBack { id }).await?;
+            RoutesReply::Status(status::of(&coordinator))
+        }
         Task::Change((route, change)) => {
             let coordinator = supervisor.coordinator()?;
             Box::pin(changes::carry_out(&coordinator, &route, change)).await?;

@@ -8,14 +8,14 @@ use super::refusals::unavailable;
 use super::register::Register;
 use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
 use super::spawn::StopOnDrop;
+use crate::base::policies::ActivePolicies;
 use hapax_core::regions::RouteTable;
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
-use hapax_wire::map::PackedPolicies;
 use hapax_wire::peer::routes::ShardFacts;
 use hapax_wire::region::Report;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, watch};
@@ -41,6 +41,26 @@ pub(super) struct Live {
     pub(super) fed: Option<FeedProgress>,
     /// By source shard.
     pub(super) feed_errors: BTreeMap<u32, String>,
+    pub(super) compared: Option<Compared>,
+}
+
+/// The last comparison of this region's policies with those of the other data region.
+#[derive(Clone, Debug)]
+pub(super) struct Compared {
+    pub(super) ours: Arc<ActivePolicies>,
+    /// The checksum in the other region's last vote.
+    pub(super) reported: Option<u32>,
+    /// The settings in which this region protects less.
+    pub(super) weaker: BTreeSet<&'static str>,
+}
+
+impl Live {
+    /// The result of the comparison, unless either side has changed its policies since.
+    fn weaker(&self, ours: &Arc<ActivePolicies>, other: &str) -> Option<&BTreeSet<&'static str>> {
+        let reported = self.members.get(other).and_then(|it| Some(it.heard?.report.policies));
+        let compared = self.compared.as_ref()?;
+        (Arc::ptr_eq(&compared.ours, ours) && compared.reported == reported).then_some(&compared.weaker)
+    }
 }
 
 /// The keeper of the ledger.
@@ -155,6 +175,14 @@ impl Coordinator {
     }
 
     fn log_changes(&self, before: &Ledger, after: &Ledger) {
+        let was_known = |entry: &Entry| before.entry(entry.route().id).is_none_or(Entry::was_set_back);
+        for entry in after.entries().iter().filter(|entry| entry.was_set_back() && !was_known(entry)) {
+            tracing::error!(
+                route = %entry.route().prefix,
+                "another region knows votes or records of this one that it lacks: its disks were set back to a copy, and it stops serving"
+            );
+        }
+
         let name = |entry: &Entry| if entry.side().is_some() { entry.phase().name() } else { "witness" };
         let removed = before.entries().iter().filter(|entry| after.entry(entry.route().id).is_none());
         let changed = after
@@ -180,6 +208,7 @@ impl Coordinator {
         Known {
             now: self.region.now(),
             has_listened: self.began.elapsed() >= LISTEN_TIMEOUT,
+            format: self.region.context().links.format(),
             next_token: facts.values().map(|it| it.next_token).max().unwrap_or_default(),
             data_seeded: self.data_seeded(),
             memory_ms: self.region.context().map.policies().longest_memory_ms,
@@ -205,6 +234,7 @@ impl Coordinator {
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
         let route = entry.route();
+        let is_weaker = self.weaker(entry).is_none_or(|weaker| !weaker.is_empty());
         let live = self.live.lock();
         let Some((live, side)) = live.get(&route.id).zip(entry.side()) else {
             return KnownRoute::default();
@@ -214,15 +244,21 @@ impl Coordinator {
             peer: heard(route.region(side.other())),
             witness: route.witness.as_deref().and_then(heard),
             fed: live.fed,
+            is_weaker,
         }
+    }
+
+    /// The settings in which this region protects less than the other data region; `None` until their present policies are compared.
+    pub(super) fn weaker(&self, entry: &Entry) -> Option<BTreeSet<&'static str>> {
+        let (route, ours) = (entry.route(), self.region.context().map.policies());
+        self.live.lock().get(&route.id)?.weaker(&ours, route.region(entry.side()?.other())).cloned()
     }
 
     /// What this region tells the other members.
     pub(super) fn report(&self, entry: &Entry) -> Report {
-        let context = self.region.context();
-        let policies = PackedPolicies::pack_whole(&context.map.policies().index.under(&entry.route().prefix));
-        let checksum = policies.map_or(0, |packed| packed.checksum());
-        self.known_route(entry).report(entry, self.region.now(), context.shards, checksum)
+        let checksum =
+            self.region.describe(&entry.route().prefix).policies.map_or(0, |packed| packed.checksum());
+        self.known_route(entry).report(entry, self.region.now(), self.region.context().shards, checksum)
     }
 
     /// Waits until `check` gives a result for the ledger; `None` after `within`, or if this coordinator ends.

@@ -94,6 +94,11 @@ impl LocalRegion {
         shard: u32,
         commands: Vec<Command>,
     ) -> Result<Vec<Reply>, Refusal> {
+        // A leader of an earlier version could not even read them.
+        let format = self.context().links.format().max(hapax_core::regions::FORMAT);
+        if commands.iter().any(|command| command.verb.format() > format) {
+            return Err(Refusal::definite(ErrorCode::Version, "not every node of the cluster is upgraded"));
+        }
         match self.ask(shard, Task::Commit(commands), TASK_TIMEOUT).await? {
             RoutesReply::Replies(replies) => Ok(replies),
             _ => Err(unexpected_reply()),
@@ -115,11 +120,10 @@ pub(super) async fn commit_here(
     replica: &Replica,
     commands: Vec<Command>,
 ) -> Result<Vec<Reply>, Refusal> {
-    if region.context().links.format() < hapax_core::regions::FORMAT {
-        return Err(Refusal::definite(
-            ErrorCode::Version,
-            "not every node of the cluster runs a version with regions",
-        ));
+    let format = region.context().links.format();
+    if commands.iter().any(|command| command.verb.format() > format) {
+        let why = "not every node of the cluster runs a version with this command about routes";
+        return Err(Refusal::definite(ErrorCode::Version, why));
     }
     if region.context().founding.is_stopped() || commands.iter().any(|it| !matches!(it.verb, Verb::Region(_)))
     {
@@ -127,7 +131,9 @@ pub(super) async fn commit_here(
     }
     // One tenant may fill half of a queue, and several feeds share that.
     let part_max = (region.context().config.limits.queued_calls_per_shard / 8).max(1);
-    let (is_single, mut commands, mut replies) = (commands.len() == 1, commands.into_iter(), Vec::new());
+    let is_single = commands.len() == 1;
+    let mut commands = commands.into_iter().map(|command| Command { format, ..command });
+    let mut replies = Vec::new();
     while commands.len() > 0 {
         let committed = commit_part(replica, commands.by_ref().take(part_max).collect(), &mut replies).await;
         // Others of them may have been committed.

@@ -11,11 +11,12 @@ use crate::base::security::{Security, Stream};
 use crate::shard::context::Context;
 use crate::transport::connection::{next_frame, write_out};
 use bytes::BytesMut;
+use hapax_core::regions::Prefix;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::region::{
-    RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody, RouteRequest,
+    Description, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody, RouteRequest,
 };
-use hapax_wire::version::{VERSION_OF_REGIONS, Versions};
+use hapax_wire::version::{VERSION_OF_DESCRIPTIONS, VERSION_OF_REGIONS, Versions};
 use hapax_wire::{Decoder, Message, client, kind, limits};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -82,6 +83,8 @@ struct Dialled {
 
 /// It ends with its last request, once the link no longer uses it.
 struct Connection {
+    /// The version that both sides speak.
+    version: u16,
     out: mpsc::UnboundedSender<BytesMut>,
     waiting: Arc<Mutex<Waiting>>,
     _tasks: StopOnDrop,
@@ -119,6 +122,24 @@ impl Link {
         self.exchange(RequestBody::Ping, CONNECT_TIMEOUT).await.map(drop)
     }
 
+    /// What the region is like under a prefix; `None` if either side runs an earlier version.
+    pub(super) async fn describe(
+        &self,
+        prefix: &Prefix,
+        within: Duration,
+    ) -> Result<Option<Description>, Refusal> {
+        let connection = self.connection().await?;
+        if connection.version < VERSION_OF_DESCRIPTIONS {
+            return Ok(None);
+        }
+
+        let mut sent = connection.send(RequestBody::Describe(prefix.clone()))?;
+        match timeout(within, sent.next()).await.map_err(|_| unavailable("it did not answer in time"))?? {
+            RegionReply::Described(description) => Ok(Some(description)),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
     async fn exchange(&self, body: RequestBody, within: Duration) -> Result<RegionReply, Refusal> {
         let mut sent = self.send(body).await?;
         let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "it did not answer in time"));
@@ -131,20 +152,7 @@ impl Link {
 
     /// Sends a request that may have several replies.
     pub(super) async fn send(&self, body: RequestBody) -> Result<Sent, Refusal> {
-        let connection = self.connection().await?;
-        let (sender, replies) = mpsc::unbounded_channel();
-        let id = {
-            let mut waiting = connection.waiting.lock();
-            if waiting.is_closed {
-                return Err(unavailable("the connection has just ended"));
-            }
-            waiting.last_id += 1;
-            let id = waiting.last_id;
-            waiting.requests.insert(id, sender);
-            id
-        };
-        let sent = Sent { id, connection, replies };
-        sent.write(body).map(|()| sent)
+        self.connection().await?.send(body)
     }
 
     async fn connection(&self) -> Result<Arc<Connection>, Refusal> {
@@ -214,17 +222,17 @@ impl Link {
                 hello.region, hello.cluster
             ));
         }
-        self.me.versions.agree(hello.versions).map_err(|refusal| refusal.text)?;
+        let version = self.me.versions.agree(hello.versions).map_err(|refusal| refusal.text)?;
         if !self.security.accepts_region(stream.peer().as_ref()) {
             return Err("its certificate was revoked".to_owned());
         }
         decoder.set_limit(limits::PEER_FRAME_BYTES);
-        Ok(Connection::start(stream, decoder, Arc::clone(&self.security)))
+        Ok(Connection::start(stream, decoder, version, Arc::clone(&self.security)))
     }
 }
 
 impl Connection {
-    fn start(stream: Stream, decoder: Decoder, security: Arc<Security>) -> Arc<Self> {
+    fn start(stream: Stream, decoder: Decoder, version: u16, security: Arc<Security>) -> Arc<Self> {
         let (out, queue) = mpsc::unbounded_channel();
         let (tasks, waiting) = (StopOnDrop::default(), Arc::new(Mutex::new(Waiting::default())));
         let (peer, shared) = (stream.peer(), Arc::clone(&waiting));
@@ -237,7 +245,23 @@ impl Connection {
             }
             *shared.lock() = Waiting { is_closed: true, ..Waiting::default() };
         });
-        Arc::new(Self { out, waiting, _tasks: tasks })
+        Arc::new(Self { version, out, waiting, _tasks: tasks })
+    }
+
+    fn send(self: Arc<Self>, body: RequestBody) -> Result<Sent, Refusal> {
+        let (sender, replies) = mpsc::unbounded_channel();
+        let id = {
+            let mut waiting = self.waiting.lock();
+            if waiting.is_closed {
+                return Err(unavailable("the connection has just ended"));
+            }
+            waiting.last_id += 1;
+            let id = waiting.last_id;
+            waiting.requests.insert(id, sender);
+            id
+        };
+        let sent = Sent { id, connection: self, replies };
+        sent.write(body).map(|()| sent)
     }
 }
 

@@ -9,6 +9,8 @@ use crate::shard::context::Context;
 use hapax_core::regions::Prefix;
 use hapax_core::{ErrorCode, LogTime, Refusal};
 use hapax_host::stop::StopFlag;
+use hapax_wire::map::PackedPolicies;
+use hapax_wire::region::Description;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -84,6 +86,12 @@ impl LocalRegion {
             None => format!("the node {node} has no region.peers.{region}"),
         };
         Err(Refusal::definite(ErrorCode::Forbidden, why))
+    }
+
+    /// What the other regions are told of this one.
+    pub(super) fn describe(&self, prefix: &Prefix) -> Description {
+        let policies = PackedPolicies::pack_whole(&self.context().map.policies().index.under(prefix)).ok();
+        Description { format: self.context().links.format(), policies }
     }
 
     /// When a shard was last recovered or restored; zero if it never was.

@@ -35,7 +35,7 @@ use crate::router::{OtherRegions, Router};
 use futures_util::future::BoxFuture;
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_core::regions::{Prefix, RegionVerb};
-use hapax_core::{Access, Address, META_SHARD, Refusal, Reply, Token};
+use hapax_core::{Access, Address, ErrorCode, META_SHARD, Refusal, Reply, Token};
 use hapax_host::net::TcpListener;
 use hapax_host::stop::StopFlag;
 use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, Task};
@@ -102,6 +102,12 @@ impl Regions {
         if !self.is_involved() {
             return Err(invalid("this node has no [region] in its configuration, and no route"));
         }
+        if change.format() > self.local.context().links.format().max(hapax_core::regions::FORMAT) {
+            return Err(Refusal::definite(
+                ErrorCode::Version,
+                "this option needs all nodes upgraded, and none held",
+            ));
+        }
         self.local.ask_again(META_SHARD, Task::Status).await?;
         let timeout = changes::CHANGE_TIMEOUT + TASK_TIMEOUT;
         status_in(self.local.ask(META_SHARD, Task::Change((route, change)), timeout).await?)
@@ -149,12 +155,23 @@ impl Regions {
     /// # Errors
     /// `unavailable`, also outside the home.
     pub async fn acknowledge(self: &Arc<Self>, address: Address, token: Token) -> Result<bool, Refusal> {
+        self.settle(address, RegionVerb::Acknowledge(token)).await
+    }
+
+    /// Makes the run with this token the kept one of a conflict; returns whether it was listed.
+    ///
+    /// # Errors
+    /// As for [`Regions::acknowledge`]; `invalid` if callers could not be answered with that run.
+    pub async fn keep(self: &Arc<Self>, address: Address, token: Token) -> Result<bool, Refusal> {
+        self.settle(address, RegionVerb::Keep(token)).await
+    }
+
+    async fn settle(self: &Arc<Self>, address: Address, verb: RegionVerb) -> Result<bool, Refusal> {
         if self.conflict(address.clone()).await?.is_none() {
             return Ok(false);
         }
         let shard = address.shard(self.local.context().shards);
-        Ok(self.local.commit(shard, vec![RegionVerb::Acknowledge(token).on(address)]).await?
-            == [Reply::Resolved])
+        Ok(self.local.commit(shard, vec![verb.on(address)]).await? == [Reply::Resolved])
     }
 
     /// Whether this cluster is configured as a region, or has routes.

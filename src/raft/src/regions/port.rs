@@ -199,6 +199,11 @@ impl Guest {
                     None
                 }
                 RequestBody::Route(request) => self.take(id, *request).err().map(RegionReply::Refused),
+                RequestBody::Describe(prefix) => {
+                    let described =
+                        self.local.peer(&self.region, &prefix).map(|_| self.local.describe(&prefix));
+                    Some(described.map_or_else(RegionReply::Refused, RegionReply::Described))
+                }
             };
             if let Some(reply) = reply {
                 self.responses.send(RegionResponse { id, reply }).ok()?;

@@ -5,7 +5,7 @@ use super::local::LocalRegion;
 use super::refusals::unavailable;
 use super::rules::Event;
 use super::spawn::{StopOnDrop, spawn_until};
-use super::tasks::{ballots, feed_pull, publish, sweeps};
+use super::tasks::{ballots, descriptions, feed_pull, publish, sweeps};
 use hapax_core::{META_SHARD, Refusal};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -75,6 +75,7 @@ fn run_tasks(coordinator: &Arc<Coordinator>, routes: &mut BTreeMap<u64, StopOnDr
     for (id, _stop) in routes.extract_if(.., |id, _| ledger.entry(*id).is_none()) {
         coordinator.live.lock().remove(&id);
         spawn_until(&coordinator.stop, feed_pull::remove_cursors(Arc::clone(&coordinator.region), id));
+        spawn_until(&coordinator.stop, descriptions::remove_policies(Arc::clone(&coordinator.region), id));
     }
 
     for entry in ledger.entries() {
@@ -85,6 +86,7 @@ fn run_tasks(coordinator: &Arc<Coordinator>, routes: &mut BTreeMap<u64, StopOnDr
             for voter in entry.route().other_voters(side) {
                 spawn_until(&stop.0, ballots::run(Arc::clone(coordinator), id, voter.to_owned()));
             }
+            spawn_until(&stop.0, descriptions::run(Arc::clone(coordinator), id));
             spawn_until(&stop.0, feed_pull::run(Arc::clone(coordinator), id));
             spawn_until(&stop.0, sweeps::run(Arc::clone(coordinator), id));
             stop

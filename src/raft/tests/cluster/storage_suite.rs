@@ -131,6 +131,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
     };
     ReplicaState {
         routes: Default::default(),
+        seeded: None,
         node_routes: Default::default(),
         shard: 0,
         replica,

@@ -5,6 +5,7 @@
 //! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
 
 pub mod parallel;
+pub mod routes;
 pub mod series;
 
 use crate::text::sha256;
@@ -15,6 +16,7 @@ use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
 use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
+use routes::RouteCopy;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fs::{DirBuilder, File};
@@ -41,6 +43,9 @@ pub struct Manifest {
     map_sha256: String,
     /// The data shards, by number.
     pub shards: Vec<ShardFile>,
+    /// What it has of each region route. For their tenants, this takes the place of `began_ms`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routes: Vec<RouteCopy>,
 }
 
 impl Manifest {
@@ -155,12 +160,13 @@ impl Backup {
         founding: Option<FoundingId>,
         began_ms: u64,
         shards: Vec<ShardFile>,
+        routes: Vec<RouteCopy>,
     ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
-        let manifest = Manifest { format: FORMAT, cluster, founding, began_ms, map_sha256, shards };
+        let manifest = Manifest { format: FORMAT, cluster, founding, began_ms, map_sha256, shards, routes };
         replace_file(&RealDisk, &self.0.join(MANIFEST), &serde_json::to_vec_pretty(&manifest)?)?;
         self.0.parent().map_or(Ok(()), |parent| RealDisk.sync_dir(parent))?;
         Ok(manifest)

@@ -112,7 +112,7 @@ mod tests {
             epoch,
             sha256: String::new(),
         };
-        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file]).unwrap();
+        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new()).unwrap();
     }
 
     #[test]

@@ -207,7 +207,7 @@ fn each_rule_names_its_field() {
         ("cluster.replication", "2"),
         ("cluster.replication", "5"),
         ("cluster.protocol_version", "1"),
-        ("cluster.protocol_version", "5"),
+        ("cluster.protocol_version", "6"),
         ("timing.heartbeat_ms", "1"),
         ("timing.election_min_ms", "100"),
         ("timing.election_max_ms", "500"),

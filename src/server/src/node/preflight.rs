@@ -32,6 +32,7 @@ impl Findings {
         let mut findings = Self::default();
         if let Some(Some(dir)) = findings.note(SecurityDir::open(config, &Env::real())) {
             findings.warnings.extend(dir.expiry_warnings());
+            findings.note(dir.check_regions());
         }
         findings.note(data_dir(config));
         findings.warnings.extend(other_engine(config));

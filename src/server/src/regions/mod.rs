@@ -11,8 +11,9 @@ use crate::telemetry::inspect::region_address;
 use crate::telemetry::report::{Pair, RegionQuestion};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hapax_core::regions::orders::RegionStatus;
 use hapax_core::regions::{Duty, Prefix, ShardRoute};
-use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Token};
+use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Role, Token};
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::cluster::map_edit::check_at_leader;
 use hapax_raft::node::Node;
@@ -71,7 +72,7 @@ fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str
         ]
     };
     Some(match question {
-        RegionQuestion::Status => return None,
+        RegionQuestion::Status | RegionQuestion::Visible { .. } => return None,
         RegionQuestion::Change { route, change } => (
             change.name(),
             vec![("tenant", route.to_string()), ("change", serde_json::json!(change).to_string())],
@@ -81,6 +82,9 @@ fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str
         RegionQuestion::Ack { pair, key_hex, token, reason } => {
             ("ack", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
         }
+        RegionQuestion::Keep { pair, key_hex, token, reason } => {
+            ("keep", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
+        }
     })
 }
 
@@ -88,6 +92,7 @@ async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> R
     let regions = node.regions();
     match question {
         RegionQuestion::Status => json(&regions.status().await?),
+        RegionQuestion::Visible { under } => json(&visible(node, under, caller).await?),
         RegionQuestion::Change { route, change } => {
             if !node.context().config.security.access().is_open() {
                 check_at_leader(node.router(), caller.principal(), Instant::now() + ROLE_CHECK_TIMEOUT)
@@ -115,16 +120,39 @@ async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> R
             let found = regions.conflict(region_address(pair, key_hex)?).await?;
             json(&conflicts::page(node, found.into_iter().collect(), false, Some(Token::from(*token))))
         }
-        RegionQuestion::Ack { pair, key_hex, token, reason } => {
+        RegionQuestion::Ack { pair, key_hex, token, reason }
+        | RegionQuestion::Keep { pair, key_hex, token, reason } => {
             let (address, reason) = (region_address(pair, key_hex)?, Reason::new(reason.as_str())?);
-            let is_listed = regions.acknowledge(address, Token::from(*token)).await?;
+            let keeps = matches!(question, RegionQuestion::Keep { .. });
+            let is_listed = if keeps {
+                regions.keep(address, Token::from(*token)).await?
+            } else {
+                regions.acknowledge(address, Token::from(*token)).await?
+            };
             if is_listed {
                 let (tenant, operation, reason) = (&pair.tenant, &pair.operation, reason.as_str());
-                tracing::warn!(tenant, operation, token, principal = %caller.principal(), reason, "a conflict was acknowledged");
+                tracing::warn!(tenant, operation, token, keeps, principal = %caller.principal(), reason, "a conflict was acknowledged");
             }
             json(&is_listed)
         }
     }
+}
+
+/// The routes and lasting gaps over some tenants, if the caller may know of them.
+async fn visible(node: &Node, under: &Prefix, caller: &Caller) -> Result<RegionStatus, Refusal> {
+    let access = node.context().config.security.access();
+    let client = caller.principal();
+    let has_role = [Role::Reader, Role::Operator]
+        .into_iter()
+        .any(|role| access.check_prefix(client, role, under).is_ok());
+    if !has_role && access.check_monitor(client).is_err() && access.check_cluster(client).is_err() {
+        return Ok(RegionStatus::default());
+    }
+
+    let mut status = node.regions().status().await?;
+    status.routes.retain(|route| route.route.overlaps(under));
+    status.lasting_gaps.retain(|gap| gap.prefix.overlaps(under));
+    Ok(status)
 }
 
 fn json(report: &impl Serialize) -> Result<Blob, Refusal> {

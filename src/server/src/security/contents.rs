@@ -45,6 +45,19 @@ impl Contents {
         Ok(authorities)
     }
 
+    /// Checks that no region has only the authorities of other clusters. A foreign authority names no cluster, and passes.
+    pub(super) fn check_regions(&self) -> anyhow::Result<()> {
+        for (file, cluster, pem) in &self.regions {
+            let authorities = hapax_tls::authorities_in(pem).with_context(|| file.clone())?;
+            anyhow::ensure!(
+                authorities.iter().any(|(_, named)| named.is_none_or(|named| named == *cluster)),
+                "{file} is the authority of another cluster than {}: copy ca.crt of that region there",
+                show_hex(cluster)
+            );
+        }
+        Ok(())
+    }
+
     /// Parses the access table.
     pub(super) fn access(&self) -> anyhow::Result<Access> {
         let table: AccessTable = toml::from_str(&self.access).map_err(|error| {

@@ -122,6 +122,11 @@ impl SecurityDir {
         let _set = self.audit.0.set(Arc::clone(audit));
     }
 
+    /// Checks that the authority of each other region can be that region's.
+    pub(crate) fn check_regions(&self) -> anyhow::Result<()> {
+        self.in_force.lock().check_regions().context("security.dir")
+    }
+
     /// Reads the directory periodically until the node stops.
     pub(crate) async fn watch(self: Arc<Self>, audit: Arc<Audit>) {
         let mut last = None;

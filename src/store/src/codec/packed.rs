@@ -46,7 +46,8 @@ const HAS_RELEASE_REASON: u32 = 1 << 24;
 const MAY_GIVE_UP: u32 = 1 << 25;
 /// The digest of a completed record is not that of its outcome.
 const HAS_DIGEST: u32 = 1 << 26;
-const ALL_FLAGS: u32 = (1 << 27) - 1;
+const HAS_TOO_OLD_AT: u32 = 1 << 27;
+const ALL_FLAGS: u32 = (1 << 28) - 1;
 
 const DAY_MS: u64 = 86_400_000;
 /// The units of durations, ms.
@@ -135,6 +136,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<Record> {
         history: reader.field(HAS_HISTORY)?,
         imported: reader.field(HAS_IMPORTED)?,
         routed: reader.field(HAS_ANCESTRY)?,
+        too_old_at: reader.field(HAS_TOO_OLD_AT)?,
         is_protected: reader.has(IS_PROTECTED),
         may_give_up: reader.has(MAY_GIVE_UP),
         state: reader.state(end, &terms)?,
@@ -232,6 +234,7 @@ impl Packer<'_> {
             history,
             imported,
             routed,
+            too_old_at,
             is_protected,
             may_give_up,
         } = record;
@@ -245,6 +248,7 @@ impl Packer<'_> {
         self.field(HAS_HISTORY, history.as_ref());
         self.field(HAS_IMPORTED, imported.as_ref());
         self.field(HAS_ANCESTRY, routed.as_ref());
+        self.field(HAS_TOO_OLD_AT, too_old_at.as_ref());
         self.flag(IS_PROTECTED, *is_protected);
         self.flag(MAY_GIVE_UP, *may_give_up);
     }

@@ -67,6 +67,7 @@ impl DoubtCounts {
 fn doubtful_since(record: &Record) -> Option<LogTime> {
     match &record.state {
         State::InDoubt(doubt) => Some(doubt.since),
+        State::Spent(spent) if record.is_erased_doubt() => Some(spent.completed_at),
         State::Claimed(claimed) if record.kind_at(claimed.deadline) == StateKind::InDoubt => {
             Some(claimed.deadline)
         }

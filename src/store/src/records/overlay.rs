@@ -325,6 +325,7 @@ pub(super) mod tests {
             history: None,
             imported: None,
             may_give_up: false,
+            too_old_at: None,
             routed: None,
         })
     }

@@ -233,6 +233,7 @@ mod tests {
             history: None,
             imported: None,
             may_give_up: false,
+            too_old_at: None,
             routed: None,
         }
     }

@@ -62,6 +62,7 @@ fn record(state: State) -> Record {
         history: None,
         imported: None,
         may_give_up: false,
+        too_old_at: None,
         routed: None,
     }
 }
@@ -438,6 +439,7 @@ fn imported(claim: &hapax_core::command::Claim, outcome: &Outcome, principal: &s
         imported: Some(Matching::Fingerprint),
         state: State::Completed(completed),
         may_give_up: false,
+        too_old_at: None,
         routed: None,
     }
 }

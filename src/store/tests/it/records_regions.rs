@@ -38,7 +38,16 @@ fn routes(version: u64, side: Side, duty: Duty) -> Command {
     };
     let route =
         Route { id: 9, prefix: prefix(), regions: ["eu".into(), "us".into()], witness: None, settings };
-    let route = ShardRoute { route, side, generation: 2, duty, gap: None, ceiling: Token::NONE };
+    let route = ShardRoute {
+        route,
+        side,
+        generation: 2,
+        duty,
+        gap: None,
+        ceiling: Token::NONE,
+        format: 3,
+        set_back_at: None,
+    };
     let floor = Token::from(if side == Side::First { 0 } else { 1 << 36 });
     let table = RouteTable { origin: 5, version, floor, routes: vec![route], ..RouteTable::default() };
     RegionVerb::SetRoutes(Arc::new(table)).on(address(0))

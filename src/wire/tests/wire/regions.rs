@@ -185,6 +185,8 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
         duty,
         gap: Some(gap()),
         ceiling: token(9),
+        format: 3,
+        set_back_at: None,
     };
     let (routes, lasting_gaps) = (duties.iter().map(route).collect(), vec![(Prefix::ALL, gap())]);
     Arc::new(RouteTable { origin: 5, version: 6, floor: token(7), routes, lasting_gaps, is_unknown: false })
@@ -228,6 +230,7 @@ fn conflicts() -> Conflicts {
         ending: Some((OutcomeClass::Rejected, [0xd1; 16])),
         outcome: Some(outcome()),
         is_verdict: false,
+        detail: Default::default(),
     };
     Conflicts { losers: vec![loser], unlisted: 2 }
 }
@@ -268,6 +271,9 @@ fn record() -> Record {
         }),
         conflicts: Some(Box::new(conflicts())),
         progress: None,
+        unchanged: None,
+        needs_verdict: false,
+        order: None,
     };
     let state =
         State::InDoubt(InDoubt { claimed_at: TIME, since: TIME, checkpoint: Blob::default(), marked: false });

@@ -4,6 +4,9 @@ use crate::history::{
     Claim, Class, Detail, Fingerprint, OnLapse, Outcome, Payload, Policy, Resolve, StateKind, View,
 };
 
+/// When an erased doubt is forgotten.
+pub(super) const NEVER: u64 = u64::MAX;
+
 /// A record.
 #[derive(Clone, Debug)]
 pub(super) struct Record {
@@ -14,6 +17,8 @@ pub(super) struct Record {
     pub(super) attempt: u32,
     pub(super) since_ms: u64,
     pub(super) hold_ends_ms: u64,
+    /// Once it has ended, it is remembered at least until then.
+    pub(super) too_old_ms: u64,
     pub(super) checkpoint: Option<Payload>,
     pub(super) seq: u64,
     pub(super) marked: bool,
@@ -60,7 +65,7 @@ impl Record {
         if let Stage::Completed { outcome, expires_ms } = &self.stage
             && now_ms >= *expires_ms
         {
-            let forgotten_ms = expires_ms + policy.memory_ms;
+            let forgotten_ms = (expires_ms + policy.memory_ms).max(self.too_old_ms);
             self.stage =
                 Stage::Spent { class: Some(outcome.class), outcome: Some(outcome.clone()), forgotten_ms };
         }
@@ -75,13 +80,16 @@ impl Record {
         }
     }
 
-    fn lapse(&mut self, policy: &Policy, deadline_ms: u64) {
-        let in_doubt = match policy.on_lapse {
+    pub(super) fn lapses_into_doubt(&self, policy: &Policy) -> bool {
+        match policy.on_lapse {
             OnLapse::TakeoverUnlessMarked => self.marked,
             OnLapse::AlwaysInDoubt => true,
             OnLapse::AlwaysTakeover => false,
-        };
-        if in_doubt {
+        }
+    }
+
+    fn lapse(&mut self, policy: &Policy, deadline_ms: u64) {
+        if self.lapses_into_doubt(policy) {
             self.since_ms = deadline_ms;
             self.stage = Stage::InDoubt;
         } else {
@@ -113,6 +121,7 @@ impl Record {
             Stage::Completed { outcome, expires_ms } => {
                 (StateKind::Completed, Some(*expires_ms), Some(outcome.class), Some(outcome.clone()))
             }
+            Stage::Spent { forgotten_ms: NEVER, .. } => (StateKind::Spent, None, None, None),
             Stage::Spent { class, forgotten_ms, .. } => (StateKind::Spent, Some(*forgotten_ms), *class, None),
         };
         let ended = matches!(state, StateKind::Completed | StateKind::Spent);

@@ -1,7 +1,7 @@
 //! What each verb is answered and does, written apart from the reference model: here each answer
 //! follows from the state, there each state must explain the answer.
 
-use super::record::{Record, Stage, Why, remembered_ms};
+use super::record::{NEVER, Record, Stage, Why, remembered_ms};
 use crate::history::{
     Call, Claim, Class, Complete, Ended, Forget, ForgetMode, Granted, Mode, Outcome, Policy, Renew, Replayed,
     Reply, Resolve, Row, View,
@@ -127,6 +127,8 @@ fn mismatch(found: &Record, claim: &Claim, policy: &Policy) -> Reply {
 
 fn grant(from: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, token: u64) -> Done {
     let lease_ms = lease(policy, claim.lease_ms).min(policy.max_hold_ms);
+    let too_old_ms = claim.first_sent_ms.map_or(0, |sent| sent.min(now_ms + 60_000) + remembered_ms(policy));
+    let too_old_ms = too_old_ms.max(from.as_ref().map_or(0, |open| open.too_old_ms));
     let (attempt, checkpoint, prior_mark, first_trace, clean) = match from {
         None => (1, None, false, claim.trace.clone(), true),
         Some(open) => (open.attempt + 1, open.checkpoint, open.marked, open.first_trace, open.clean),
@@ -148,6 +150,7 @@ fn grant(from: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, toke
         attempt,
         since_ms: now_ms,
         hold_ends_ms: now_ms + policy.max_hold_ms,
+        too_old_ms,
         checkpoint,
         seq: 0,
         marked: false,
@@ -217,9 +220,21 @@ fn retention(policy: &Policy, class: Class, asked_ms: Option<u64>) -> u64 {
 }
 
 fn completed(mut own: Record, complete: &Complete, policy: &Policy, now_ms: u64) -> Done {
+    let expires_ms = now_ms + retention(policy, complete.outcome.class, complete.retention_ms);
     let late = match &own.stage {
         Stage::Claimed { .. } => false,
         Stage::Open { why: Why::Lapsed, .. } | Stage::InDoubt => true,
+        Stage::Open { why: Why::Resolved, .. } => {
+            own.verdict = None;
+            true
+        }
+        Stage::Spent { forgotten_ms: NEVER, .. } => {
+            let forgotten_ms = (expires_ms + policy.memory_ms).max(own.too_old_ms);
+            let outcome = complete.outcome.clone();
+            own.since_ms = now_ms;
+            own.stage = Stage::Spent { class: Some(outcome.class), outcome: Some(outcome), forgotten_ms };
+            return (Reply::Completed { late: true, expires_at_ms: now_ms }, Some(own));
+        }
         Stage::Open { .. } => return (Reply::Fenced, Some(own)),
         Stage::Completed { outcome, .. } => {
             let same = *outcome == complete.outcome;
@@ -230,7 +245,6 @@ fn completed(mut own: Record, complete: &Complete, policy: &Policy, now_ms: u64)
             return (if same { Reply::AlreadyCompleted } else { Reply::Conflict }, Some(own));
         }
     };
-    let expires_ms = now_ms + retention(policy, complete.outcome.class, complete.retention_ms);
     keep(&mut own, &complete.outcome, now_ms, expires_ms);
     (Reply::Completed { late, expires_at_ms: expires_ms }, Some(own))
 }
@@ -297,12 +311,17 @@ fn forgotten(mut own: Record, forget: &Forget, policy: &Policy, now_ms: u64) -> 
     match own.stage {
         Stage::Spent { .. } => (),
         Stage::Completed { outcome, expires_ms } => {
-            let forgotten_ms = expires_ms + policy.memory_ms;
+            let forgotten_ms = (expires_ms + policy.memory_ms).max(own.too_old_ms);
             own.stage = Stage::Spent { class: Some(outcome.class), outcome: Some(outcome), forgotten_ms };
         }
         _ => {
             own.since_ms = now_ms;
-            let forgotten_ms = now_ms + remembered_ms(policy);
+            let is_doubtful = match own.stage {
+                Stage::Claimed { .. } => own.lapses_into_doubt(policy),
+                _ => matches!(own.stage, Stage::InDoubt),
+            };
+            let forgotten_ms =
+                if is_doubtful { NEVER } else { (now_ms + remembered_ms(policy)).max(own.too_old_ms) };
             own.stage = Stage::Spent { class: None, outcome: None, forgotten_ms };
         }
     }

@@ -49,6 +49,9 @@ pub(crate) struct Instant {
 }
 
 impl Instant {
+    /// The end of an erased doubt.
+    pub(crate) const NEVER: Self = Self { lo: u64::MAX, hi: u64::MAX };
+
     pub(crate) fn exactly(moment: u64) -> Self {
         Self { lo: moment, hi: moment }
     }
@@ -224,6 +227,8 @@ pub(crate) struct Record<'h> {
     pub(crate) is_unused: bool,
     /// The policy's memory, unless an import gave another.
     pub(crate) memory_ms: u64,
+    /// Once it has ended, it is remembered until its claims are too old.
+    pub(crate) too_old: Instant,
     pub(crate) order: Option<Order<'h>>,
     pub(crate) stage: Stage<'h>,
 }

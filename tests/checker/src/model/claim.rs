@@ -135,6 +135,14 @@ impl<'h> Model<'h> {
         (now.hi >= old_ms, now.lo < old_ms)
     }
 
+    /// Until when the outcome of a claim that is granted now is remembered at least. A date counts up to a minute ahead.
+    fn too_old(&self, claim: &Claim, now: Instant) -> Instant {
+        let Some(sent_ms) = claim.first_sent_ms else { return Instant::exactly(0) };
+        let sent = Instant::exactly(sent_ms).min(now.after(60_000));
+        let too_old = sent.after(self.policy.retention_success_ms).after(self.policy.memory_ms);
+        if self.has_old_nodes { Instant { lo: 0, ..too_old } } else { too_old }
+    }
+
     fn is_mismatch(&self, record: &Record<'h>, claim: &Claim, reply: &Reply) -> bool {
         let Reply::Mismatch { algorithm, fields, revision: false } = reply else { return false };
         let differs = record.origin.fingerprint().unwrap_or_default().algorithm
@@ -256,6 +264,7 @@ impl<'h> Model<'h> {
             Some(Stage::Open { checkpoint, marked, .. }) => (checkpoint, marked),
             _ => (None, false),
         };
+        let too_old = self.too_old(claim, now);
         let stage = Stage::Claimed {
             since: now,
             deadline: now.after(self.lease(claim.lease_ms)),
@@ -278,6 +287,7 @@ impl<'h> Model<'h> {
             has_reason: false,
             is_unused: false,
             memory_ms: self.policy.memory_ms,
+            too_old: before.map_or(too_old, |record| record.too_old.max(too_old)),
             order,
             stage,
         }

@@ -89,6 +89,7 @@ impl<'h> Model<'h> {
             has_failed: false,
             has_reason: false,
             is_unused: false,
+            too_old: Instant::exactly(0),
             memory_ms,
             order: None,
             stage,

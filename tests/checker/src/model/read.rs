@@ -47,6 +47,7 @@ impl<'h> Model<'h> {
         let says_class = matches!(shown.kind, StateKind::Completed | StateKind::Spent);
         let fits = view.state == shown.kind
             && view.revisions == record.order.map(|order| order.shown())
+            && (view.until_ms.is_none() || !record.is_erased_doubt())
             && view.imported == record.origin.is_import()
             && (says_class || view.marked == shown.marked)
             && view.class == shown.class.filter(|_| may_read)

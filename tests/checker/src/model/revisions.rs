@@ -193,7 +193,7 @@ impl<'h> Model<'h> {
                     let by = Success { token: record.token, outcome: Ref(outcome), before: order.current() };
                     order.current = Some(Current { revision: order.last, by: Some(by) });
                 }
-                order.keep_until(expires.after(record.memory_ms));
+                order.keep_until(record.memory(expires).1);
             }
         }
         Record { order, stage: Stage::Completed { outcome: Ref(outcome), since, expires }, ..*record }

@@ -38,13 +38,11 @@ impl<'h> Model<'h> {
                     out.push((cell.with(Record { stage, ..record }), now));
                 }
                 let Some((now, expires)) = passing.passed else { return };
-                if record.memory_ms == 0 && record.order.is_none() {
+                if record.memory_ms == 0 && record.order.is_none() && record.too_old.hi <= expires.lo {
                     return out.push((cell.without(), now));
                 }
-                let (late_from, forgotten) = record.memory(expires);
-                let class = Some(outcome.class);
-                let stage = Stage::Spent { class, outcome: Some(outcome), since, late_from, forgotten };
-                self.settle(cell.with(record.staged(stage)), now, out);
+                let expired = Record { stage: Stage::Completed { outcome, since, expires }, ..record };
+                self.settle(cell.with(expired.erased()), now, out);
             }
             Stage::Spent { class, outcome, since, late_from, forgotten } => {
                 let passing = passing(forgotten, now);
@@ -145,6 +143,26 @@ impl<'h> Model<'h> {
 impl Record<'_> {
     /// The second half and the end of a memory that begins then.
     pub(super) fn memory(&self, from: Instant) -> (Instant, Instant) {
-        (from.after(self.memory_ms - self.memory_ms / 2), from.after(self.memory_ms))
+        let late_from =
+            from.after(self.memory_ms - self.memory_ms / 2).max(self.too_old.before(self.memory_ms / 2));
+        (late_from, from.after(self.memory_ms).max(self.too_old))
+    }
+
+    /// Whether it was erased while it was in doubt.
+    pub(super) fn is_erased_doubt(&self) -> bool {
+        matches!(self.stage, Stage::Spent { forgotten: Instant::NEVER, .. })
+    }
+
+    /// The same with an outcome, of which only the memory is left.
+    pub(super) fn erased(&self) -> Self {
+        let Stage::Completed { outcome, since, expires } = self.stage else { return *self };
+        let (late_from, forgotten) = self.memory(expires);
+        self.staged(Stage::Spent {
+            class: Some(outcome.class),
+            outcome: Some(outcome),
+            since,
+            late_from,
+            forgotten,
+        })
     }
 }

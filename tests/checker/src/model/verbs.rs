@@ -4,7 +4,7 @@ use super::cell::{Cause, Origin, Record, Stage};
 use super::claim::same_payload;
 use super::{After, Cell, Event, Instant, Model, Ref};
 use crate::history::{
-    Call, Class, Complete, Forget, ForgetMode, GiveUp, Outcome, Release, Renew, Reply, Resolve,
+    Call, Class, Complete, Forget, ForgetMode, GiveUp, OnLapse, Outcome, Release, Renew, Reply, Resolve,
 };
 
 /// What a verb does from one state: the reply it gives, if it is one that says no more than its kind,
@@ -69,6 +69,32 @@ impl<'h> Model<'h> {
                 Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
             };
             accept(event, effect, &cell, now, out);
+            if let Some(effect) =
+                self.before_format_4(&cell, &record, call, now).filter(|_| self.has_old_nodes)
+            {
+                accept(event, effect, &cell, now, out);
+            }
+        }
+    }
+
+    /// What a verb does in the earlier formats, where that differs.
+    fn before_format_4(
+        &self,
+        cell: &Cell<'h>,
+        record: &Record<'h>,
+        call: &Call,
+        now: Instant,
+    ) -> Option<Effect<'h>> {
+        match (call, record.stage) {
+            (Call::Complete(_), Stage::Open { cause: Cause::Resolved, .. }) => {
+                Some(Effect::Keep(Reply::Fenced))
+            }
+            (Call::Forget(forget), stage) if forget.mode == ForgetMode::Erase && self.is_doubtful(record) => {
+                let is_allowed = forget.force || !matches!(stage, Stage::Claimed { .. });
+                is_allowed
+                    .then(|| Effect::Leave(Reply::Forgotten, cell.with(self.erased_unended(record, now))))
+            }
+            _ => None,
         }
     }
 
@@ -142,12 +168,19 @@ impl<'h> Model<'h> {
         let late = match record.stage {
             Stage::Claimed { .. } => false,
             Stage::Open { cause: Cause::Lapsed, .. } | Stage::InDoubt { .. } => true,
+            Stage::Open { cause: Cause::Resolved, .. } if !leaves_doubt(record, &complete.outcome) => true,
+            Stage::Spent { since, .. } if record.is_erased_doubt() => {
+                return self.complete_erased(cell, record, complete, since, event, now);
+            }
             Stage::Open { .. } => return Effect::Keep(Reply::Fenced),
             Stage::Completed { outcome, .. } => return compare(Some(&outcome), &complete.outcome),
             Stage::Spent { outcome, .. } => {
                 return compare(outcome.map(|outcome| outcome.0), &complete.outcome);
             }
         };
+        // The outcome refutes a verdict that has released the claim.
+        let is_refuted = matches!(record.stage, Stage::Open { .. });
+        let record = &Record { verdict: record.verdict.filter(|_| !is_refuted), ..*record };
         // An error may have changed the entity: it is in doubt, and the reply says since when.
         let doubt = match record.stage {
             _ if !leaves_doubt(record, &complete.outcome) => None,
@@ -181,6 +214,33 @@ impl<'h> Model<'h> {
             }
             None => Self::kept(record, &complete.outcome, now, expires),
         })))
+    }
+
+    /// The outcome ends an erased doubt, and its result expires at once.
+    fn complete_erased(
+        &self,
+        cell: &Cell<'h>,
+        record: &Record<'h>,
+        complete: &'h Complete,
+        since: Instant,
+        event: &Event<'h>,
+        now: Instant,
+    ) -> Effect<'h> {
+        let stays = leaves_doubt(record, &complete.outcome);
+        let expired = if stays { since } else { now };
+        let fits = match event.reply {
+            None => true,
+            Some(Reply::Completed { late: true, expires_at_ms }) => expired.said(*expires_at_ms).is_some(),
+            Some(_) => false,
+        };
+        if !fits || !(stays || event.exact) {
+            return Effect::Matched(None);
+        }
+
+        let expires = now.after(self.retention(complete.outcome.class, complete.retention_ms));
+        let ended =
+            Self::kept(&Record { verdict: None, ..*record }, &complete.outcome, now, expires).erased();
+        Effect::Matched(Some(if stays { *cell } else { cell.with(ended) }))
     }
 
     fn release(&self, cell: &Cell<'h>, record: &Record<'h>, release: &Release, now: Instant) -> Effect<'h> {
@@ -255,17 +315,31 @@ impl<'h> Model<'h> {
         }
         let stage = match record.stage {
             Stage::Spent { .. } => record.stage,
-            Stage::Completed { outcome, since, expires } => {
-                let (late_from, forgotten) = record.memory(expires);
-                let class = Some(outcome.class);
-                Stage::Spent { class, outcome: Some(outcome), since, late_from, forgotten }
+            Stage::Completed { .. } => record.erased().stage,
+            _ if self.is_doubtful(record) => {
+                let never = Instant::NEVER;
+                Stage::Spent { class: None, outcome: None, since: now, late_from: never, forgotten: never }
             }
             Stage::Claimed { .. } | Stage::Open { .. } | Stage::InDoubt { .. } => {
-                let (late_from, forgotten) = record.memory(now.after(self.policy.retention_success_ms));
-                Stage::Spent { class: None, outcome: None, since: now, late_from, forgotten }
+                self.erased_unended(record, now).stage
             }
         };
         Effect::Leave(Reply::Forgotten, cell.with(record.staged(stage)))
+    }
+
+    /// Whether it is in doubt, or would lapse into doubt.
+    fn is_doubtful(&self, record: &Record<'h>) -> bool {
+        match (record.stage, self.policy.on_lapse) {
+            (Stage::InDoubt { .. }, _) | (Stage::Claimed { .. }, OnLapse::AlwaysInDoubt) => true,
+            (Stage::Claimed { marked, .. }, OnLapse::TakeoverUnlessMarked) => marked,
+            _ => false,
+        }
+    }
+
+    /// A record without an outcome, erased now, and remembered like a success.
+    fn erased_unended(&self, record: &Record<'h>, now: Instant) -> Record<'h> {
+        let (late_from, forgotten) = record.memory(now.after(self.policy.retention_success_ms));
+        record.staged(Stage::Spent { class: None, outcome: None, since: now, late_from, forgotten })
     }
 
     pub(super) fn retention(&self, class: Class, asked_ms: Option<u64>) -> u64 {

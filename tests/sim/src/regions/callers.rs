@@ -29,9 +29,9 @@ use std::time::Duration;
 const CALLERS: u64 = 8;
 const ENTITIES: u64 = 6;
 /// The kinds of new orders, as often as they are drawn.
-const KINDS: [Kind; 8] = {
-    use Kind::{Brief, Dated, Entity, Private, Undated};
-    [Dated, Dated, Undated, Undated, Entity, Private, Private, Brief]
+const KINDS: [Kind; 9] = {
+    use Kind::{Brief, Dated, Entity, Private, Undated, Watched};
+    [Dated, Dated, Undated, Undated, Watched, Entity, Private, Private, Brief]
 };
 /// A brief order is retried for so long, ms: for less than it is remembered, whatever the clocks say.
 const BRIEF_RETRIES_MS: u64 = 8_000;
@@ -194,7 +194,7 @@ impl Caller {
         let order = Order {
             key: (kind, if kind == Kind::Entity { self.random.below(ENTITIES) } else { number }),
             revision: (kind == Kind::Entity).then_some(number),
-            first_sent: (kind != Kind::Undated).then_some(first_sent),
+            first_sent: kind.is_dated().then_some(first_sent),
             made_ms: now_ms(),
         };
         orders.push(order);
@@ -266,9 +266,16 @@ impl Caller {
                 let fact = if is_stale { Fact::ReplayedStale } else { Fact::Replayed };
                 self.note(order, span, fact(text(&replayed.result)));
             }
-            // Other doubts are left to the end of their gap.
-            Some((Reply::InDoubt(doubt), ..)) if self.random.permille(400) => {
-                self.resolve(order, &doubt).await
+            Some((Reply::InDoubt(doubt), span, _)) => {
+                self.note(
+                    order,
+                    span,
+                    Fact::Doubted { token: doubt.token.as_u64(), since_ms: doubt.since.0 },
+                );
+                // Other doubts are left to the end of their gap.
+                if self.random.permille(400) {
+                    self.resolve(order, &doubt).await;
+                }
             }
             _ => {}
         }
@@ -316,14 +323,14 @@ impl Caller {
         }
         self.announce(order, Fact::Completing(result.clone()));
         let complete = CompleteAsk { address, token, outcome: success(&result), retention_ms: None };
-        if let Some((Reply::Completed(_) | Reply::AlreadyCompleted, span, _)) =
-            self.call(order, Ask::Complete(complete)).await
-        {
-            self.note(order, span, Fact::Acknowledged(result.clone()));
-            self.shop
-                .private
-                .borrow_mut()
-                .extend((order.key.0 == Kind::Private).then_some((order, token, result)));
+        match self.call(order, Ask::Complete(complete)).await {
+            Some((Reply::Completed(_) | Reply::AlreadyCompleted, span, _)) => {
+                self.note(order, span, Fact::Acknowledged(result.clone()));
+                let private = (order.key.0 == Kind::Private).then_some((order, token, result));
+                self.shop.private.borrow_mut().extend(private);
+            }
+            Some((Reply::Fenced, span, _)) => self.note(order, span, Fact::Refused(token.as_u64())),
+            _ => {}
         }
     }
 
@@ -335,6 +342,7 @@ impl Caller {
             account.fence = account.fence.max(doubt.token);
             account.result.clone()
         };
+        self.announce(order, Fact::Deciding(doubt.token.as_u64()));
         result.iter().for_each(|result| self.announce(order, Fact::Resolving(result.clone())));
         let (address, outcome) = (address(order.key), result.as_deref().map(success));
         let ask = ResolveAsk { address, token: doubt.token, outcome, retention_ms: None, reason: reason() };
@@ -351,7 +359,7 @@ impl Caller {
         let Some(chosen) = count.checked_sub(1 + self.random.index(6)) else { return };
         let (order, token, result) = self.shop.private.borrow_mut().remove(chosen);
         let mode = [ForgetMode::Erase, ForgetMode::Reset][self.random.index(2)];
-        self.announce(order, Fact::Forgetting);
+        self.announce(order, Fact::Forgetting(result.clone()));
         if mode == ForgetMode::Reset {
             self.announce(order, Fact::Resetting);
         }

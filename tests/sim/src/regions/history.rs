@@ -9,12 +9,22 @@ pub enum Kind {
     Dated,
     /// Without one.
     Undated,
-    /// Dated, with revisions. An operator acknowledges its conflicts.
+    /// Without one. An operator acknowledges its conflicts, as those of entities.
+    Watched,
+    /// Dated, with revisions.
     Entity,
     /// Dated, and forgotten some time after its completion.
     Private,
     /// Dated, under a policy that remembers it for seconds.
     Brief,
+}
+
+impl Kind {
+    /// Whether its claims say when they were first sent.
+    #[must_use]
+    pub fn is_dated(self) -> bool {
+        !matches!(self, Self::Undated | Self::Watched)
+    }
 }
 
 /// A key: its use, and its number.
@@ -42,6 +52,12 @@ pub enum Fact {
     Resolving(String),
     /// This result was acknowledged.
     Acknowledged(String),
+    /// The outcome of this token was refused as fenced.
+    Refused(u64),
+    /// A verdict for this token is about to be sent.
+    Deciding(u64),
+    /// This token was reported in doubt since this time.
+    Doubted { token: u64, since_ms: u64 },
     /// This result was replayed.
     Replayed(String),
     /// This result was replayed, labelled stale.
@@ -50,8 +66,8 @@ pub enum Fact {
     Stale(String),
     /// A reset is about to be sent: the key may run again.
     Resetting,
-    /// A forget is about to be sent.
-    Forgetting,
+    /// A forget of this result is about to be sent.
+    Forgetting(String),
     /// The forget of this result was acknowledged.
     Forgotten(String),
 }
@@ -78,6 +94,8 @@ pub struct Turn {
     pub floor: u64,
     /// From when to when any of its shards would have granted.
     pub open: Span,
+    /// When it had a gap, and the end of that by the clocks of the regions.
+    pub gap: Option<(Span, u64)>,
 }
 
 /// A record at the end of a run.
@@ -110,8 +128,8 @@ pub struct Ending {
     pub changed_as_standby: BTreeSet<Key>,
 }
 
-/// By key and revision, when the operator undid a listed run that had no outcome, ms. It may then run again.
-pub type Undone = BTreeMap<(Key, Option<u64>), u64>;
+/// The runs that the operator has seen listed, and may have acknowledged: their keys and tokens.
+pub type Settled = BTreeSet<(Key, u64)>;
 
 /// A whole run.
 #[derive(Clone, Debug, Default)]
@@ -122,14 +140,10 @@ pub struct History {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
-    /// When a home had one, serving or not, or a standby's copy was too old for replays.
-    pub apart: Vec<Span>,
     /// What the operator has acknowledged.
-    pub undone: Undone,
+    pub settled: Settled,
     /// By how much a stale replay may trail, ms.
     pub stale_ms: u64,
-    /// How long a tombstone lasts at least, ms.
-    pub grace_ms: u64,
     /// Both data regions, after all has healed.
     pub endings: [Ending; 2],
 }

@@ -3,22 +3,29 @@
 //! Contract: it knows the promises and nothing of the product. Callers do an effect only under an acknowledged mark, and resolve
 //! doubts by the ledger: so a key runs twice only if the regions have let it.
 
-use super::history::{Ending, Event, Fact, History, Key, Kind, Span, Stored};
-use std::collections::{BTreeMap, BTreeSet};
+use super::history::{Ending, Event, Fact, History, Key, Kind, Span, Stored, Turn};
+use std::collections::BTreeMap;
 
 /// Every broken promise; each begins with its name.
 #[must_use]
 pub fn judge(history: &History) -> Vec<String> {
-    let (mut found, lost_resets) = (one_home(history), lost_resets(history));
-    found.extend(disagreement(&history.endings, &lost_resets));
+    let mut found = one_home(history);
+    found.extend(disagreement(&history.endings));
     let changed = history.endings.iter().flat_map(|ending| &ending.changed_as_standby);
     found.extend(changed.map(|key| format!("R5: a standby has made a change of its own: {key:?}")));
     let mut by_key: BTreeMap<Key, Vec<&Event>> = BTreeMap::new();
     history.events.iter().for_each(|event| by_key.entry(event.key).or_default().push(event));
     for (key, events) in by_key {
         let story = Story { history, key, events, stored: history.endings[0].records.get(&key) };
-        let forgets = story.forgets().filter(|_| !lost_resets.contains(&key));
-        let broken = [story.tokens(), story.runs(), story.replays(), story.results(), forgets];
+        let broken = [
+            story.tokens(),
+            story.runs(),
+            story.doubts(),
+            story.replays(),
+            story.results(),
+            story.refusals(),
+            story.forgets(),
+        ];
         found.extend(
             broken.into_iter().flatten().map(|text| format!("{text}: {key:?}, at last {:?}", story.stored)),
         );
@@ -46,19 +53,10 @@ fn one_home(history: &History) -> Vec<String> {
     found
 }
 
-/// The keys with a reset whose tombstone may have ended before it was shipped. Nothing is promised of such a reset.
-fn lost_resets(history: &History) -> BTreeSet<Key> {
-    let is_lost = |event: &&Event| {
-        let ended_ms = event.span.from_ms + history.grace_ms;
-        event.fact == Fact::Resetting && overlaps(&history.apart, ended_ms, ended_ms + history.grace_ms)
-    };
-    history.events.iter().filter(is_lost).map(|event| event.key).collect()
-}
-
-/// R6: how the regions differ in a key that is not `exempt`, or what the end of the gap has left.
+/// R6: how the regions differ in a key, or what the end of the gap has left.
 #[must_use]
-pub fn disagreement([a, b]: &[Ending; 2], exempt: &BTreeSet<Key>) -> Option<String> {
-    let differs = |key: &&Key| a.records.get(key) != b.records.get(key) && !exempt.contains(key);
+pub fn disagreement([a, b]: &[Ending; 2]) -> Option<String> {
+    let differs = |key: &&Key| a.records.get(key) != b.records.get(key);
     if let Some(key) = a.records.keys().chain(b.records.keys()).find(differs) {
         return Some(format!(
             "R6: the regions differ: {key:?}, {:?} and {:?}",
@@ -109,30 +107,63 @@ impl Story<'_> {
         })
     }
 
-    /// R3, R4, and of R6 that each second run is listed.
+    /// The number of its runs that the operator has seen listed.
+    fn settled(&self) -> usize {
+        self.history.settled.range((self.key, 0)..=(self.key, u64::MAX)).count()
+    }
+
+    /// R3, R4, and of R6 that each second run is listed. Each reset allows one more run.
     fn runs(&self) -> Option<String> {
         let runs: Vec<&&Event> = self.events.iter().filter(|event| event.fact == Fact::Ran).collect();
-        let (first, second) = runs.iter().enumerate().find_map(|(i, second)| {
-            let undone_ms = self.history.undone.get(&(self.key, second.revision));
-            let is_undone =
-                |first: Span| undone_ms.is_some_and(|at| (first.to_ms..=second.span.to_ms).contains(at));
-            let first = runs[..i].iter().find(|it| it.revision == second.revision && !is_undone(it.span))?;
-            Some((first.span, second))
-        })?;
-        let ran = format!("revision {:?} ran at {first:?} and {:?}", second.revision, second.span);
-        let has_gap = |span: Span| self.had_gap(span.from_ms, span.to_ms);
+        let resets = self.events.iter().filter(|event| event.fact == Fact::Resetting).count();
+        let of_request = |revision| runs.iter().filter(move |it| it.revision == revision).map(|it| it.span);
+        let revision = runs.iter().map(|run| run.revision).find(|it| of_request(*it).count() > 1 + resets)?;
+        let spans: Vec<Span> = of_request(revision).collect();
+        let ran = format!("revision {revision:?} ran at {spans:?}");
+
+        let in_gaps = spans.iter().filter(|span| self.had_gap(span.from_ms, span.to_ms)).count();
         let is_listed = self.history.endings.iter().all(|ending| ending.listed.contains(&self.key));
-        if self.has(&Fact::Resetting) {
-            None
-        } else if !has_gap(first) && !has_gap(second.span) {
+        let listed = self.settled() + self.stored.filter(|_| is_listed).map_or(0, |it| it.losers.len());
+        if spans.len() - in_gaps > 1 + resets {
             Some(format!("R3: without a gap, {ran}"))
-        } else if self.key.0 != Kind::Undated {
+        } else if self.key.0.is_dated() {
             Some(format!("R4: with first_sent, {ran}"))
-        } else if !is_listed || self.stored.is_none_or(|it| it.losers.len() + 1 < runs.len()) {
-            Some(format!("R6: not each of {} runs is listed; {ran}", runs.len()))
+        } else if listed + 1 < spans.len() {
+            Some(format!("R6: not each of {} runs is listed; {ran}", spans.len()))
         } else {
             None
         }
+    }
+
+    /// R6: an outcome is fenced only once a later token, a verdict on one, a forget or the operator has ended its claim.
+    fn refusals(&self) -> Option<String> {
+        self.events.iter().find_map(|refusal| {
+            let Fact::Refused(refused) = refusal.fact else { return None };
+            let ends_it = |event: &&Event| match event.fact {
+                Fact::Granted(later) | Fact::Deciding(later) => later > refused,
+                Fact::Forgetting(_) => true,
+                _ => false,
+            };
+            // The grant of a later revision may have been lost on its way.
+            let is_ended =
+                self.events.iter().any(ends_it) || self.settled() > 0 || self.key.0 == Kind::Entity;
+            (!is_ended).then(|| format!("R6: the outcome of {refused} is refused at {:?}", refusal.span))
+        })
+    }
+
+    /// R4: under a gap, no doubt of the old home seems older than the gap's end, or a lookup is trusted too early.
+    fn doubts(&self) -> Option<String> {
+        self.events.iter().find_map(|event| {
+            let Fact::Doubted { token, since_ms } = event.fact else { return None };
+            let is_too_old = |turn: &&Turn| {
+                turn.gap.is_some_and(|(open, end_ms)| {
+                    let is_within = open.from_ms < event.span.from_ms && event.span.to_ms < open.to_ms;
+                    is_within && token < turn.floor && since_ms < end_ms
+                })
+            };
+            let turn = self.history.turns.values().find(is_too_old)?;
+            Some(format!("R4: {token} is in doubt since {since_ms}, before the gap of {turn:?}"))
+        })
     }
 
     /// R5.
@@ -150,9 +181,9 @@ impl Story<'_> {
         })
     }
 
-    /// R6: each acknowledged result is kept, superseded or in a conflict, and `current` has not fallen.
+    /// R6: each acknowledged result is kept, superseded or in a conflict, unless that very result was deleted.
     fn results(&self) -> Option<String> {
-        if self.key.0 == Kind::Brief || self.has(&Fact::Forgetting) {
+        if self.key.0 == Kind::Brief {
             return None;
         }
         self.events.iter().find_map(|event| {
@@ -161,11 +192,14 @@ impl Story<'_> {
             else {
                 return None;
             };
-            let is_kept = match event.revision {
-                Some(revision) => self.stored.is_some_and(|it| it.current >= Some(revision)),
-                None => self.keeps(result),
-            };
-            (!is_kept).then(|| format!("R6: {result:?}, acknowledged at {:?}, is lost", event.span))
+            let is_superseded =
+                event.revision.is_some() && self.stored.is_some_and(|it| it.current >= event.revision);
+            // Acknowledging a run deletes its result.
+            let is_settled = |(_, token): &(Key, u64)| result.ends_with(&format!(" by {token}"));
+            let is_deleted = self.has(&Fact::Forgetting(result.clone()))
+                || self.history.settled.range((self.key, 0)..=(self.key, u64::MAX)).any(is_settled);
+            (!self.keeps(result) && !is_superseded && !is_deleted)
+                .then(|| format!("R6: {result:?}, acknowledged at {:?}, is lost", event.span))
         })
     }
 

@@ -16,7 +16,7 @@ use crate::run::Verdict;
 use crate::trace;
 use callers::{Shop, key_of};
 use hapax_core::regions::orders::RouteChange;
-use history::{Fact, History, Key, Kind, Undone};
+use history::{Fact, History, Key, Kind, Settled};
 use parking_lot::Mutex;
 use plan::{NAMES, WITNESS};
 use site::{Site, prefix};
@@ -40,10 +40,8 @@ pub const NEEDED: [&str; 8] = [
 const WITHIN_MS: u64 = 60_000;
 /// How often a wait looks at its condition, ms: each tick divides it.
 const LOOK_MS: u64 = 500;
-/// How often the operator acknowledges the conflicts of entities, ms: their later revisions wait for that.
+/// How often the operator acknowledges the conflicts of entities and watched keys, ms.
 const ACKNOWLEDGE_MS: u64 = 3_000;
-/// How far log time may trail the wall clock after a restart, ms: a tombstone's grace begins that much earlier.
-const TRAILS_MAX_MS: u64 = 2_000;
 /// The failures of a seed that are shown.
 const FAILURES_MAX: usize = 6;
 
@@ -53,7 +51,7 @@ pub fn run(seed: u64, seconds: u64) -> Verdict {
     let (plan, shop) = (Rc::new(Plan::draw(seed, seconds)), Rc::<Shop>::default());
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
     let verdict = Verdict { seed, ..Verdict::default() };
-    let mut run = Run { plan, shop, site, watch, undone: Arc::default(), verdict };
+    let mut run = Run { plan, shop, site, watch, settled: Arc::default(), verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
         Err(error) => run.verdict.failures.push(format!("{error:#}")),
@@ -71,7 +69,7 @@ struct Run {
     shop: Rc<Shop>,
     site: Site,
     watch: Watch,
-    undone: Arc<Mutex<Undone>>,
+    settled: Arc<Mutex<Settled>>,
     verdict: Verdict,
 }
 
@@ -119,11 +117,7 @@ impl Run {
         let (rested, mut endings) = (self.site.now_ms(), Default::default());
         self.wait(|run| {
             endings = watch::endings(&run.site, &run.plan, &run.watch)?;
-            Ok(run
-                .watch
-                .unsettled(&run.plan)
-                .or_else(|| judge::disagreement(&endings, &BTreeSet::new()))
-                .is_none())
+            Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
         })?;
         self.verdict.agreed_after_ms = self.site.now_ms() - rested;
         self.verdict.failures.extend(self.watch.unsettled(&self.plan));
@@ -135,10 +129,8 @@ impl Run {
             events: self.shop.events.take(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
-            apart: self.watch.apart.clone(),
-            undone: self.undone.lock().clone(),
+            settled: self.settled.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
-            grace_ms: settings.grace_ms - settings.max_skew_ms - TRAILS_MAX_MS,
             endings,
         })
     }
@@ -160,16 +152,16 @@ impl Run {
     }
 
     fn acknowledge(&mut self) {
-        let (counts, undone, now_ms) =
-            (self.site.counts.clone(), Arc::clone(&self.undone), self.site.now_ms());
+        let counts = self.site.counts.clone();
+        let settled = Arc::clone(&self.settled);
         self.site.spawn(self.watch.home(), |node| async move {
             let all = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await.unwrap_or_default();
             for conflict in &all {
-                let Some(key @ (Kind::Entity, _)) = key_of(&conflict.address) else { continue };
+                let Some(key @ (Kind::Entity | Kind::Watched, _)) = key_of(&conflict.address) else {
+                    continue;
+                };
                 for run in &conflict.others.losers {
-                    if run.ending.is_none() {
-                        undone.lock().entry((key, run.revisions.map(|(last, _)| last))).or_insert(now_ms);
-                    }
+                    settled.lock().insert((key, run.token.as_u64()));
                     let done =
                         Box::pin(node.regions().acknowledge(conflict.address.clone(), run.token)).await;
                     counts.add("orders: ack", u64::from(done == Ok(true)));
@@ -208,7 +200,7 @@ impl Run {
     fn sum_up(&mut self, history: &History) {
         self.verdict.failures.extend(judge::judge(history));
         self.verdict.operations = history.events.len() as u64;
-        let runs = history.events.iter().filter(|it| it.fact == Fact::Ran && it.key.0 == Kind::Undated);
+        let runs = history.events.iter().filter(|it| it.fact == Fact::Ran && !it.key.0.is_dated());
         let runs: Vec<Key> = runs.map(|event| event.key).collect();
         let counts = &self.site.counts;
         counts.add("second runs", (runs.len() - runs.iter().collect::<BTreeSet<_>>().len()) as u64);

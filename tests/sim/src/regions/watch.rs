@@ -22,8 +22,6 @@ pub struct Watch {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
-    /// When a home had one, serving or not, or a standby's copy was too old for replays.
-    pub apart: Vec<Span>,
     /// The generations that have served with one.
     pub with_gap: BTreeSet<u64>,
     /// How often a shard has begun to drop its copy.
@@ -92,22 +90,29 @@ impl Watch {
         }
         let now = site.now_ms();
         let moment = Span { from_ms: now, to_ms: now };
-        let is_apart = |route: &ShardRoute| {
-            route.gap.is_some() || matches!(route.duty, Duty::Standby(until) if until.0 < EPOCH_MS + now)
-        };
-        if self.tables.values().flat_map(|table| &table.routes).any(is_apart) {
-            extend(&mut self.apart, now, self.tick_ms);
-        }
         for ((region, _), table) in &self.tables {
             let Some(ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else { continue };
             if (EPOCH_MS + now).saturating_add_signed(self.slowest_ms[*region]) >= held.horizon.0 {
                 continue;
             }
-            let turn = Turn { region: *region, floor: table.floor.as_u64(), open: moment };
-            self.turns.entry(held.generation).or_insert(turn).open.to_ms = now;
-            if gap.is_some() {
+            let turn = Turn { region: *region, floor: table.floor.as_u64(), open: moment, gap: None };
+            let turn = self.turns.entry(held.generation).or_insert(turn);
+            turn.open.to_ms = now;
+            if let Some(gap) = gap {
+                turn.gap.get_or_insert((moment, gap.end.0));
                 self.with_gap.insert(held.generation);
                 extend(&mut self.gaps, now, self.tick_ms);
+            }
+        }
+
+        // A gap counts for a turn while all its shards have it.
+        for (generation, turn) in &mut self.turns {
+            let mut own = self.tables.iter().filter(|((region, _), _)| *region == turn.region);
+            let has_gap = |route: &ShardRoute| route.generation == *generation && route.gap.is_some();
+            if let Some((open, _)) =
+                turn.gap.as_mut().filter(|_| own.all(|(_, it)| it.routes.iter().any(has_gap)))
+            {
+                open.to_ms = now;
             }
         }
     }

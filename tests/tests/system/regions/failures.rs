@@ -1,7 +1,7 @@
 //! Members that are lost, restored or recovered.
 
 use super::{
-    ROUND_TRIP, exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon,
+    FAILOVER, ROUND_TRIP, exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon,
     replays_itself, short, specs, start,
 };
 use crate::charges::{charge, claim, granted, keep, kept};
@@ -14,7 +14,6 @@ use hapax_tests::regions::{AP, EU, US, WITHIN, World, opposite};
 use hapax_tests::{Spec, program, spec};
 use std::collections::BTreeSet;
 
-const FAILOVER: RouteChange = RouteChange::Failover { force: false };
 const FORCE: RouteChange = RouteChange::Failover { force: true };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,9 +81,7 @@ async fn votes_again_only_in_a_new_route(world: World, records: usize) -> Result
     world.refuses(US, handover(US), "lost its votes").await?;
     let is_down = |voter: &hapax_core::regions::orders::VoterStatus| voter.region == "us" && !voter.is_up;
     world.sees(EU, "no vote of it", |route| route.is_serving && route.voters.iter().any(is_down)).await?;
-    for region in [EU, US] {
-        world.insist(region, RouteChange::Remove { force: false }).await?;
-    }
+    world.insist(EU, RouteChange::Remove { force: false }).await?;
     world.add(manual()).await?;
     world.insist(EU, handover(US)).await?;
     ensure!(world.steady().await? == US && exports_agree(&world).await? == records);

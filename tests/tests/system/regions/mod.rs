@@ -1,12 +1,16 @@
 //! Clusters as regions. A route fails over by itself, or has a short horizon, only where a test is about that: a slow machine
 //! must not move its home.
 
+mod copies;
 mod drills;
 mod failures;
 mod feed;
+mod gaps;
 mod handover;
+mod policies;
 mod removal;
 mod security;
+mod set_back;
 mod standby;
 
 use crate::charges::{charge, claim, keep};
@@ -15,7 +19,7 @@ use hapax_client::{Basis, ClaimReply, Client, ErrorCode, Payload};
 use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::RouteChange;
 use hapax_tests::regions::{EU, NAMES, ROUTE, US, WITHIN, World};
-use hapax_tests::{Spec, program, until};
+use hapax_tests::{Ran, Spec, program, until};
 use std::time::Duration;
 
 const ROUND_TRIP: Duration = Duration::from_millis(10);
@@ -39,6 +43,33 @@ fn manual() -> RouteSettings {
 /// The same with a horizon that a test can wait for.
 fn short() -> RouteSettings {
     RouteSettings { horizon_ms: 2_000, max_skew_ms: 200, ..manual() }
+}
+
+const FAILOVER: RouteChange = RouteChange::Failover { force: false };
+
+/// Cuts the standby off, so that all from here on is in the gap of a failover.
+async fn open_gap(world: &World) -> Result<()> {
+    exports_agree(world).await?;
+    world.cut(EU, US);
+    Ok(())
+}
+
+/// Kills eu, and makes us home.
+async fn lose_the_home(world: &World) -> Result<()> {
+    world.kill(EU)?;
+    world.insist(US, FAILOVER).await.map(drop)
+}
+
+/// Heals the links and starts what is not running; returns the home.
+async fn bring_all_back(world: &World) -> Result<usize> {
+    world.heal();
+    world.launch_all().await?;
+    world.steady().await
+}
+
+/// Runs the command line in a region. The words have no spaces.
+async fn hapax(world: &World, region: usize, words: &str) -> Result<Ran> {
+    world.cluster(region).command().run(&words.split(' ').collect::<Vec<_>>()).await
 }
 
 fn handover(to: usize) -> RouteChange {

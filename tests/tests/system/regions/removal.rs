@@ -28,7 +28,11 @@ async fn after_a_removal_the_home_keeps_the_records_and_the_standby_refuses_the_
     world.sees(US, "the removal", |route| route.role == RouteRole::Retired).await?;
     is_unavailable(&world, US, "was removed").await?;
 
-    world.insist(US, REMOVE).await?;
+    for removal in [REMOVE, FORCE] {
+        world.insist(US, removal).await?;
+        is_unavailable(&world, US, "was removed").await?;
+    }
+    world.insist(US, RouteChange::Free).await?;
     ensure!(export(&world, US, ROUTE).await?.is_empty(), "it has kept its copy");
     keep(&us, "before-0").await?;
     world.finish()
@@ -68,5 +72,44 @@ async fn a_standby_whose_members_are_gone_inherits_the_records_with_a_lasting_ga
     let reply = us.claim(claim(&charge("new")?).first_sent(LogTime(us.env().wall_ms()))).await?.reply;
     let is_above = matches!(&reply, ClaimReply::Granted(it) if it.token.epoch() > old_token.epoch());
     ensure!(is_above, "{reply:?} after {old_token}");
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forced_removal_retires_the_members_that_answer_and_spares_a_live_home() -> Result<()> {
+    let world = start(3).await?;
+    let eu = world.client(EU, WITHIN)?;
+    world.add(manual()).await?;
+    keep(&eu, "before").await?;
+    world.refuses(US, FORCE, "eu is the home of the route").await?;
+    world.cut(EU, US);
+    world.refuses(US, FORCE, "eu is the home of the route").await?;
+    world.heal();
+    world.steady().await?;
+
+    world.kill(AP)?;
+    world.insist(EU, FORCE).await?;
+    world.launch_all().await?;
+    world.sees(US, "the removal", |route| route.role == RouteRole::Retired).await?;
+    is_unavailable(&world, US, "was removed").await?;
+    kept(&eu, "before").await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_returns_after_a_forced_removal_stops_and_keeps_its_records() -> Result<()> {
+    let world = start(3).await?;
+    world.add(short()).await?;
+    keep(&world.client(EU, WITHIN)?, "before").await?;
+    exports_agree(&world).await?;
+    [EU, AP].into_iter().try_for_each(|region| world.kill(region))?;
+    world.insist(US, FORCE).await?;
+
+    world.launch_all().await?;
+    world.sees(EU, "that it must stop", |route| route.has_lost_votes && !route.is_serving).await?;
+    is_unavailable(&world, EU, "").await?;
+    world.refuses(EU, FORCE, "has removed the route by force").await?;
+    let listed = super::hapax(&world, EU, "list payments.charge --tenant acme").await?;
+    ensure!(listed.text().contains("before"), "{listed:?}");
     world.finish()
 }

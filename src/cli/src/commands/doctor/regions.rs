@@ -35,8 +35,8 @@ impl Routes {
     /// All checks; `configured` are the policies of a node's configuration.
     pub(super) fn checks(&self, configured: Option<&PolicyTable>) -> Vec<Check> {
         use TroubleKind::{
-            Conflicts, Feed, Forced, Gap, LastingGap, LostVotes, NoHome, Policies, SilentVoter, Skew,
-            Unfinished,
+            Conflicts, Feed, Forced, Gap, LastingGap, LostVotes, NoHome, Policies, Retired, SilentVoter,
+            Skew, Unfinished,
         };
         let status = match &self.status {
             Ok(status) => status,
@@ -53,7 +53,7 @@ impl Routes {
         let mut checks = vec![
             judged(
                 Check::ok("routes", format!("{routes}, none without a home")),
-                &[NoHome, Forced, Policies, Unfinished],
+                &[NoHome, Forced, Policies, Unfinished, Retired],
             ),
             judged(Check::ok("region-gaps", "none"), &[Gap, LastingGap]),
         ];

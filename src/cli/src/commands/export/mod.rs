@@ -2,6 +2,7 @@
 
 mod spreadsheet;
 
+use super::copies::Copies;
 use crate::args::named_tenant::NamedTenant;
 use crate::args::{Globals, ms, operation};
 use crate::exit::Exit;
@@ -11,6 +12,7 @@ use crate::render::figures::counted;
 use crate::session::Session;
 use anyhow::{Context as _, bail};
 use clap::Args;
+use hapax_core::regions::Prefix;
 use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::{Address, Ask, LogTime, Operation, Portable, Reply, StateKind, limits};
 use hapax_server::text::{printable, values};
@@ -76,6 +78,8 @@ impl ExportArgs {
     async fn write(&self, globals: &Globals, screen: Screen, records: &mut u64) -> anyhow::Result<()> {
         let session = Session::open(globals, screen).await?;
         let since = self.since.map(|span| LogTime(session.wall_ms().saturating_sub(ms(span))));
+        let under = if self.tenant.is_named() { Prefix::new(globals.tenant.as_str()).ok() } else { None };
+        let mut copies = Copies::before(&session, &under.unwrap_or(Prefix::ALL), session.wall_ms()).await;
         if self.csv {
             spreadsheet::begin(&mut io::stdout())?;
         } else {
@@ -97,6 +101,10 @@ impl ExportArgs {
                 }
             }
         }
+
+        copies.look_again(&session).await;
+        copies.check_whole()?;
+        Screen { json: false }.warn(&copies.shortfalls())?;
         if self.csv { Ok(()) } else { print(&exported::end(*records)) }
     }
 

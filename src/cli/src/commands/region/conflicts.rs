@@ -1,9 +1,9 @@
-//! `hapax region conflicts`, `result` and `ack`: the keys that may have run in both regions.
+//! `hapax region conflicts` and `result`: the keys that may have run in both regions.
 //!
 //! Contract: a listing has all pages or fails, and shows each key in full, as it is typed.
 
-use super::order;
 use crate::args::{self, Globals, Target, paste};
+use crate::commands::copies::open_gap;
 use crate::exit::Exit;
 use crate::render::Screen;
 use crate::render::figures::{counted, second};
@@ -19,7 +19,8 @@ use hapax_server::telemetry::report::{ConflictPage, ConflictRow, Pair, Question,
 use hapax_server::text::values::{key_hex, show_hex};
 use serde_json::json;
 
-const NO_SUCH_RUN: &str = "no conflict of this key has such a run; `hapax region conflicts` lists them";
+pub(super) const NO_SUCH_RUN: &str =
+    "no conflict of this key has such a run; `hapax region conflicts` lists them";
 
 /// One run of a conflict.
 #[derive(Args, Clone, Debug)]
@@ -31,7 +32,7 @@ pub(super) struct RunArgs {
     target: Target,
     /// Act on the run with this token, as the listing shows it
     #[arg(long, value_name = "TOKEN")]
-    token: u64,
+    pub(super) token: u64,
 }
 
 impl RunArgs {
@@ -59,25 +60,6 @@ impl RunArgs {
         }
         Ok(Exit::Ok)
     }
-
-    /// Acknowledges the run.
-    pub(super) async fn acknowledge(
-        &self,
-        session: &Session,
-        reason: &str,
-        globals: &Globals,
-        screen: Screen,
-    ) -> anyhow::Result<Exit> {
-        let ((pair, key_hex), reason) = (self.address(), args::reason(reason)?.as_str().to_owned());
-        let listing = format!("conflicts {}", pair.tenant);
-        let question = Question::Region(RegionQuestion::Ack { pair, key_hex, token: self.token, reason });
-        match order::send(session, &question, globals.timeout).await? {
-            Ok(true) => screen.show(&json!({ "acknowledged": true }), "acknowledged\n")?,
-            Ok(false) => anyhow::bail!("{NO_SUCH_RUN}, and only a run shown as other can be acknowledged"),
-            Err(error) => return order::refused(&error, &listing, globals, screen),
-        }
-        Ok(Exit::Ok)
-    }
 }
 
 /// Prints all conflicts under a prefix.
@@ -98,6 +80,7 @@ pub(super) async fn list(
             break;
         }
     }
+    screen.warn(open_gap(session, under).await.as_slice())?;
     if screen.json {
         screen.json(&json!({ "conflicts": rows }))?;
         return Ok(Exit::Ok);

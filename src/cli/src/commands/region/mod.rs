@@ -2,6 +2,7 @@
 //!
 //! Contract: an order is sent once. If its answer is lost, the error says that it may have taken effect.
 
+mod ack;
 mod conflicts;
 mod order;
 pub(super) mod status;
@@ -12,9 +13,10 @@ use crate::args::{Globals, ms, paste};
 use crate::exit::Exit;
 use crate::render::Screen;
 use crate::session::Session;
+use ack::{AckAllArgs, AckArgs};
 use clap::{Args, Subcommand};
 use conflicts::RunArgs;
-use hapax_core::regions::orders::{RegionStatus, RouteChange};
+use hapax_core::regions::orders::{RegionStatus, RouteChange, RouteRole};
 use hapax_core::regions::{Prefix, RouteSettings};
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 use hapax_server::text::values;
@@ -22,8 +24,8 @@ use std::time::Duration;
 
 const FORCED_FAILOVER: &str = "--force lets this region serve without a second vote. Never force while the other region \
      is forced: both would grant the same keys";
-const FORCED_REMOVAL: &str = "--force removes the route without its other members. They must be destroyed: one that \
-     still runs, or returns, may grant the same keys. Records that this region lacks are lost";
+const FORCED_REMOVAL: &str = "--force removes the route without the members that do not answer. They must be \
+     destroyed: until one reaches this region, it may grant the same keys. Records that this region lacks are lost";
 
 /// Show and change the routes between regions, and settle their conflicts
 ///
@@ -77,6 +79,9 @@ enum RegionCommand {
         /// Serve a route that has no witness without a second vote. Never force while the other region is forced
         #[arg(long)]
         force: bool,
+        /// Serve although this region's policies protect less than the home's
+        #[arg(long)]
+        weaker_policies: bool,
     },
     /// List the keys that may have run in both regions
     Conflicts {
@@ -88,14 +93,11 @@ enum RegionCommand {
     Result(RunArgs),
     /// Acknowledge a run that was not kept, once you have dealt with its effect
     ///
-    /// Run it in the home. It deletes the result of that run; the conflict ends with its last such run.
-    Ack {
-        #[command(flatten)]
-        run: RunArgs,
-        /// Write this reason to the audit log: at most 512 bytes
-        #[arg(long, value_name = "TEXT")]
-        reason: String,
-    },
+    /// Run it in the home. It deletes the result of that run; the conflict ends with its last such run. If the kept run has no
+    /// outcome, the key is then in doubt.
+    Ack(AckArgs),
+    /// Acknowledge all runs of a listing that were not kept
+    AckAll(AckAllArgs),
 }
 
 #[derive(Subcommand, Clone, Debug)]
@@ -106,14 +108,17 @@ enum RouteCommand {
     Add(AddArgs),
     /// Remove a route: its home keeps the records, and its standby drops them
     ///
-    /// Run it in the home. The former standby refuses the route's tenants until it is run there too.
+    /// Run it in the home. The former standby goes on refusing the route's tenants, and can become a standby again.
     Remove {
         /// Remove this route
         #[arg(value_parser = prefix)]
         route: Prefix,
-        /// Remove it in this region alone, after the other members were destroyed
+        /// Remove it without the members that do not answer, after they were destroyed
         #[arg(long)]
         force: bool,
+        /// In the former standby: serve the tenants again, without any of their records. Keys that have run can run again
+        #[arg(long, conflicts_with = "force")]
+        serve_empty: bool,
     },
 }
 
@@ -168,15 +173,20 @@ impl RegionArgs {
                 return conflicts::list(&session, route, globals, screen).await;
             }
             RegionCommand::Result(run) => return run.print_result(&session, screen).await,
-            RegionCommand::Ack { run, reason } => {
-                return run.acknowledge(&session, reason, globals, screen).await;
-            }
+            RegionCommand::Ack(args) => return args.run(&session, globals, screen).await,
+            RegionCommand::AckAll(args) => return args.run(&session, globals, screen).await,
             RegionCommand::Route(RouteCommand::Add(args)) => (&args.route, args.change()),
-            RegionCommand::Route(RouteCommand::Remove { route, force }) => {
+            RegionCommand::Route(RouteCommand::Remove { route, serve_empty: true, .. }) => {
+                (route, RouteChange::Free)
+            }
+            RegionCommand::Route(RouteCommand::Remove { route, force, .. }) => {
                 (route, RouteChange::Remove { force: *force })
             }
             RegionCommand::Handover { route, to } => (route, RouteChange::Handover { to: to.clone() }),
-            RegionCommand::Failover { route, force } => (route, RouteChange::Failover { force: *force }),
+            RegionCommand::Failover { route, force, weaker_policies: true } => {
+                (route, RouteChange::FailoverToWeaker { force: *force })
+            }
+            RegionCommand::Failover { route, force, .. } => (route, RouteChange::Failover { force: *force }),
         };
         screen.warn(warning(&change).map(str::to_owned).as_slice())?;
         let question =
@@ -196,7 +206,9 @@ impl RegionArgs {
 /// What the operator must know before a change.
 fn warning(change: &RouteChange) -> Option<&'static str> {
     match change {
-        RouteChange::Failover { force: true } => Some(FORCED_FAILOVER),
+        RouteChange::Failover { force: true } | RouteChange::FailoverToWeaker { force: true } => {
+            Some(FORCED_FAILOVER)
+        }
         RouteChange::Remove { force: true } => Some(FORCED_REMOVAL),
         RouteChange::Add { witness: None, .. } => {
             Some("without a witness, the loss of either region stops the route until a failover is forced")
@@ -214,6 +226,11 @@ fn outcome(prefix: &Prefix, change: &RouteChange, status: &RegionStatus, now_ms:
     match (change, route.gap_end_ms) {
         (RouteChange::Add { .. }, _) => {
             format!("added the route {prefix}: {home} is home, {standby} is standby")
+        }
+        (RouteChange::Remove { .. }, _) if route.role == RouteRole::Retired => {
+            format!(
+                "the route {prefix} was removed; this region refuses its tenants, since their records are in {home}"
+            )
         }
         // This region may learn of the new home only with the next vote.
         (RouteChange::Handover { to }, None) => format!("{to} is home; no gap"),

@@ -109,7 +109,8 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
              or follow the policy on_gap"
             .to_owned(),
         TroubleKind::LostVotes => {
-            "it was restored or recovered, so it cannot vote or become home: remove the route and add it again".to_owned()
+            "it was restored, recovered or set back to a copy of its disks, or the other region has removed the route by force. \
+             It cannot vote or become home: remove the route in its home, and add it again".to_owned()
         }
         TroubleKind::Forced => {
             "never force the other region now; this ends once another member has voted".to_owned()
@@ -117,13 +118,17 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
         TroubleKind::SilentVoter => "check that region, the link to it, region.peers and the authorities in regions/; \
              the home needs the vote of one other member"
             .to_owned(),
-        TroubleKind::Policies => "set the same policies in both regions: a failover does not check them".to_owned(),
+        TroubleKind::Policies => "set the same policies in both regions: no failover to weaker ones is automatic".to_owned(),
         TroubleKind::Skew => "run NTP in all regions: beyond max_skew, two regions may grant at once".to_owned(),
         TroubleKind::Feed => "check the link, and that all shards of both regions have a leader; \
              a failover now loses what has not arrived"
             .to_owned(),
         TroubleKind::Unfinished => format!(
             "if it stays so, repeat the command that began it, or run `hapax region route remove {route}` in this region"
+        ),
+        TroubleKind::Retired => format!(
+            "send their callers to the other region, or add the route again there. \
+             `hapax region route remove {route} --serve-empty` lets this one grant their keys anew"
         ),
         TroubleKind::LastingGap => "requests first sent before then follow the policy on_gap, \
              until retention and memory have passed"

@@ -90,7 +90,7 @@ fn the_suggested_command_names_the_same_run() {
         for key in ["order-991", "-k"] {
             let row = conflict(tenant, key.as_bytes());
             let line = conflicts::command(("ack", "--reason TEXT"), (&row, &row.others[0]), "--open");
-            let RegionCommand::Ack { run, .. } = parse(&line).unwrap() else { panic!("{line}") };
+            let RegionCommand::Ack(AckArgs { run, .. }) = parse(&line).unwrap() else { panic!("{line}") };
             let (pair, key_hex) = run.address();
             assert_eq!(
                 (pair.tenant.as_str(), pair.operation.as_str(), key_hex),

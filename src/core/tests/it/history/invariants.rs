@@ -37,6 +37,8 @@ struct Holder {
     unknown: bool,
     /// Completed, released, resolved or forgotten.
     ended: bool,
+    /// A verdict has released it, or it was erased in doubt: its outcome is still taken.
+    may_complete: bool,
     /// When it released the claim, and whether it and all before it did so in time, without a mark beside a checkpoint.
     released: Option<(u64, bool)>,
 }
@@ -76,8 +78,9 @@ impl Invariants {
                 holder.seq = holder.seq.max(renew.seq);
             }
             (Verb::Complete(complete), Reply::Completed(completed)) => {
+                let was_ended = watched.reopen();
                 let holder = watched.unended(complete.token);
-                assert_eq!(completed.late, holder.unknown || now >= holder.deadline);
+                assert_eq!(completed.late, was_ended || holder.unknown || now >= holder.deadline);
                 watched.keep(Some(&complete.outcome), now, completed.expires_at.0);
             }
             (Verb::Release(release), Reply::Released) => {
@@ -166,6 +169,7 @@ impl Watched {
             has_checkpoint: granted.checkpoint.is_some(),
             unknown: false,
             ended: false,
+            may_complete: false,
             released: None,
         });
     }
@@ -218,6 +222,7 @@ impl Watched {
         let (outcome, retention_ms) = match verdict {
             Verdict::Release => {
                 holder.ended = true;
+                holder.may_complete = true;
                 return;
             }
             Verdict::Complete(complete) => (&complete.outcome, complete.retention_ms),
@@ -240,6 +245,8 @@ impl Watched {
     fn forgotten(&mut self, token: Token, mode: ForgetMode, now: u64) {
         assert_eq!(token, self.highest, "S5: a dead token forgot");
         self.resolved_to = None;
+        let is_doubtful =
+            self.holder.as_ref().is_some_and(|it| !it.ended && (it.unknown || it.in_doubt_after_lapse()));
         match (mode, self.kept.as_mut()) {
             (ForgetMode::Reset, _) => self.kept = None,
             (ForgetMode::Erase, Some(kept)) => {
@@ -249,6 +256,7 @@ impl Watched {
             (ForgetMode::Erase, None) => self.keep(None, now, now),
         }
         if let Some(holder) = &mut self.holder {
+            holder.may_complete = is_doubtful && mode == ForgetMode::Erase;
             (holder.ended, holder.released) = (true, None);
         }
     }
@@ -262,6 +270,14 @@ impl Watched {
             None => now + terms.retention_success_ms + terms.memory_ms,
         };
         self.kept = Some(Kept { outcome: outcome.cloned(), expires, remembered_until });
+    }
+
+    /// Lets a holder complete that may still do so, once; returns whether it may.
+    fn reopen(&mut self) -> bool {
+        let Some(holder) = self.holder.as_mut().filter(|holder| holder.may_complete) else { return false };
+        holder.ended = false;
+        holder.may_complete = false;
+        true
     }
 
     /// The holder, which must be the one of this token, and must not have ended.

@@ -42,7 +42,8 @@ enum What {
     Resolved(Verdict),
     /// A late retry was told that it ran.
     Reminded,
-    Erased,
+    /// By a command of this format.
+    Erased(u8),
     Reset,
 }
 
@@ -62,6 +63,8 @@ struct Grant {
     /// The recovery point of the attempt before.
     inherited: Blob,
     prior_mark: bool,
+    /// When the claims of all attempts are too old; 0 without a date.
+    too_old: u64,
 }
 
 /// The whole history of a shard.
@@ -155,6 +158,7 @@ impl Model {
             Status::Open { since, until, .. } => ("open", since, Some(until)),
             Status::Doubt { since, .. } => ("in_doubt", since, None),
             Status::Done { at, expires, .. } => ("completed", at, Some(expires)),
+            Status::Gone { at, until: u64::MAX, .. } => ("spent", at, None),
             Status::Gone { at, until, .. } => ("spent", at, Some(until)),
         };
         (name, Token::from(token), Some(since), until)

@@ -46,6 +46,15 @@ pub(super) fn complete(complete: &Complete, q: &Question<'_>) -> Answered {
     let late = match &q.status {
         Status::Running { .. } => false,
         Status::Doubt { .. } | Status::Open { why: Why::Lapsed, .. } => true,
+        Status::Open { why: Why::Resolved, .. } if q.command.format > 3 => true,
+        Status::Gone { until: u64::MAX, .. } if q.command.format > 3 => {
+            let what =
+                What::Completed { outcome: complete.outcome.clone(), retention_ms: complete.retention_ms };
+            return happens(
+                Reply::Completed(CompletedReply { late: true, expires_at: LogTime(q.now) }),
+                what,
+            );
+        }
         Status::Done { outcome, .. } => return repeated(Some(outcome)),
         Status::Gone { outcome, .. } => return repeated(outcome.as_ref()),
         Status::Open { .. } | Status::Absent => return says(Reply::Fenced),
@@ -88,9 +97,16 @@ pub(super) fn resolve(resolve: &Resolve, q: &Question<'_>) -> Answered {
     if matches!(q.status, Status::Doubt { .. }) {
         return happens(Reply::Resolved, What::Resolved(resolve.verdict.clone()));
     }
-    let decided = since_grant(q.history).iter().rev().find_map(|fact| match &fact.what {
-        What::Resolved(verdict) => Some(verdict),
-        _ => None,
+    if matches!(q.status, Status::Gone { until: u64::MAX, .. }) && q.command.format > 3 {
+        return says(Reply::NotInDoubt);
+    }
+    // The holder's outcome takes the place of a verdict.
+    let facts = since_grant(q.history).iter().rev();
+    let decided = facts.take_while(|fact| !matches!(fact.what, What::Completed { .. })).find_map(|fact| {
+        match &fact.what {
+            What::Resolved(verdict) => Some(verdict),
+            _ => None,
+        }
     });
     let Some(decided) = decided else { return says(Reply::NotInDoubt) };
     if decided.outcome() == resolve.verdict.outcome() {
@@ -114,6 +130,6 @@ pub(super) fn forget(forget: &Forget, q: &Question<'_>) -> Answered {
     match (forget.mode, &q.status) {
         (ForgetMode::Reset, _) => happens(Reply::Forgotten, What::Reset),
         (ForgetMode::Erase, Status::Gone { .. }) => says(Reply::Forgotten),
-        (ForgetMode::Erase, _) => happens(Reply::Forgotten, What::Erased),
+        (ForgetMode::Erase, _) => happens(Reply::Forgotten, What::Erased(q.command.format)),
     }
 }

@@ -99,6 +99,11 @@ pub(super) fn status(history: &[Fact], now: u64) -> Status {
     let end = history[i + 1..].iter().rposition(|fact| !matches!(fact.what, What::Renewed { .. }));
     let Some(end) = end.map(|end| end + i + 1) else { return never_ended(history, now) };
     let fact = &history[end];
+    let gone = |outcome, at, expires: u64| Status::Gone {
+        outcome: Some(outcome),
+        at,
+        until: grant.too_old.max(expires + grant.terms.memory_ms),
+    };
     let found = match &fact.what {
         What::Reset | What::Granted(_) | What::Renewed { .. } => Status::Absent,
         What::Unknown => Status::Doubt { since: fact.at, checkpoint: left_over(&history[..end], fact.at) },
@@ -116,21 +121,24 @@ pub(super) fn status(history: &[Fact], now: u64) -> Status {
             let expires = (fact.at + right.complete.retention_ms).max(before);
             Status::Done { outcome: right.complete.outcome.clone(), at: fact.at, expires }
         }
-        What::Completed { outcome, retention_ms } => done(outcome, fact.at, *retention_ms),
+        What::Completed { outcome, retention_ms } => match status(&history[..end], fact.at) {
+            Status::Gone { .. } => gone(outcome.clone(), fact.at, fact.at + retention_ms),
+            _ => done(outcome, fact.at, *retention_ms),
+        },
         What::Resolved(Verdict::Complete(verdict)) => done(&verdict.outcome, fact.at, verdict.retention_ms),
         What::Released(_) => open_again(&history[..end], Why::Released, fact.at),
         What::Resolved(Verdict::Release) => open_again(&history[..end], Why::Resolved, fact.at),
-        What::Erased => match status(&history[..end], fact.at) {
-            Status::Done { outcome, at, expires } => {
-                Status::Gone { outcome: Some(outcome), at, until: expires + grant.terms.memory_ms }
+        What::Erased(format) => match status(&history[..end], fact.at) {
+            Status::Done { outcome, at, expires } => gone(outcome, at, expires),
+            // It was in doubt, or would have been.
+            _ if *format > 3 && matches!(status(&history[..end], u64::MAX - 1), Status::Doubt { .. }) => {
+                Status::Gone { outcome: None, at: fact.at, until: u64::MAX }
             }
-            _ => Status::Gone { outcome: None, at: fact.at, until: fact.at + remembered },
+            _ => Status::Gone { outcome: None, at: fact.at, until: grant.too_old.max(fact.at + remembered) },
         },
     };
     match found {
-        Status::Done { outcome, at, expires } if now >= expires => {
-            until(Status::Gone { outcome: Some(outcome), at, until: expires + grant.terms.memory_ms }, now)
-        }
+        Status::Done { outcome, at, expires } if now >= expires => until(gone(outcome, at, expires), now),
         other => until(other, now),
     }
 }

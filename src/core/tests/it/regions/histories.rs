@@ -209,10 +209,16 @@ impl History {
             return;
         }
         let complete = Complete { token, outcome: result_of(token), retention_ms: self.kept_ms() };
-        if matches!(
-            self.send(side, &request.0, world::command(Verb::Complete(complete))),
-            Reply::Completed(_)
-        ) {
+        let reply = self.send(side, &request.0, world::command(Verb::Complete(complete)));
+        let is_superseded = self.holders[holder + 1..].iter().any(|later| later.request.0 == request.0);
+        let may_be_fenced =
+            is_superseded || self.kind.has_forgets || !self.listed.values().all(BTreeSet::is_empty);
+        let has_doubts = self.versions.iter().any(|(_, record)| record.resolution.is_some());
+        assert!(
+            reply != Reply::Fenced || may_be_fenced || has_doubts,
+            "R6: the outcome of {token} is refused"
+        );
+        if matches!(reply, Reply::Completed(_)) {
             self.completed.push((request, token));
         }
     }

@@ -4,13 +4,14 @@
 //! equal, and so must a reply with and without the log. Every test here checks both.
 
 use crate::world::{Map, address};
+use hapax_core::command::FORMAT;
 use hapax_core::regions::verb::Merge;
 use hapax_core::regions::{
     Admission, Duty, Extension, Gap, Prefix, RegionVerb, Route, RouteSettings, RouteTable, ShardRoute,
     ShardRoutes, Side,
 };
 use hapax_core::{
-    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, Verb, apply_routed,
+    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, apply_routed,
     read_verb,
 };
 use std::borrow::Cow;
@@ -80,7 +81,16 @@ impl Region {
         Self {
             replicas: [replica.clone(), replica],
             now: LogTime::ZERO,
-            route: ShardRoute { route, side, generation: 1, duty, gap: None, ceiling: Token::NONE },
+            route: ShardRoute {
+                route,
+                side,
+                generation: 1,
+                duty,
+                gap: None,
+                ceiling: Token::NONE,
+                format: FORMAT,
+                set_back_at: None,
+            },
             floor: Token::NONE,
             version: 0,
             extension: Extension::default(),
@@ -91,6 +101,7 @@ impl Region {
 
     /// Applies one command as an entry of its own.
     pub(super) fn apply(&mut self, command: Command) -> Reply {
+        let command = Command { format: FORMAT, ..command };
         let (read, before) = (self.read(&command), self.retained(&command.address));
         let batch = Batch { time: self.now, commands: vec![command] };
         let [keeps, reclaims] = &mut self.replicas;
@@ -105,12 +116,12 @@ impl Region {
         replies.remove(0)
     }
 
-    /// What a leader would answer without the log. It proposes each routed forget.
+    /// What a leader would answer without the log.
     fn read(&self, command: &Command) -> Option<Reply> {
         let Replica { routes, records, .. } = &self.replicas[0];
         let is_served = routes.table.as_ref()?.admission(&command.address, self.now) == Admission::All;
         let (found, at) = (records.0.get(&command.address), ReadAt { applied: self.now, stamp: self.now });
-        let is_read = is_served && !matches!(command.verb, Verb::Forget(_));
+        let is_read = is_served && !routes.table.as_ref()?.must_apply(command) && self.route.format == FORMAT;
         read_verb(found.map(Arc::as_ref), command, at).filter(|_| is_read)
     }
 
@@ -164,7 +175,11 @@ impl Region {
     }
 
     pub(super) fn merge(&mut self, address: &Address, record: &Record) -> Reply {
-        let merge = Merge { route: ROUTE_ID, record: Box::new(record.clone()) };
+        let config = bincode::config::standard();
+        let (sent, _) =
+            bincode::decode_from_slice(&bincode::encode_to_vec(record, config).unwrap(), config).unwrap();
+        assert_eq!(*record, sent, "its bytes lose something");
+        let merge = Merge { route: ROUTE_ID, record: Box::new(sent) };
         self.apply(RegionVerb::Merge(merge).on(address.clone()))
     }
 

@@ -163,8 +163,7 @@ fn the_results_of_losers_are_bounded_in_bytes() {
         result: vec![fill; limits::RESULT_BYTES].as_slice().into(),
         metadata: Metadata::default(),
     };
-    let revision =
-        |n: u8| claim_with(n, |claim| claim.revision = Revision::optional(Some(n.into()), None).unwrap());
+    let revision = |n: u8| claim_with(n, |claim| claim.revision = Revision::new(n.into(), Some(0)).ok());
     let mut versions = Vec::new();
     for fill in 1..=3 {
         let token = granted(&pair[EU].apply(revision(fill))).token;
@@ -260,4 +259,25 @@ fn a_prefix_covers_whole_segments_and_never_the_reserved_tenant() {
     let overlaps =
         ["*", "acme", "acme/m1/x", "acme/m2"].map(|other| prefix("acme/m1").overlaps(&prefix(other)));
     assert_eq!(overlaps, [true, true, true, false]);
+}
+
+#[test]
+fn no_newer_field_or_rule_begins_before_both_regions_support_it() {
+    for (format, completes) in [(3, "fenced"), (FORMAT, "completed")] {
+        let mut pair = Pair::unrouted(RouteSettings::default());
+        (pair[EU].route.format, pair[US].route.format) = (format, format);
+        pair.add_route();
+        let token = granted(&pair[EU].apply(claim_with(1, |it| it.first_sent = Some(LogTime::ZERO)))).token;
+        pair.fail_over();
+        assert_eq!(pair[US].apply(complete(token)).name(), completes);
+
+        let records = [EU, US].map(|side| pair[side].record(&address()));
+        assert!(records.iter().flatten().all(|it| it.needs_format_4() == (format == FORMAT)));
+        for record in records.into_iter().flatten() {
+            let config = bincode::config::standard();
+            let bytes = bincode::encode_to_vec(&record, config).unwrap();
+            assert_eq!(bincode::decode_from_slice(&bytes, config).unwrap(), (record.clone(), bytes.len()));
+            assert!(!record.in_format_3().needs_format_4());
+        }
+    }
 }

@@ -12,6 +12,7 @@
 //! | `seal`, `close`, `us: clear` | the old home learns of the new one; a drained gap closes; its doubts end |
 //! | `heal` | all three, with the feeds of both regions; then the regions must agree |
 //! | `us: show` | the record, and what only regions see of it |
+//! | `us: ack t1`, `us: keep t1`, `us: export` | settles a run of a conflict; the state that an export has |
 
 use super::pair::{EU, Pair, ROUTE_ID, Shipment, US};
 use crate::scripts::{Failure, Script, duration};
@@ -98,6 +99,11 @@ impl Regions {
             "drop" => RegionVerb::Drop(ROUTE_ID).on(address),
             "ack" => {
                 RegionVerb::Acknowledge(self.language.token(args.next_pos().ok_or("whose?")?)?).on(address)
+            }
+            "keep" => RegionVerb::Keep(self.language.token(args.next_pos().ok_or("whose?")?)?).on(address),
+            "export" => {
+                let exported = region.record(&address).and_then(|record| record.portable(region.now));
+                return Ok(exported.map_or("nothing", |it| it.state.kind().name()).to_owned());
             }
             verb => Command { address, ..command(self.language.verb(verb, args)?) },
         };

@@ -81,14 +81,53 @@ pub(super) fn end_removal(ledger: &mut Ledger, id: u64) {
     }
 }
 
+/// Rule 21: checks that this region may take the tenants for itself, given the votes of the members that answer.
+pub(crate) fn check_removal_alone(
+    entry: &Entry,
+    peer: Option<&Report>,
+    witness: Option<&Report>,
+) -> Result<(), Refusal> {
+    let Some(side) = entry.side else { return Ok(()) };
+    let other = entry.route.region(side.other());
+    let knows_live_home = |report: &Report| {
+        report.vote.last_home() != side && !report.vote.of(side.other()).horizon.has_passed_at(report.time)
+    };
+
+    if peer.is_some_and(|it| it.is_home) || peer.into_iter().chain(witness).any(knows_live_home) {
+        return Err(invalid(format!(
+            "{other} is the home of the route, and serves it: remove the route there"
+        )));
+    }
+    match (peer, entry.phase) {
+        (None, _) => Ok(()),
+        // Rule 16.
+        (Some(_), Phase::Home(_)) if entry.is_drained() => Ok(()),
+        (Some(_), Phase::Home(_)) => Err(unavailable(format!(
+            "{other} answers, and has records that this region lacks: wait until the gap has closed"
+        ))),
+        (Some(_), _) => Err(invalid(format!(
+            "{other} answers, and could take the route: make it home and remove the route there, or destroy it"
+        ))),
+    }
+}
+
+/// Ends what a former standby keeps of a removed route. It then serves those tenants.
+pub(super) fn free(ledger: &mut Ledger, id: u64) -> Result<(), Refusal> {
+    match ledger.entry(id).map(|entry| entry.phase) {
+        None | Some(Phase::Retired { is_empty: true }) => {
+            ledger.remove(id);
+            Ok(())
+        }
+        Some(Phase::Retired { .. }) => Err(unavailable("this region is still dropping its copy")),
+        Some(_) => Err(invalid("only the former standby of a route that its home has removed can be freed")),
+    }
+}
+
 pub(super) fn remove_alone(ledger: &mut Ledger, id: u64, known: &Known) -> Result<(), Refusal> {
     let Some(entry) = ledger.entry_mut(id) else { return Ok(()) };
     let may_be_deposed = match entry.phase {
-        Phase::Retired { is_empty: false } => {
-            return Err(unavailable("this region is still dropping its copy"));
-        }
-        Phase::Inheriting(_) => return Ok(()),
-        Phase::Adding | Phase::Retired { .. } => false,
+        Phase::Retired { .. } | Phase::Inheriting(_) => return Ok(()),
+        Phase::Adding => false,
         Phase::Home(held) => entry.route.witness.is_some() && held.horizon.has_passed_at(known.now),
         Phase::Candidate { .. } | Phase::Standby | Phase::Emptying => entry.side.is_some(),
     };

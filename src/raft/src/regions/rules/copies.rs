@@ -1,8 +1,8 @@
 //! What the ledger notes about the records of a route: a sweep has ended, or the other region has lost some.
 
 use super::ledger::{Entry, Ledger, Phase};
-use hapax_core::LogTime;
 use hapax_core::regions::Extension;
+use hapax_core::{LogTime, Token};
 use hapax_wire::peer::routes::Chore;
 
 pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTime) {
@@ -25,13 +25,22 @@ pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTim
 
 /// Rule 17: a source shard was recovered or restored at `seeded`. What it had not shipped by then may be lost for ever, although
 /// its feed will end with a seal.
-pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime) {
+pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position: Token) {
     let Some(entry) = ledger.entry(id).filter(|entry| !entry.is_drained()) else { return };
     let theirs = entry.theirs();
 
     // If this region is home, the other one has stopped at its horizon.
     let horizon = if entry.gap.is_some() { theirs.horizon.min(seeded) } else { seeded };
-    let gap = Extension { horizon, ..theirs }.gap(entry.route.settings.max_skew_ms);
+    let mut gap = Extension { horizon, ..theirs }.gap(entry.route.settings.max_skew_ms);
     let prefix = entry.route.prefix.clone();
+
+    // Each new copy meets the same loss again, under a higher ceiling.
+    if ledger.lasting_gaps.iter().any(|(under, known)| *under == prefix && known.end >= gap.end) {
+        return;
+    }
+    // A loss from before the route: all that was granted since has the epoch of today's tokens.
+    if entry.copy.number == 0 && gap.end < entry.copy.began {
+        gap.floor = Token::of_grant(position.epoch(), 0, 0).unwrap_or(gap.floor);
+    }
     ledger.add_lasting_gap(&prefix, gap);
 }

@@ -1,8 +1,8 @@
 //! All that can change the ledger.
 
 use super::votes::Sender;
-use hapax_core::LogTime;
 use hapax_core::regions::{Extension, Route, RouteTable, Side};
+use hapax_core::{LogTime, Token};
 use hapax_wire::peer::routes::Chore;
 use hapax_wire::region::Join;
 use std::sync::Arc;
@@ -19,6 +19,12 @@ pub(crate) enum Event {
 
     /// A message of another member carries this generation.
     SawGeneration { id: u64, generation: u64 },
+    /// All nodes of both data regions support this command format.
+    BothSupport { id: u64, format: u8 },
+    /// The other data region has read more of a log of this one than there is.
+    SetBack { id: u64 },
+    /// The other data region has removed the route by force.
+    RemovedElsewhere { id: u64 },
     /// A data region has sent a ballot.
     AskedToVote { id: u64, sender: Sender, extension: Option<Extension>, is_enrolled: bool },
     /// The first home of a new route wants this region as its standby, or without a side as its witness.
@@ -38,6 +44,8 @@ pub(crate) enum Event {
     StandbyLeft { id: u64 },
     /// An operator removes the route without the other members.
     RemoveAlone { id: u64 },
+    /// An operator lets the former standby of a removed route serve its tenants.
+    Free { id: u64 },
     /// An operator hands the route over to this region, whose home has just reported this generation.
     TakeOver { id: u64, home_generation: u64 },
     /// An operator orders a failover to this region.
@@ -45,6 +53,6 @@ pub(crate) enum Event {
 
     /// All shards have done a chore. `stood` is what the entry had when they began.
     Swept { id: u64, chore: Chore, stood: u64 },
-    /// A feed shows that its source shard was recovered or restored at this time.
-    SourceSeeded { id: u64, at: LogTime },
+    /// A feed shows that its source shard was recovered or restored at this time, and has come to this position.
+    SourceSeeded { id: u64, at: LogTime, position: Token },
 }

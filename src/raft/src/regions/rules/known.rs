@@ -12,6 +12,8 @@ pub(crate) struct Known {
     pub(crate) now: LogTime,
     /// Whether it has run long enough for a home that started at the same time to have been heard.
     pub(crate) has_listened: bool,
+    /// The newest command format that all its nodes support.
+    pub(crate) format: u8,
     /// The highest next token of its shards.
     pub(crate) next_token: Token,
     /// When a data shard was last recovered or restored.
@@ -33,6 +35,8 @@ pub(crate) struct KnownRoute {
     pub(crate) witness: Option<LastReport>,
     /// How far the feeds have come.
     pub(crate) fed: Option<FeedProgress>,
+    /// Whether this region's policies protect less than those of the other data region, or may.
+    pub(crate) is_weaker: bool,
 }
 
 /// A voter's reply to a ballot.

@@ -2,6 +2,9 @@
 //!
 //! Contract: the encoding is frozen. The shards' table is a function of the ledger alone. Outside `rules`, it can only be read.
 
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use hapax_core::regions::{Duty, Extension, Gap, Prefix, Route, RouteTable, ShardRoute, Side, Vote};
 use hapax_core::{LogTime, Token};
@@ -28,7 +31,7 @@ pub(crate) struct Ledger {
 }
 
 /// One route.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(super) route: Route,
     /// `None` in the witness.
@@ -51,7 +54,54 @@ pub(crate) struct Entry {
     pub(super) is_removing: bool,
     /// It then follows and ships, but neither votes nor stands.
     pub(super) has_lost_votes: bool,
+    pub(super) added: Added,
 }
+
+/// What command format 4 has added to an entry. It keeps its default until all nodes of this region support that format.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Added {
+    /// The newest command format that both data regions support, if that is not the first with routes.
+    pub(super) format: Option<u8>,
+    /// When this region found that its disks were set back to a copy.
+    pub(super) set_back_at: Option<LogTime>,
+}
+
+impl Encode for Entry {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.route.encode_with(&self.added, encoder)?;
+        (self.side, self.vote, self.phase, self.promised_at, self.stood, self.shipped).encode(encoder)?;
+        (self.peer_shards, self.copy, self.gap).encode(encoder)?;
+        (self.must_clear, self.is_forced, self.is_removing, self.has_lost_votes).encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for Entry {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (route, added) = Route::decode_with(decoder)?;
+        let (side, vote, phase, promised_at, stood, shipped) = Decode::decode(decoder)?;
+        let (peer_shards, copy, gap) = Decode::decode(decoder)?;
+        let (must_clear, is_forced, is_removing, has_lost_votes) = Decode::decode(decoder)?;
+        Ok(Self {
+            route,
+            side,
+            vote,
+            phase,
+            promised_at,
+            stood,
+            shipped,
+            peer_shards,
+            copy,
+            gap,
+            must_clear,
+            is_forced,
+            is_removing,
+            has_lost_votes,
+            added,
+        })
+    }
+}
+
+bincode::impl_borrow_decode!(Entry);
 
 /// How much of the other region's records a region has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -183,6 +233,18 @@ impl Entry {
         self.has_lost_votes
     }
 
+    /// The newest command format that both data regions support.
+    pub(crate) fn format(&self) -> u8 {
+        self.added.format.unwrap_or(hapax_core::regions::FORMAT)
+    }
+
+    /// Rule 19: a format never falls.
+    pub(super) fn raise_format(&mut self, format: u8) {
+        if format > self.format() {
+            self.added.format = Some(format);
+        }
+    }
+
     /// Rule 8: the generation of its own that all shards must have sealed before it reports a vote.
     pub(crate) fn must_seal(&self) -> Option<u64> {
         (self.vote.promised > self.stood && !self.has_shipped()).then_some(self.stood)
@@ -217,6 +279,7 @@ impl Entry {
             is_forced: false,
             is_removing: false,
             has_lost_votes: false,
+            added: Added::default(),
         }
     }
 
@@ -302,6 +365,32 @@ impl Entry {
         self.vote.of(Side::First).ceiling.max(self.vote.of(Side::Second).ceiling)
     }
 
+    /// Rule 20: another member knows of this region what it does not know itself. It has lost its votes, and its feeds begin
+    /// again, as after a restore.
+    pub(super) fn set_back(&mut self, now: LogTime) {
+        if self.added.set_back_at.is_none() && self.phase.is_voting() {
+            self.added.set_back_at = Some(now);
+            self.lose_votes(now);
+        }
+    }
+
+    /// Whether its disks were found to be set back.
+    pub(crate) fn was_set_back(&self) -> bool {
+        self.added.set_back_at.is_some()
+    }
+
+    /// Rule 21: the other data region serves the tenants without the route. This one stops, and keeps its records.
+    pub(super) fn be_left_behind(&mut self, now: LogTime) {
+        if !self.has_lost_votes && self.phase.is_voting() {
+            self.lose_votes(now);
+        }
+    }
+
+    /// Whether it has had the last extension.
+    pub(crate) fn is_last_home(&self) -> bool {
+        self.side == Some(self.vote.last_home())
+    }
+
     fn lose_votes(&mut self, now: LogTime) {
         if self.phase == Phase::Adding {
             self.phase = Phase::Standby;
@@ -335,6 +424,8 @@ impl Entry {
             duty,
             gap: self.gap,
             ceiling,
+            format: self.format(),
+            set_back_at: self.added.set_back_at,
         })
     }
 }
@@ -447,6 +538,8 @@ impl Ledger {
             }
             if let Some(entry) = self.entry_mut(found.route.id) {
                 entry.observe(found.generation, now);
+                entry.raise_format(found.format);
+                entry.added.set_back_at = entry.added.set_back_at.max(found.set_back_at);
                 entry.vote.learn(Extension {
                     generation: found.generation,
                     horizon: LogTime::ZERO,

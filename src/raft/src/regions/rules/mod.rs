@@ -17,7 +17,9 @@ mod ledger;
 mod plan;
 mod votes;
 
-pub(super) use changes::{check_failover, check_handover, check_removal, side_that_may_stand};
+pub(super) use changes::{
+    check_failover, check_handover, check_removal, check_removal_alone, side_that_may_stand,
+};
 pub(super) use cursors::{Feed, FeedCursors, SavedCursors};
 pub(super) use event::Event;
 pub(super) use known::{FeedProgress, Known, KnownRoute, LastReport};
@@ -50,6 +52,9 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::FoundTable(table) => ledger.adopt(&table, now),
 
         Event::SawGeneration { id, generation } => ledger.change_entry(id, |it| it.observe(generation, now)),
+        Event::BothSupport { id, format } => ledger.change_entry(id, |it| it.raise_format(format)),
+        Event::SetBack { id } => ledger.change_entry(id, |it| it.set_back(now)),
+        Event::RemovedElsewhere { id } => ledger.change_entry(id, |it| it.be_left_behind(now)),
         Event::AskedToVote { id, sender, extension, is_enrolled } => {
             votes::vote(ledger, id, sender, extension, is_enrolled, now)?;
         }
@@ -62,6 +67,7 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::Remove { id } => ledger.change_entry(id, changes::begin_removal),
         Event::StandbyLeft { id } => changes::end_removal(ledger, id),
         Event::RemoveAlone { id } => changes::remove_alone(ledger, id, known)?,
+        Event::Free { id } => changes::free(ledger, id)?,
         Event::TakeOver { id, home_generation } => {
             ledger.change_entry(id, |it| changes::take_over(it, home_generation, now));
         }
@@ -72,7 +78,7 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::Swept { id, chore, stood } => {
             ledger.change_entry(id, |it| copies::end_sweep(it, chore, stood, now));
         }
-        Event::SourceSeeded { id, at } => copies::note_loss(ledger, id, at),
+        Event::SourceSeeded { id, at, position } => copies::note_loss(ledger, id, at, position),
     }
     Ok(())
 }

@@ -96,6 +96,13 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     fn note_progress(&self, entry: &mut Entry) {
+        // Rule 20: an extension is stored before it is sent.
+        let own = entry.vote.of(self.side);
+        let is_unknown = |report: &Report| own.join(report.vote.of(self.side)) != own;
+        if self.known.format >= 4 && !entry.has_lost_votes && self.route.reports().any(is_unknown) {
+            entry.set_back(self.known.now);
+        }
+
         if let Some(LastReport { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
             // A forced region has extensions that no other voter has stored. With a witness none is forced, and a home
@@ -144,7 +151,9 @@ impl Turn<'_> {
         let is_fresh = |own: &Extension| {
             own.horizon.after(settings.extension_interval_ms()) > horizon && has_room(*own, highest)
         };
-        if is_due || !entry.proposal().is_some_and(|own| is_fresh(&own)) {
+        // Rule 20: a new extension would hide one that this region has lost.
+        let has_heard = entry.is_forced || self.route.reports().next().is_some();
+        if is_due || (has_heard && !entry.proposal().is_some_and(|own| is_fresh(&own))) {
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
         }
 
@@ -244,6 +253,11 @@ impl Turn<'_> {
         let newer = peer.map(|peer| peer.vote.of(other)).filter(|it| it.generation > theirs.generation);
         let theirs = newer.map_or(theirs, |newer| theirs.join(newer));
         if !theirs.horizon.has_passed_at(now.min(second.time)) {
+            return None;
+        }
+
+        // Rule 22.
+        if self.route.is_weaker && entry.vote.of(self.side).generation <= theirs.generation {
             return None;
         }
 

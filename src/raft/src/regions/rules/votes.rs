@@ -35,7 +35,7 @@ pub(super) fn vote(
     // Rule 4.
     if entry.has_lost_votes {
         return Err(unavailable(
-            "it was restored or recovered, and has lost its votes: remove the route and add it again",
+            "it was restored, recovered or set back, and has lost its votes: remove the route and add it again",
         ));
     }
     if !entry.phase.is_voting() {
@@ -85,7 +85,7 @@ pub(super) fn join(
 pub(super) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal> {
     match ledger.overlapping(prefix) {
         Some(Entry { route, phase: Phase::Retired { .. }, .. }) => Err(invalid(format!(
-            "it was the standby of the route {0}, and refuses those tenants until `hapax region route remove {0}`",
+            "it was the standby of the route {0}, and refuses those tenants until `hapax region route remove {0} --serve-empty`",
             route.prefix
         ))),
         Some(other) => Err(invalid(format!("{prefix} overlaps the route {}", other.route.prefix))),

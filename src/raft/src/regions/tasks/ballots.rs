@@ -5,7 +5,7 @@
 
 use crate::regions::coordinator::Coordinator;
 use crate::regions::local::millis;
-use crate::regions::refusals::unexpected_reply;
+use crate::regions::refusals::{is_removed_by_force, unexpected_reply};
 use crate::regions::rules::{Entry, Event, LastReport, Phase};
 use hapax_core::Refusal;
 use hapax_wire::region::{Ballot, RegionAsk, RegionReply, Report, RouteRequest};
@@ -74,8 +74,13 @@ pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
         other => Err(other.err().unwrap_or_else(unexpected_reply)),
     };
     let (at, took_ms) = (coordinator.region.now(), millis(began.elapsed()));
-    if let Ok(report) = &report {
-        coordinator.observe(id, report.vote.promised).await?;
+    match &report {
+        Ok(report) => coordinator.observe(id, report.vote.promised).await?,
+        // Rule 21.
+        Err(refusal) if is_removed_by_force(refusal) => {
+            drop(coordinator.apply(Event::RemovedElsewhere { id }).await?)
+        }
+        Err(_) => {}
     }
     let mut live = coordinator.live.lock();
     let member = live.entry(id).or_default().members.entry(voter.to_owned()).or_default();

@@ -4,10 +4,10 @@
 //! operator; only an `add` that was interrupted must be repeated or removed. Repeating a change is no error.
 
 use super::ballots::{self, VOTE_TIMEOUT};
-use super::status;
+use super::{descriptions, removed, status};
 use crate::regions::coordinator::Coordinator;
 use crate::regions::leaders::TASK_TIMEOUT;
-use crate::regions::refusals::{invalid, unavailable, unexpected_reply};
+use crate::regions::refusals::{invalid, is_removed_by_force, unavailable, unexpected_reply};
 use crate::regions::rules::{self, Entry, Event, Ledger, Phase};
 use futures_util::future::join_all;
 use hapax_core::regions::orders::RouteChange;
@@ -38,9 +38,19 @@ pub(in crate::regions) async fn carry_out(
             Box::pin(add(coordinator, prefix, standby, witness, settings)).await
         }
         RouteChange::Remove { force: false } => remove(coordinator, &entry?).await,
-        RouteChange::Remove { force: true } => remove_alone(coordinator, entry?.route().id).await,
+        RouteChange::Remove { force: true } => Box::pin(remove_alone(coordinator, &entry?)).await,
+        RouteChange::Free => {
+            let id = entry?.route().id;
+            coordinator.apply(Event::Free { id }).await?;
+            wait_until_removed(coordinator, id).await
+        }
         RouteChange::Handover { to } => hand_over(coordinator, &entry?, &to).await,
-        RouteChange::Failover { force } => fail_over(coordinator, &entry?, force).await,
+        RouteChange::Failover { force } => {
+            let entry = entry?;
+            check_policies(coordinator, &entry).await?;
+            fail_over(coordinator, &entry, force).await
+        }
+        RouteChange::FailoverToWeaker { force } => fail_over(coordinator, &entry?, force).await,
     }
 }
 
@@ -102,6 +112,9 @@ async fn reach_members(coordinator: &Coordinator, route: &Route, side: Side) -> 
 
 /// Has all other members join a new route.
 async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
+    // Before the shards have the route, so that no record is copied without its newest fields.
+    descriptions::learn(coordinator, entry).await?;
+
     let route = entry.route();
     let ledger = coordinator.committed();
     let gaps = ledger.lasting_gaps().iter().filter(|(under, _)| under.overlaps(&route.prefix));
@@ -133,7 +146,7 @@ async fn abandon(coordinator: &Coordinator, entry: &Entry, why: Refusal) -> Refu
 async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
     let id = entry.route().id;
     match entry.phase() {
-        Phase::Retired { .. } => return remove_alone(coordinator, id).await,
+        Phase::Retired { .. } => return Ok(()),
         Phase::Adding => {
             let left = abandon(coordinator, entry, unavailable("a member does not answer")).await;
             return if left.definite { Ok(()) } else { Err(left) };
@@ -151,9 +164,63 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
     wait_until_removed(coordinator, id).await
 }
 
-async fn remove_alone(coordinator: &Coordinator, id: u64) -> Result<(), Refusal> {
+async fn remove_alone(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
+    let id = entry.route().id;
+    if matches!(entry.phase(), Phase::Retired { .. }) {
+        return Ok(());
+    }
+
+    if let Some(side) = entry.side().filter(|_| entry.phase().is_voting()) {
+        Box::pin(part_from_members(coordinator, entry, side)).await?;
+        removed::remember(&coordinator.region, id).await?;
+    }
     coordinator.apply(Event::RemoveAlone { id }).await?;
     wait_until_removed(coordinator, id).await
+}
+
+/// Rule 21: only members that are silent are skipped. A home has the others leave.
+async fn part_from_members(coordinator: &Coordinator, entry: &Entry, side: Side) -> Result<(), Refusal> {
+    let members: Vec<&str> = entry.route().other_voters(side).collect();
+    let asked = join_all(members.iter().map(|name| ballots::vote(coordinator, entry, name))).await;
+    if let Some(refusal) = asked.iter().find_map(|it| it.as_ref().err().filter(|it| is_removed_by_force(it)))
+    {
+        return Err(invalid(format!("{}: export what you need of them, and destroy it", refusal.text)));
+    }
+
+    // The votes may have deposed it.
+    let entry = coordinator.entry(entry.route().id).ok_or_else(|| invalid("the route was removed"))?;
+    let report = |at: usize| asked.get(at).and_then(|it| it.as_ref().ok());
+    rules::check_removal_alone(&entry, report(0), report(1))?;
+    if !matches!(entry.phase(), Phase::Home(_)) {
+        return Ok(());
+    }
+
+    // A standby that has not sent all its records must not drop them.
+    let leaving = members.iter().zip(&asked).skip(usize::from(!entry.is_drained()));
+    for (name, voted) in leaving {
+        let left = ballots::ask(coordinator, &entry, name, RegionAsk::Leave, VOTE_TIMEOUT).await;
+        if let (Ok(_), Err(refusal)) = (voted, left) {
+            return Err(Refusal::indefinite(refusal.code, format!("{}; repeat the command", refusal.text)));
+        }
+    }
+    Ok(())
+}
+
+/// Rule 22: an operator must know of it before a failover adopts weaker policies.
+async fn check_policies(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
+    let is_standby = entry.side().is_some() && matches!(entry.phase(), Phase::Standby | Phase::Emptying);
+    if entry.is_last_home() || !is_standby {
+        return Ok(());
+    }
+
+    match descriptions::weaker(coordinator, entry).await.map(Vec::from_iter) {
+        Some(settings) if settings.is_empty() => Ok(()),
+        Some(settings) => Err(invalid(format!(
+            "the policies of this region protect less than the home's, by {}: set the same ones, or add --weaker-policies",
+            settings.join(", ")
+        ))),
+        None => Err(unavailable("the policies of the two regions have not been compared yet")),
+    }
 }
 
 async fn wait_until_removed(coordinator: &Coordinator, id: u64) -> Result<(), Refusal> {

@@ -120,7 +120,10 @@ impl Feeds<'_> {
         loop {
             let next = pulled.0.next.clone();
             if std::mem::replace(&mut seeded, next.seeded) != next.seeded {
-                self.coordinator.apply(Event::SourceSeeded { id: self.route.id, at: seeded }).await?;
+                let position = next.scan.as_ref().map_or(next.position, |scan| scan.position);
+                self.coordinator
+                    .apply(Event::SourceSeeded { id: self.route.id, at: seeded, position })
+                    .await?;
             }
             sealed = pulled.0.end.map_or(sealed, |end| end.sealed);
             let (committed, ahead) =

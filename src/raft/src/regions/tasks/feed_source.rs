@@ -10,12 +10,12 @@ use crate::regions::refusals::unavailable;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
-use hapax_core::{Address, Command, ErrorCode, LogTime, Record, Refusal, Token, Verb, protect};
+use hapax_core::{Address, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect};
 use hapax_store::address_map::AddressSet;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupLog, LogError};
 use hapax_store::records::{AppliedMeta, PageSize};
-use hapax_wire::peer::routes::FeedPull;
+use hapax_wire::peer::routes::{FeedPull, Task};
 use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, Scan};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,12 +41,12 @@ pub(super) fn size_bytes((address, record): &(Address, Record)) -> usize {
 
 /// The next batch, from a shard that this node leads.
 pub(in crate::regions) async fn batch(
-    region: &LocalRegion,
+    region: &Arc<LocalRegion>,
     replica: &Replica,
     ask: FeedPull,
 ) -> Result<FeedBatch, Refusal> {
     let (began, state) = (Instant::now(), Arc::clone(replica.state()));
-    let (seeded, pull) = (region.seeded(state.shard), &ask.pull);
+    let pull = &ask.pull;
     while began.elapsed() < IDLE_INTERVAL && pull.cursor.scan.is_none() {
         let meta = state.records.applied();
         let waiting = index_of(&meta).saturating_sub(pull.cursor.index);
@@ -62,6 +62,17 @@ pub(in crate::regions) async fn batch(
     leaders::confirm(replica).await?;
     let meta = state.records.applied();
     let route = route_in(&meta, &ask)?.clone();
+    let seeded = region.seeded(state.shard).max(route.set_back_at.unwrap_or_default());
+
+    // Rule 20: the other region has read more of this log than there is.
+    if pull.cursor.seeded == seeded
+        && pull.cursor.index > index_of(&meta)
+        && region.context().links.format() >= 4
+    {
+        region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
+        return Err(unavailable("the shard was set back to a copy of its disk"));
+    }
+
     let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.sealed() });
     let log = region.context().log.group(replica.placement().log_group());
     let source = Source { state: Arc::clone(&state), meta, route, seeded };
@@ -134,7 +145,9 @@ impl Source {
     /// The record as it is sent, if this region has changed it at `position` or later.
     fn changed_since(&self, record: &Record, position: Token) -> Option<Record> {
         let is_changed = record.ancestry().vector.of(self.side()) >= position;
-        is_changed.then(|| record.retained(self.meta.time)).flatten().map(std::borrow::Cow::into_owned)
+        let record = is_changed.then(|| record.retained(self.meta.time)).flatten()?.into_owned();
+        // Rule 19.
+        Some(if self.route.format < 4 { record.in_format_3() } else { record })
     }
 
     fn scan(&self, cursor: Cursor) -> Result<Part, String> {

@@ -2,9 +2,11 @@
 
 pub(super) mod ballots;
 pub(super) mod changes;
+pub(super) mod descriptions;
 pub(super) mod feed_pull;
 pub(super) mod feed_source;
 pub(super) mod publish;
+pub(super) mod removed;
 pub(super) mod status;
 pub(super) mod sweeps;
 pub(super) mod voter;

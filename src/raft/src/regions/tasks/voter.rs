@@ -4,9 +4,9 @@
 //! acts on the request (rule 8).
 
 use super::changes::{self, CHANGE_TIMEOUT};
-use super::sweeps;
+use super::{removed, sweeps};
 use crate::regions::coordinator::{Coordinator, SEAL_TIMEOUT};
-use crate::regions::refusals::{invalid, unavailable};
+use crate::regions::refusals::{invalid, removed_by_force, unavailable};
 use crate::regions::rules::{Event, Sender};
 use hapax_core::regions::{RouteTable, Side};
 use hapax_core::{ErrorCode, Refusal};
@@ -31,6 +31,9 @@ pub(in crate::regions) async fn answer(
         other => other,
     };
     let Some(entry) = coordinator.entry(id).filter(|entry| entry.route().prefix == prefix) else {
+        if ask != RegionAsk::Leave && removed::contains(&coordinator.region, id).await? {
+            return Err(removed_by_force());
+        }
         let unknown = || {
             unavailable(format!(
                 "it does not have this route {prefix}. If it was wiped, it grants those keys by itself: keep callers away from it"

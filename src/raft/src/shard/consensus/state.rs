@@ -15,7 +15,7 @@ use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
-use hapax_core::regions::ShardRoutes;
+use hapax_core::regions::{Gap, ShardRoutes};
 use hapax_core::{Address, Change, Command, LogTime, Record, Reply, ShardState, State, Step, Verb, protect};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -99,6 +99,8 @@ pub struct ReplicaState {
     pub uncounted: Arc<Notify>,
     /// The table of the applied state, for readers that do not take its lock.
     pub routes: AppliedRoutes,
+    /// When its group was recovered or restored, and the epoch of its tokens since.
+    pub seeded: Option<(LogTime, u8)>,
     /// The same over all replicas of this node.
     pub node_routes: Arc<NodeRoutes>,
     /// Metrics.
@@ -146,6 +148,21 @@ impl ReplicaState {
             self.routes.offer(table);
             self.node_routes.applied.offer(table);
         }
+    }
+
+    /// What its group has lost when it was last recovered or restored, if ever.
+    #[must_use]
+    pub fn lost(&self) -> Option<Gap> {
+        let (end, epoch) = self.seeded?;
+        Some(Gap { end, floor: self.applied.lock().routes.token_after(epoch, 0) })
+    }
+
+    /// That, and the gaps of routes over an address.
+    #[must_use]
+    pub fn gaps(&self, address: &Address) -> Vec<Gap> {
+        let table = self.routes.table();
+        let of_routes = table.iter().flat_map(|table| table.gaps(address)).map(|(_, gap)| gap);
+        of_routes.chain(self.lost()).collect()
     }
 
     /// Notes that this follower received something from its leader.

@@ -116,7 +116,6 @@ impl Replica {
                 log: context.log.clone(),
                 hints: Arc::clone(&context.hints),
                 shards: context.shards,
-                seeded: context.map.row(placement.shard).and_then(|row| Some(row.lineage.seed?.at)),
             },
             raft: raft.clone(),
             scheduler: Scheduler::new(

@@ -150,6 +150,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),
         routes: Default::default(),
+        seeded: context.map.row(placement.shard).and_then(|row| row.lineage.seed).map(|it| (it.at, it.epoch)),
         node_routes: Arc::clone(&context.routes),
         observer: Arc::clone(&context.observer),
     };

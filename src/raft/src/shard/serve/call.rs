@@ -131,11 +131,11 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Region(_)) || protect::is_note(command))
     }
 
-    /// The address that it forgets, if it is a forget.
+    /// Its command, unless it only reads.
     #[must_use]
-    pub fn forgets(&self) -> Option<&Address> {
+    pub fn command(&self) -> Option<&Command> {
         let Work::Command { command, .. } = &self.work else { return None };
-        matches!(command.verb, Verb::Forget(_)).then_some(&command.address)
+        Some(command)
     }
 
     /// Whether it completes a claim.
@@ -166,7 +166,9 @@ impl QueuedCall {
                 Purpose::Free
             }
             Verb::Region(RegionVerb::Merge(_)) => Purpose::Begin,
-            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_)) => Purpose::End,
+            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::Keep(_)) => {
+                Purpose::End
+            }
         }
     }
 

@@ -15,7 +15,7 @@ use crate::shard::serve::queue::CallQueue;
 use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::{Action, AppliedEntry, EntryError, Event, Now, ReplicaView, Scheduler};
 use hapax_core::quota::QuotaLimits;
-use hapax_core::regions::Admission;
+use hapax_core::regions::{Admission, Gap};
 use hapax_core::{Address, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
 use hapax_host::stop::Stopping;
 use hapax_store::log::{Log, Purpose};
@@ -34,8 +34,6 @@ const EVENTS_PER_TURN_MAX: usize = 1024;
 
 /// The running replica, as the scheduler sees it.
 pub struct LiveReplica {
-    /// When its group was recovered or restored, if it was.
-    pub seeded: Option<LogTime>,
     /// Its shared state.
     pub shard: Arc<ReplicaState>,
     /// Confirms whether it leads.
@@ -49,8 +47,12 @@ pub struct LiveReplica {
 }
 
 impl ReplicaView for LiveReplica {
-    fn seeded(&self) -> Option<LogTime> {
-        self.seeded
+    fn lost(&self) -> Option<Gap> {
+        self.shard.lost()
+    }
+
+    fn gaps(&self, address: &Address) -> Vec<Gap> {
+        self.shard.gaps(address)
     }
 
     fn look(&self, address: &Address) -> Option<Seen> {
@@ -73,8 +75,8 @@ impl ReplicaView for LiveReplica {
         table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
     }
 
-    fn is_routed(&self, address: &Address) -> bool {
-        self.shard.routes.table().is_some_and(|table| table.find(address).is_some())
+    fn must_apply(&self, command: &Command) -> bool {
+        self.shard.routes.table().is_some_and(|table| table.must_apply(command))
     }
 
     fn refuse_by_quota(

@@ -305,7 +305,14 @@ fn problem(
     witness: Option<Witness>,
     advice: Option<String>,
 ) -> Rendered {
-    let title = find(name).map_or("", |kind| kind.title);
+    let title = match &about {
+        About::Error(Trouble { field: Some(field), .. })
+            if name == "unavailable" && ["gap", "conflict"].contains(&field.as_str()) =>
+        {
+            "the key may have run in another region"
+        }
+        _ => find(name).map_or("", |kind| kind.title),
+    };
     let text =
         json(&Problem { kind: format!("{PATH}{name}"), title, status, definite, advice, about, witness });
     Rendered { status, retry_after_s: matches!(status, 429 | 503 | 504).then_some(1), text }

@@ -70,6 +70,7 @@ pub fn check(access: &Access, client: &Principal, question: &Question) -> Result
 fn check_region(access: &Access, client: &Principal, question: &RegionQuestion) -> Result<(), Refusal> {
     match question {
         RegionQuestion::Status => access.check_monitor(client),
+        RegionQuestion::Visible { .. } => Ok(()),
         RegionQuestion::Change { .. } => access.check_cluster(client),
         RegionQuestion::Conflicts { under, .. } => access.check_prefix(client, Role::Operator, under),
         RegionQuestion::Conflict { pair, key_hex, .. } => {
@@ -85,7 +86,7 @@ fn check_region(access: &Access, client: &Principal, question: &RegionQuestion) 
                 Refusal::definite(hapax_core::ErrorCode::Forbidden, "this needs the role reader")
             })
         }
-        RegionQuestion::Ack { pair, key_hex, .. } => {
+        RegionQuestion::Ack { pair, key_hex, .. } | RegionQuestion::Keep { pair, key_hex, .. } => {
             region_address(pair, key_hex)?;
             access.check_operator(client, Some(&pair.tenant), Some(&pair.operation))
         }

@@ -60,10 +60,10 @@ pub(super) fn add(state: &mut ClusterState, routes: Result<RegionStatus, String>
     state.reasons.extend(reasons);
 }
 
-/// Why the routes make a cluster degraded. A lasting gap does not: nobody can end it.
+/// Why the routes make a cluster degraded. A removed route and a lasting gap do not: they are meant to stay.
 #[must_use]
 pub fn route_reasons(state: &ClusterState) -> Vec<String> {
-    let found = state.regions.iter().flat_map(troubles).filter(|it| it.kind != TroubleKind::LastingGap);
+    let found = state.regions.iter().flat_map(troubles).filter(|it| it.kind < TroubleKind::Retired);
     let unknown = state.regions_error.as_ref().map(|_| "the routes are not known".to_owned());
     found.map(|trouble| trouble.to_string()).chain(unknown).collect()
 }
@@ -91,6 +91,8 @@ pub enum TroubleKind {
     Feed,
     /// It is being added or removed.
     Unfinished,
+    /// It was removed, and its former standby refuses its tenants.
+    Retired,
     /// A gap that no region can close.
     LastingGap,
 }
@@ -179,9 +181,7 @@ fn of_role(route: &RouteStatus) -> Option<(TroubleKind, String)> {
         RouteRole::Candidate => (TroubleKind::NoHome, "this region is becoming home"),
         RouteRole::Adding => (TroubleKind::Unfinished, "not all members have joined"),
         RouteRole::Inheriting => (TroubleKind::Unfinished, "it is being removed by force"),
-        RouteRole::Retired => {
-            (TroubleKind::Unfinished, "it was removed, and this region refuses its tenants")
-        }
+        RouteRole::Retired => (TroubleKind::Retired, "it was removed, and this region refuses its tenants"),
     };
     Some((kind, what.to_owned()))
 }

@@ -64,6 +64,8 @@ fn gauges(routes: &[&RouteStatus], families: &mut Families) {
     gauge("hapax_region_forced", "Is 1 while this region serves the route without a second vote.", |it| {
         flag(it.is_forced)
     });
+    let help = "Is 1 while the other data region has last reported other policies under the route.";
+    gauge("hapax_region_policies_differ", help, |it| flag(it.policies_differ));
     gauge(
         "hapax_region_gap_open",
         "Is 1 while this region is home and may lack records of the last home.",

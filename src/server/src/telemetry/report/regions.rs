@@ -11,6 +11,12 @@ use serde::{Deserialize, Serialize};
 pub enum RegionQuestion {
     /// Answered with [`hapax_core::regions::orders::RegionStatus`]. Role monitor.
     Status,
+    /// Answered with the same, of the routes over some tenants. It has none unless the client is a reader or an operator of
+    /// all these tenants, a monitor, or an admin of the cluster.
+    Visible {
+        /// The tenants.
+        under: Prefix,
+    },
     /// Answered with the same, once the change is in force: within 40 s. Role admin, for the tenant `.cluster`.
     Change {
         /// The route.
@@ -41,6 +47,17 @@ pub enum RegionQuestion {
         /// The key, in hex.
         key_hex: String,
         /// The token of the run that was not kept.
+        token: u64,
+        /// For the audit log.
+        reason: String,
+    },
+    /// The same, but callers get that run from now on.
+    Keep {
+        /// The tenant and the operation.
+        pair: Pair,
+        /// The key, in hex.
+        key_hex: String,
+        /// The token of the run to keep.
         token: u64,
         /// For the audit log.
         reason: String,

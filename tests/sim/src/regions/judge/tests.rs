@@ -1,6 +1,5 @@
 //! Histories that the judge must reject, each beside one that it must accept.
 
-use super::super::history::Turn;
 use super::*;
 
 fn span(from_ms: u64, to_ms: u64) -> Span {
@@ -23,7 +22,7 @@ fn told(kind: Kind, facts: &[Fact], stored: &Stored) -> History {
 }
 
 fn with_gap(history: History) -> History {
-    History { gaps: vec![span(5, 100)], apart: vec![span(5, 100)], ..history }
+    History { gaps: vec![span(5, 100)], ..history }
 }
 
 fn kept(result: &str) -> Stored {
@@ -37,10 +36,10 @@ fn broken(history: &History) -> String {
 #[test]
 fn two_homes_at_once_break_r1() {
     let mut history = told(Kind::Dated, &[], &Stored::default());
-    history.turns.insert(1, Turn { region: 0, floor: 0, open: span(0, 50) });
-    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(51, 90) });
+    history.turns.insert(1, Turn { region: 0, floor: 0, open: span(0, 50), gap: None });
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(51, 90), gap: None });
     assert_eq!(broken(&history), "");
-    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(49, 90) });
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(49, 90), gap: None });
     assert_eq!(broken(&history), "R1");
 }
 
@@ -52,7 +51,7 @@ fn a_token_that_falls_breaks_r2_and_below_a_floor_r1() {
     let mut history = grants(107, 7);
     history.events[1].key.1 = 2;
     assert_eq!(broken(&history), "");
-    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(0, 90) });
+    history.turns.insert(2, Turn { region: 1, floor: 100, open: span(0, 90), gap: None });
     assert_eq!(broken(&history), "R1");
 }
 
@@ -67,10 +66,34 @@ fn a_second_run_needs_a_gap_no_first_sent_and_a_listed_conflict() {
     assert_eq!(broken(&with_gap(told(Kind::Dated, &twice, &conflict))), "R4");
     assert_eq!(broken(&with_gap(told(Kind::Undated, &twice, &Stored::default()))), "R6");
     assert_eq!(broken(&with_gap(told(Kind::Undated, &[Fact::Ran, Fact::Ran, Fact::Ran], &conflict))), "R6");
-    assert_eq!(broken(&told(Kind::Private, &[Fact::Ran, Fact::Resetting, Fact::Ran], &conflict)), "");
-    let entity = told(Kind::Entity, &twice, &Stored::default());
-    let undone = |at_ms| History { undone: [(((Kind::Entity, 1), Some(5)), at_ms)].into(), ..entity.clone() };
-    assert_eq!([broken(&undone(5)), broken(&undone(20))], ["", "R3"]);
+    let reset = [Fact::Ran, Fact::Resetting, Fact::Ran, Fact::Ran];
+    assert_eq!([3, 4].map(|facts| broken(&told(Kind::Private, &reset[..facts], &conflict))), ["", "R3"]);
+    let acknowledged =
+        |kind| History { settled: [((kind, 1), 7)].into(), ..told(kind, &twice, &Stored::default()) };
+    assert_eq!(broken(&acknowledged(Kind::Watched)), "R3");
+    assert_eq!([Kind::Watched, Kind::Entity].map(|kind| broken(&with_gap(acknowledged(kind)))), ["", "R4"]);
+}
+
+#[test]
+fn an_outcome_is_refused_only_after_its_claim_has_ended() {
+    let refused = |last| told(Kind::Dated, &[Fact::Granted(7), last, Fact::Refused(7)], &Stored::default());
+    assert_eq!(
+        [Fact::Granted(9), Fact::Deciding(7), Fact::Ran].map(|it| broken(&refused(it))),
+        ["", "R6", "R6"]
+    );
+}
+
+#[test]
+fn a_doubt_from_before_an_open_gap_is_no_older_than_its_end() {
+    let doubted = |token, since_ms| {
+        let mut history =
+            told(Kind::Dated, &[Fact::Ran, Fact::Doubted { token, since_ms }], &Stored::default());
+        history
+            .turns
+            .insert(2, Turn { region: 1, floor: 100, open: span(5, 90), gap: Some((span(5, 90), 50)) });
+        broken(&history)
+    };
+    assert_eq!([doubted(7, 49), doubted(7, 50), doubted(107, 49)], ["R4", "", ""]);
 }
 
 #[test]
@@ -100,13 +123,14 @@ fn a_lost_result_a_fallen_revision_a_difference_and_a_placeholder_break_r6() {
 
 #[test]
 fn a_forgotten_result_that_comes_back_breaks_r7() {
-    let facts = [Fact::Completing("a".into()), Fact::Forgetting, Fact::Forgotten("a".into())];
+    let facts = [Fact::Completing("a".into()), Fact::Forgetting("a".into()), Fact::Forgotten("a".into())];
     assert_eq!(broken(&told(Kind::Private, &facts, &Stored::default())), "");
     assert_eq!(broken(&with_gap(told(Kind::Private, &facts, &kept("a")))), "R7");
     let mut reset = with_gap(told(Kind::Private, &[&facts[..], &[Fact::Resetting]].concat(), &kept("a")));
     reset.endings[1].records.clear();
-    let within = |grace_ms| broken(&History { grace_ms, ..reset.clone() });
-    assert_eq!([within(80), within(60)], ["R6R7", ""]);
+    assert_eq!(broken(&reset), "R6R7");
+    let other = [&facts[..], &[Fact::Acknowledged("b".into())]].concat();
+    assert_eq!(broken(&told(Kind::Private, &other, &Stored::default())), "R6");
     let facts = [&facts[..], &[Fact::ReplayedStale("a".into())]].concat();
     let replayed = told(Kind::Private, &facts, &Stored::default());
     assert_eq!(broken(&replayed), "R7");

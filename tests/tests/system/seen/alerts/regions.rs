@@ -10,7 +10,7 @@ use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
 use std::time::Duration;
 
-pub(super) const ALERTS: [&str; 8] = [
+pub(super) const ALERTS: [&str; 9] = [
     "HapaxRegionClockSkew",
     "HapaxRegionNoHome",
     "HapaxRegionVoterDown",
@@ -19,6 +19,7 @@ pub(super) const ALERTS: [&str; 8] = [
     "HapaxRegionTwoHomes",
     "HapaxRegionGapOpen",
     "HapaxRegionConflicts",
+    "HapaxRegionPoliciesDiffer",
 ];
 const NAMES: [&str; 2] = ["eu", "us"];
 const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -110,7 +111,7 @@ mod long {
 
         let tokens = [granted(eu, "order-991").await?, granted(us, "order-991").await?];
         regions.restart(true).await?;
-        prometheus.firing(&ALERTS[7..]).await?;
+        prometheus.firing(&ALERTS[7..8]).await?;
         // Only the home takes it, and only for the run that was not kept.
         let acknowledge = async || {
             let mut said = String::new();
@@ -126,6 +127,11 @@ mod long {
         };
         until("the conflict to be acknowledged", WAIT_TIMEOUT, acknowledge).await?;
         prometheus.silent(&ALERTS).await?;
+
+        let file = us.path("policies.toml");
+        fs::write(&file, "[policies.default]\nmode = 'observe'\n")?;
+        us.command().succeeds(&["policy", "set", &file.display().to_string(), "--replaces", "0"]).await?;
+        prometheus.firing(&ALERTS[8..]).await?;
         prometheus.finish("regions").await?;
         regions.clusters.into_iter().try_for_each(TestCluster::finish)
     }

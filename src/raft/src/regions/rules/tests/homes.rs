@@ -371,3 +371,19 @@ fn there_are_never_two_homes_whatever_is_lost_or_late() {
     let moves: usize = (0..SEEDS).map(history).sum();
     assert!(moves > 200, "only {moves} moves");
 }
+
+#[test]
+fn a_loss_from_before_the_route_has_the_floor_of_its_epoch_and_is_noted_once() {
+    let mut world = World::without_routes([0; 3]);
+    world.members[EU].next_token = (1 << 56) + (1 << 50);
+    world.add_route(ACME, EU, true);
+    let at = hapax_core::LogTime(world.now_ms - 600_000);
+    let seeded = Event::SourceSeeded { id: ACME, at, position: world.members[EU].next_token.into() };
+    for _copy in 0..2 {
+        world.apply(US, seeded.clone()).unwrap();
+        let floors: Vec<u64> =
+            world.members[US].ledger.lasting_gaps().iter().map(|(_, gap)| gap.floor.as_u64()).collect();
+        assert_eq!(floors, [1 << 56]);
+        world.entry(US, ACME).copy.number += 1;
+    }
+}

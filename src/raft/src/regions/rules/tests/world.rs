@@ -30,7 +30,7 @@ pub(super) struct Member {
     pub(super) ledger: Ledger,
     /// How far its clock is ahead, ms.
     ahead_ms: u64,
-    heard: BTreeMap<u64, KnownRoute>,
+    pub(super) heard: BTreeMap<u64, KnownRoute>,
     /// By route.
     feeds: BTreeMap<u64, (WantedFeeds, FeedCursors)>,
     saved: BTreeMap<u64, SavedCursors>,
@@ -128,6 +128,7 @@ impl World {
         Known {
             now: self.clock(member),
             has_listened: true,
+            format: hapax_core::command::FORMAT,
             next_token: Token::from(own.next_token),
             data_seeded: LogTime::ZERO,
             memory_ms: 3_600_000,

@@ -3,6 +3,7 @@
 use super::waiting::Waiting;
 use crate::shard::serve::call::Work;
 use hapax_core::facts::Facts;
+use hapax_core::regions::Gap;
 use hapax_core::{LogTime, ReadAt, Record, Reply, State, StateKind, Token};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -57,14 +58,14 @@ pub enum Decision {
     Page,
 }
 
-/// Decides from the applied state and the leader's log time, `stamp`. Records from before `seeded` may be missing.
+/// Decides from the applied state and the leader's log time, `stamp`. The shard may have `lost` a part of its log.
 #[must_use]
 pub fn decide(
     waiting: &Waiting,
     seen: &Seen,
     stamp: LogTime,
     now: Instant,
-    seeded: Option<LogTime>,
+    lost: impl Fn() -> Option<Gap>,
 ) -> Decision {
     let found = seen.found.as_deref();
     let at = ReadAt { applied: seen.time, stamp };
@@ -74,8 +75,8 @@ pub fn decide(
     let lags = || !waiting.is_ticked && seen.time.after(LAG_MAX_MS) < stamp;
     match &waiting.call.work {
         Work::Command { command, .. } => {
-            let lost = || hapax_core::read_lost(found, command, at, seeded?);
-            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(lost) else {
+            let if_lost = || hapax_core::read_lost(found, command, at, lost()?);
+            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(if_lost) else {
                 return Decision::Propose;
             };
             if let (Reply::InFlight(_), Some(holder)) = (&reply, holder()) {

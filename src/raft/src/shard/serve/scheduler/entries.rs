@@ -3,7 +3,7 @@
 use super::waiting::{CallId, Stage};
 use super::{Action, AppliedEntry, EntryError, Now, Scheduler, refusals};
 use crate::base::types::Proposal;
-use crate::shard::serve::call::{QueuedCall, Work};
+use crate::shard::serve::call::Work;
 use crate::shard::serve::group_commit::Backlog;
 use hapax_core::facts::Facts;
 use hapax_core::regions::Admission;
@@ -127,7 +127,7 @@ impl Scheduler {
     fn propose_entry(&mut self, (term, time): (u64, LogTime), calls: Vec<CallId>, now: &Now<'_>) {
         (self.is_tick_wanted, self.tick_retry_at) = (false, None);
         let commands: Vec<&Command> =
-            calls.iter().filter_map(|id| command_of(&self.calls.get(*id)?.call)).collect();
+            calls.iter().filter_map(|id| self.calls.get(*id)?.call.command()).collect();
         let bytes = encode_commands(time, &commands);
         let number = self.confirmations.begin();
         if bytes.len() > BATCH_BYTES_MAX {
@@ -165,7 +165,7 @@ impl Scheduler {
                 freed.extend(self.take_command(id, &refusal));
                 continue;
             }
-            let size = command_of(call).map_or(0, command_bytes_max) + self.notes.rewritten_bytes(call);
+            let size = call.command().map_or(0, command_bytes_max) + self.notes.rewritten_bytes(call);
             let is_full = taken.len() == commands_max || bytes + size > limits::ENTRY_BYTES;
             if is_full && !taken.is_empty() {
                 break;
@@ -283,7 +283,8 @@ impl Scheduler {
                     self.calls.set_stage(id, Stage::New);
                     waiters.push(id);
                 }
-                Some(reply) => {
+                Some(mut reply) => {
+                    now.date_doubt(&waiting.call, &mut reply);
                     self.notes.add(&waiting.call, &reply, &facts);
                     let (shard, time) = (self.shard, applied.time);
                     let witness = Witness { shard, index, position, time, basis: Basis::Applied };
@@ -308,13 +309,6 @@ impl Scheduler {
                 None => self.look(id, None, now),
             }
         }
-    }
-}
-
-fn command_of(call: &QueuedCall) -> Option<&Command> {
-    match &call.work {
-        Work::Command { command, .. } => Some(command),
-        _ => None,
     }
 }
 

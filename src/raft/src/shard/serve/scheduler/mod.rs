@@ -36,7 +36,7 @@ use decide::{Decision, Holder, Seen, decide};
 use entries::{Entry, Ticking};
 use hapax_core::facts::Facts;
 use hapax_core::quota::QuotaLimits;
-use hapax_core::regions::Admission;
+use hapax_core::regions::{Admission, Gap};
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply, Witness,
 };
@@ -123,16 +123,20 @@ pub trait ReplicaView {
     fn look(&self, address: &Address) -> Option<Seen>;
     /// The last applied entry and its log time.
     fn applied(&self) -> (u64, LogTime);
-    /// When the shard was last recovered or restored, if ever.
-    fn seeded(&self) -> Option<LogTime> {
+    /// What the shard has lost when it was last recovered or restored, if ever.
+    fn lost(&self) -> Option<Gap> {
         None
+    }
+    /// That, and the gaps of routes over an address.
+    fn gaps(&self, _: &Address) -> Vec<Gap> {
+        Vec::new()
     }
     /// Which calls the shard's routes let it serve for an address, by this stamp and by the wall clock.
     fn admission(&self, _: &Address, _stamp: LogTime) -> Admission {
         Admission::All
     }
-    /// Whether an address is under a route.
-    fn is_routed(&self, _: &Address) -> bool {
+    /// Whether the shard's routes let only apply answer a command.
+    fn must_apply(&self, _: &Command) -> bool {
         false
     }
     /// The reply to a claim that a quota refuses; `None` if it is within its quota.
@@ -165,6 +169,13 @@ pub struct Now<'a> {
 impl Now<'_> {
     fn stamp(&self) -> LogTime {
         self.leads.map(|(_, stamp)| stamp).unwrap_or_default()
+    }
+
+    /// A doubt is reported as no older than the gaps that may hide its last attempts.
+    fn date_doubt(&self, call: &QueuedCall, reply: &mut Reply) {
+        if let Some(address) = call.address() {
+            hapax_core::regions::date_doubt(reply, || self.replica.gaps(address));
+        }
     }
 
     /// Whether the routes let a call be served. Apply checks a command again, but has no wall clock.
@@ -376,7 +387,7 @@ impl Scheduler {
         match now.admission(&waiting.call) {
             // Even if it finds nothing here, the record may be in a gap: only apply knows.
             Admission::All
-                if waiting.call.forgets().is_some_and(|address| now.replica.is_routed(address)) =>
+                if waiting.call.command().is_some_and(|command| now.replica.must_apply(command)) =>
             {
                 return self.enqueue(id, None, now);
             }
@@ -406,8 +417,9 @@ impl Scheduler {
                 }
             },
         };
-        match decide(waiting, &seen, now.stamp(), now.at, now.replica.seeded()) {
-            Decision::Reply(reply, facts) => {
+        match decide(waiting, &seen, now.stamp(), now.at, || now.replica.lost()) {
+            Decision::Reply(mut reply, facts) => {
+                now.date_doubt(&waiting.call, &mut reply);
                 if self.notes.add(&waiting.call, &reply, &facts)
                     && let Some(waiting) = self.calls.get_mut(id)
                 {

@@ -1,0 +1,104 @@
+//! A record, and the other runs of its conflict.
+//!
+//! Contract: when another run leaves the list, the record still stops its request from running again, unless that run was
+//! rejected.
+
+use super::ancestry::{Run, RunDetail};
+use super::{Completed, InDoubt, Matching, Record, State};
+use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload};
+use crate::text::Reason;
+use crate::time::LogTime;
+use crate::view::StateKind;
+
+const DOUBT_REASON: &str = "another run may have had its effect";
+
+impl Record {
+    /// Its last request as a run that is not kept, by the rules of a command format. Expiry must have been applied.
+    pub(crate) fn lost_run(&self, format: u8) -> Run {
+        if format < 4 {
+            return self.run();
+        }
+
+        let detail = RunDetail {
+            request: matches!(self.imported, None | Some(Matching::Fingerprint)).then(|| self.forms()),
+            expires_at: if let State::Completed(it) = &self.state { Some(it.expires_at) } else { None },
+            is_unmarked: matches!(self.state, State::Claimed(_)) && !self.is_doubtful(),
+            is_early: false,
+        };
+        Run { detail, ..self.run() }
+    }
+
+    /// Takes the other runs that `is_chosen` off the list, and returns them.
+    pub(crate) fn take_runs(&mut self, is_chosen: impl Fn(&Run) -> bool) -> Vec<Run> {
+        let Some(ancestry) = &mut self.routed else { return Vec::new() };
+        let Some(conflicts) = &mut ancestry.conflicts else { return Vec::new() };
+        let taken = conflicts.losers.extract_if(.., |run| is_chosen(run)).collect();
+        ancestry.conflicts.take_if(|conflicts| conflicts.losers.is_empty());
+        taken
+    }
+
+    /// This record, once it also stands for a run that is no longer listed. Expiry must have been applied.
+    pub(crate) fn standing_for(mut self, run: &Run, now: LogTime) -> Self {
+        if run.ending.is_some_and(|(class, _)| class == OutcomeClass::Rejected) {
+            return self;
+        }
+
+        let is_unfinished = self.state.checkpoint().is_some();
+        let other = run
+            .revisions
+            .zip(self.revisions())
+            .filter(|((last, _), own)| *last != own.last || !is_unfinished);
+        let Some(((revision, _), _)) = other else { return self.needing_verdict(now) };
+
+        // A revision that is open, or was not marked, is void.
+        let until = self.remembered_until(now);
+        if let Some(history) =
+            self.history.as_mut().filter(|_| run.state != StateKind::Open && !run.detail.is_unmarked)
+        {
+            history.raise_floor(revision + 1, until);
+            if let State::Spent(spent) = &mut self.state {
+                spent.forgotten_at = spent.forgotten_at.max(until);
+            }
+        }
+        self
+    }
+
+    /// This record in a doubt that only an outcome or a verdict ends, unless it has ended.
+    pub(crate) fn needing_verdict(self, now: LogTime) -> Self {
+        let Some(checkpoint) = self.state.checkpoint().cloned() else { return self };
+        let since = if let State::InDoubt(doubt) = &self.state { doubt.since } else { now };
+        let doubt = InDoubt { claimed_at: self.state.since(), since, checkpoint, marked: true };
+
+        let mut record = self.with_state(State::InDoubt(doubt));
+        record.release_reason = Reason::new(DOUBT_REASON).ok();
+        if let Some(ancestry) = &mut record.routed {
+            ancestry.needs_verdict = true;
+            ancestry.suspect.take_if(|suspect| !suspect.is_placeholder);
+            ancestry.suspect.iter_mut().for_each(|suspect| suspect.route = 0);
+        }
+        record
+    }
+
+    /// This record with the outcome of a run, which is replayed at least until `expires_at`. Returns `None` if the run has not
+    /// ended, or with the error of a revision.
+    pub(crate) fn with_outcome_of(&self, run: &Run, expires_at: LogTime) -> Option<Self> {
+        let is_final =
+            |(class, _): &(OutcomeClass, _)| self.history.is_none() || *class != OutcomeClass::Error;
+        let (class, digest) = run.ending.filter(is_final)?;
+        let completed = |outcome| Completed {
+            outcome,
+            digest,
+            completed_at: run.since,
+            expires_at: expires_at.max(run.detail.expires_at.unwrap_or_default()),
+        };
+
+        let record = Self { resolution: None, ..self.clone() };
+        Some(match &run.outcome {
+            Some(outcome) => record.with_outcome(completed(outcome.clone())),
+            None => {
+                let erased = Outcome { class, result: Payload::from(""), metadata: Metadata::default() };
+                record.with_erased_outcome(completed(erased))
+            }
+        })
+    }
+}

@@ -1,0 +1,49 @@
+//! Data regions whose policies differ.
+
+use super::{FAILOVER, ROUND_TRIP, short, specs};
+use crate::charges::{keep, kept};
+use anyhow::{Result, ensure};
+use hapax_core::regions::RouteSettings;
+use hapax_core::regions::orders::{RouteChange, RouteRole};
+use hapax_tests::program;
+use hapax_tests::regions::{EU, US, WITHIN, World};
+
+async fn set(world: &World, region: usize, policy: &str) -> Result<String> {
+    let cluster = world.cluster(region);
+    let file = cluster.path("policies.toml");
+    std::fs::write(&file, format!("[policies.default]\n{policy}\n"))?;
+    Ok(cluster
+        .command()
+        .succeeds(&["policy", "set", &file.display().to_string(), "--replaces", "0"])
+        .await?
+        .stderr)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn weaker_policies_are_named_also_after_a_restart_and_take_over_only_by_an_option() -> Result<()> {
+    let world = World::start(program!(), specs(3), ROUND_TRIP).await?;
+    world.add(RouteSettings { max_auto_lag_ms: 60_000, ..short() }).await?;
+    let home = world.steady().await?;
+    let standby = if home == EU { US } else { EU };
+    keep(&world.client(home, WITHIN)?, "before").await?;
+    super::exports_agree(&world).await?;
+
+    let warned = set(&world, standby, "on_lapse = 'always_takeover'").await?;
+    ensure!(warned.contains("has other policies"), "{warned}");
+    ensure!(
+        world.cluster(standby).metrics(0).await?.contains("hapax_region_policies_differ{route=\"acme\"} 1")
+    );
+    world.refuses(standby, FAILOVER, "by on_gap, on_lapse").await?;
+
+    world.kill(home)?;
+    world.kill(standby)?;
+    world.cluster(standby).launch_all()?;
+    world.refuses(standby, FAILOVER, "by on_gap, on_lapse").await?;
+    let route =
+        world.sees(standby, "its time to stand pass", |it| it.lag_ms > Some(4 * short().horizon_ms)).await?;
+    ensure!(route.role == RouteRole::Standby, "{route:?}");
+
+    world.insist(standby, RouteChange::FailoverToWeaker { force: false }).await?;
+    kept(&world.client(standby, WITHIN)?, "before").await?;
+    world.finish()
+}
