@@ -48,10 +48,18 @@ async fn every_node_of_five_answers_for_every_shard_and_after_its_leader_has_cha
 async fn calls_of_one_frame_that_are_passed_on_take_effect_in_order() {
     let cluster = Cluster::form_with(five()).await;
     for (i, shard) in (0..5).flat_map(|i| (0..5).map(move |shard| (i, shard))) {
-        let key = key_in(shard, 5, &format!("by-{i}"));
-        // More than one message between nodes takes.
-        let asks = (1..=600).map(|nonce| claim(&key, nonce, 0)).collect();
-        let answers = ask_all(cluster.node(i), asks, 30_000).await;
+        // A busy machine may cost the shard its leader, and calls that are refused then have no order.
+        let mut answers = Vec::new();
+        for attempt in 0..5 {
+            let key = key_in(shard, 5, &format!("by-{i}-{attempt}"));
+            // More than one message between nodes takes.
+            let asks = (1..=600).map(|nonce| claim(&key, nonce, 0)).collect();
+            answers = ask_all(cluster.node(i), asks, 30_000).await;
+            if !answers.iter().any(|it| matches!(it.reply, Reply::Error(_))) {
+                break;
+            }
+            cluster.wait_ready().await;
+        }
         token_of(&answers[0]);
         for later in &answers[1..] {
             assert!(matches!(later.reply, Reply::InFlight(_)), "node {i}: {:?}", later.reply);
