@@ -160,8 +160,9 @@ impl<'h> Model<'h> {
     /// Until when a record's request is remembered.
     fn end(&self, record: &Record<'h>) -> Instant {
         match record.stage {
+            Stage::Spent { since, .. } if record.is_erased_doubt() => self.remembered(record, since),
             Stage::Open { ends, .. } | Stage::Spent { forgotten: ends, .. } => ends,
-            Stage::Completed { expires, .. } => expires.after(record.memory_ms),
+            Stage::Completed { expires, .. } => record.memory(expires).1,
             Stage::Claimed { since, .. } | Stage::InDoubt { since, .. } => self.remembered(record, since),
         }
     }
