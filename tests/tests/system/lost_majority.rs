@@ -117,7 +117,11 @@ mod slow {
         }
         cluster.launch_all()?;
         cluster.settled(&[0, 1, 2]).await?;
-        ensure!(hapax.succeeds(&["shard", "drop-old", "all"]).await?.text() == "dropped: 0 1 meta\n");
+        // It refuses while a leader is handed over to one of the new nodes.
+        let dropped = until("the old replicas to be dropped", Duration::from_secs(30), async || {
+            hapax.succeeds(&["shard", "drop-old", "all"]).await.map_err(|error| format!("{error:#}"))
+        });
+        ensure!(dropped.await?.text() == "dropped: 0 1 meta\n");
         ledger.is_everywhere(&cluster).await?;
         cluster.finish()
     }
