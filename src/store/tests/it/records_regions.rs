@@ -188,7 +188,8 @@ fn a_standby_counts_nothing_as_in_doubt() {
 #[test]
 fn what_regions_store_has_its_golden_bytes() {
     let replica = filled(&in_memory());
-    let (meta, token) = (replica.shard.applied(), Token::from(4_096));
+    let (mut meta, token) = (replica.shard.applied(), Token::from(4_096));
+    meta.format = 3;
     let mut values = vec![("meta", encode_meta(&meta, b"place"))];
     assert_eq!(decode_meta(&values[0].1, b"place"), Ok(meta));
     for (name, key) in [("record_conflict", 1), ("record_claimed", 3), ("record_tombstone", 4)] {
