@@ -26,7 +26,7 @@ pub use directory::{CA_FILE, CERTIFICATE_FILE, Directory, Files, KEY_FILE};
 pub use expiry::EXPIRY_WARNING_S;
 pub use identity::{ANY_NODE, Identity, Kind};
 pub use name_lookup::connect;
-pub use regions::{RegionAuthorities, authorities_in};
+pub use regions::{NamedAuthority, RegionAuthorities, authorities_in};
 pub use stream::Stream;
 pub use tls::{Peer, Port, Tls, is_expiry, refusal_of};
 pub use wall_clock::wall_clock;

@@ -56,11 +56,14 @@ impl RegionAuthorities {
     }
 }
 
-/// Each certificate of a PEM file, with the cluster that it names if `hapax cert init` has made it as an authority.
+/// A certificate as DER, with the cluster that it names if `hapax cert init` has made it as an authority.
+pub type NamedAuthority = (Vec<u8>, Option<[u8; 16]>);
+
+/// Each certificate of a PEM file.
 ///
 /// # Errors
 /// [`CredentialsError::Content`] if the file has no usable certificate.
-pub fn authorities_in(pem: &[u8]) -> Result<Vec<(Vec<u8>, Option<[u8; 16]>)>, CredentialsError> {
+pub fn authorities_in(pem: &[u8]) -> Result<Vec<NamedAuthority>, CredentialsError> {
     let named = |found: CertificateDer<'_>| {
         let parsed = webpki::EndEntityCert::try_from(&found).ok();
         (found.to_vec(), parsed.and_then(|parsed| parsed.valid_uri_names().find_map(cluster_of)))
