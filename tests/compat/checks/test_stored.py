@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from harness import COMPAT, regions, stored
+from harness import COMPAT, Json, regions, stored
 from harness.callers import send_awkward_requests
 from harness.cluster import Cluster, serving, write_configs
 from harness.processes import run
@@ -25,8 +25,18 @@ VALID_UNTIL = datetime(2036, 12, 1, tzinfo=UTC)
 class Stored(unittest.TestCase):
     maxDiff = None
 
-    def assert_answers(self, cluster: Cluster, expected: Path) -> None:
-        then, now = json.loads(expected.read_text()), stored.observe(cluster)
+    def assert_answers(self, cluster: Cluster, expected: Path, is_restored: bool = False) -> None:
+        def dated(then: dict[str, Json]) -> dict[str, Json]:
+            """A restore dates each doubt anew: a later attempt may have run until then."""
+            if is_restored:
+                restored_at = stored.doubts(now)[0]["since_ms"]
+                self.assertTrue(0 <= restored_at - stored.NODES_CLOCK * 1000 < 600_000, restored_at)
+                for doubt in stored.doubts(then):
+                    doubt["since_ms"] = restored_at
+            return then
+
+        now = stored.observe(cluster)
+        then = dated(json.loads(expected.read_text()))
         states = {steps["list"]["state"] for steps in then.values()}
         self.assertEqual(states, {"claimed", "open", "in_doubt", "completed", "spent"})
         if expected.parents[1].name == "88fed89":
@@ -37,7 +47,7 @@ class Stored(unittest.TestCase):
         self.assertEqual(list(stored.differences(then, now)), [])
         self.assertEqual(now.keys(), then.keys())
         if expected.parents[1].name == "7543b62c":
-            entities = json.loads(expected.with_suffix(".revisions.json").read_text())
+            entities = dated(json.loads(expected.with_suffix(".revisions.json").read_text()))
             self.assertGreater(len(entities), 10)
             self.assertEqual(list(stored.differences(entities, stored.observe_revisions(cluster))), [])
         # A store that is refused and rebuilt from the log gives the same answers, but only while the log is whole.
@@ -75,7 +85,7 @@ class Stored(unittest.TestCase):
             stored.restored(TODAY.program, data / f"backup-{engine}.tar.xz", engine, env) as directory,
             serving(TODAY.program, directory, env) as cluster,
         ):
-            self.assert_answers(cluster, data / f"backup-{engine}.json")
+            self.assert_answers(cluster, data / f"backup-{engine}.json", is_restored=True)
             if engine == "fjall":
                 self.assert_replays_awkward_requests(cluster, data)
                 self.assert_has_its_settings(cluster)

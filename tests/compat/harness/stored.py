@@ -93,6 +93,12 @@ def observe(cluster: Cluster) -> dict[str, Json]:
     return found
 
 
+def doubts(observed: Mapping[str, Json]) -> list[Json]:
+    """The answers that report a doubt, of those that `observe` or `observe_revisions` returns."""
+    answers = (answer for steps in observed.values() for answer in steps.values())
+    return [answer for answer in answers if "in_doubt" in (answer.get("state"), answer.get("reply"))]
+
+
 def exported(text: str) -> dict[str, Json]:
     """The records of an export, by operation and key."""
     return {f"{it['operation']} {it['key']}": it for it in map(json.loads, text.splitlines()) if "key" in it}
