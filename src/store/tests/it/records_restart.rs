@@ -178,7 +178,9 @@ impl World {
             let settled = found.as_deref().and_then(|record| record.settle(now));
             assert_eq!(settled.as_deref(), expected.get(&address(key)), "by address");
         }
-        let doubtful = |record: &&Record| record.state.kind() == hapax_core::StateKind::InDoubt;
+        let doubtful = |record: &&Record| {
+            record.state.kind() == hapax_core::StateKind::InDoubt || record.is_erased_doubt()
+        };
         let in_doubt = expected.values().filter(doubtful).count();
         assert_eq!(self.replica.shard.in_doubt(now).0, in_doubt, "the in-doubt index");
         self.check_doubts(expected.iter().filter(|(_, record)| doubtful(record)));
@@ -219,6 +221,23 @@ proptest! {
             world.check();
         }
     }
+}
+
+#[test]
+fn an_erased_doubt_stays_in_the_index() {
+    let apply = |later_ms, verbs: &[(u64, u8)]| Step::Apply { later_ms, verbs: verbs.to_vec() };
+    // The second command of a batch marks, or erases.
+    let doubt = [apply(0, &[(6, 0)]), apply(0, &[(0, 0), (6, 5)]), apply(1_000, &[(0, 0), (6, 7)])];
+    let later =
+        [apply(1 << 32, &[]), Step::Sync, Step::Sweep, Step::Crash { keep: 0, seed: 1 }, Step::Reinstall];
+
+    let mut world = World::new();
+    for step in doubt.iter().chain(&later) {
+        world.take(step);
+        world.check();
+    }
+    assert!(world.reference.records[&address(6)].is_erased_doubt());
+    assert_eq!(world.replica.shard.in_doubt(world.state.time), (1, Some(LogTime(1_000))));
 }
 
 /// Every number of unsynced operations kept, after every step of a history that goes through all states.
