@@ -84,6 +84,12 @@ const homes = [
     unit: "locale",
     queries: [[gauge("generation"), BY_REGION]],
   }),
+  graph({
+    title: "Policies differ",
+    description: "1 while the data regions have other policies. No handover works then, and perhaps no automatic failover.",
+    unit: "locale",
+    queries: [[gauge("policies_differ", "route"), "{{route}}"]],
+  }),
 ];
 
 const voters = [
