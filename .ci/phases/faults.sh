@@ -93,7 +93,14 @@ phase_growth() {
 # Two regions and a witness cluster under a shop: handovers, kills and cut links. Pauses are only printed.
 phase_region_drills() {
     build_checks
-    target/checks/regions
+    target/checks/regions --window-bytes 16384
+}
+
+# The same with the standby on the last release.
+phase_mixed_regions() {
+    need_release 7543b62c
+    build_checks
+    target/checks/regions --window-bytes 16384 --us-program "$CI_DIR/releases/7543b62c/hapax"
 }
 
 # Every fuzz target, two at a time; the command that replays a finding is printed.

@@ -5,9 +5,10 @@
 use anyhow::{Context as _, Result};
 use clap::{Parser, ValueEnum};
 use hapax_core::regions::RouteSettings;
-use hapax_tests::regions::World;
 use hapax_tests::regions::drill::{self, Cut, Figures};
+use hapax_tests::regions::{US, World};
 use hapax_tests::{Spec, note};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -37,7 +38,7 @@ struct Arguments {
     /// The number of handovers.
     #[arg(long, default_value_t = 20)]
     handovers: usize,
-    /// The nodes of each data region.
+    /// The nodes of each region.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
     /// The round trip between two regions.
@@ -46,6 +47,12 @@ struct Arguments {
     /// The horizon of the route; its `max_skew` is a fifth of that.
     #[arg(long, default_value_t = RouteSettings::default().horizon_ms)]
     horizon_ms: u64,
+    /// The size of the store's windows: with the smallest, each record soon lies in a closed one.
+    #[arg(long)]
+    window_bytes: Option<u64>,
+    /// The program of the region us, such as the last release.
+    #[arg(long)]
+    us_program: Option<PathBuf>,
 }
 
 fn main() -> ExitCode {
@@ -66,10 +73,23 @@ fn main() -> ExitCode {
 
 async fn run(arguments: &Arguments) -> Result<()> {
     let Arguments { nodes, handovers, horizon_ms, round_trip_ms, .. } = *arguments;
-    let specs = vec![Spec::nodes(nodes).shards(3), Spec::nodes(nodes).shards(2), Spec::nodes(1).shards(1)];
-    let world = World::start(std::env::current_exe()?, specs, Duration::from_millis(round_trip_ms)).await?;
+    let spec = |(region, shards): (usize, u32)| match arguments.window_bytes {
+        Some(bytes) if region != US || arguments.us_program.is_none() => {
+            Spec::nodes(nodes).shards(shards).extra(&format!("window_bytes = {bytes}"))
+        }
+        _ => Spec::nodes(nodes).shards(shards),
+    };
+    let specs = [3, 2, 1].into_iter().enumerate().map(spec).collect();
+    let mut world =
+        World::prepare(std::env::current_exe()?, specs, Duration::from_millis(round_trip_ms)).await?;
+    if let Some(program) = &arguments.us_program {
+        world.set_program(US, program);
+    }
+    world.launch_all().await?;
     world.add(RouteSettings { horizon_ms, max_skew_ms: horizon_ms / 5, ..RouteSettings::default() }).await?;
-    note!("two regions of {nodes} and a witness; round trip {round_trip_ms} ms, horizon {horizon_ms} ms");
+    note!(
+        "two regions and a witness of {nodes} nodes each; round trip {round_trip_ms} ms, horizon {horizon_ms} ms"
+    );
     for part in &arguments.parts {
         match part {
             Part::Handovers => {

@@ -144,6 +144,11 @@ impl World {
         self.connect().await
     }
 
+    /// From now on the nodes of a region are started with this program.
+    pub fn set_program(&mut self, region: usize, program: &Path) {
+        self.clusters[region].set_program(program);
+    }
+
     /// The cluster of a region.
     #[must_use]
     pub fn cluster(&self, region: usize) -> &TestCluster {
