@@ -159,6 +159,7 @@ fn claim(key: u64) -> Command {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     };
     command(key, Verb::Claim(claim))
 }

@@ -119,6 +119,7 @@ fn claim(random: u64) -> Result<Claim> {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     })
 }
 

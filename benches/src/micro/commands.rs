@@ -85,6 +85,7 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     }
 }
 

@@ -26,7 +26,7 @@ use bincode::{Decode, Encode};
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
-/// | 4 | a dated claim is remembered until it is too old; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen |
+/// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -88,7 +88,10 @@ tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
     11 => GiveUp(Nonce), 12 => Region(RegionVerb),
-} extended { 13 => Claim(Claim).on_gap + mark + revision, 10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision });
+} extended {
+    14 => Claim(Claim).forgotten_at + on_gap + mark + revision, 13 => Claim(Claim).on_gap + mark + revision,
+    10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision,
+});
 
 impl Verb {
     /// The stable name.
@@ -111,6 +114,7 @@ impl Verb {
     pub fn format(&self) -> u8 {
         match self {
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
+            Self::Claim(Claim { forgotten_at: Some(_), .. }) => 4,
             Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
             Self::Region(verb) => verb.format(),
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
@@ -154,10 +158,12 @@ pub struct Claim {
     pub mark: bool,
     /// What it gets if it may have run in a gap, if the policy says so.
     pub on_gap: Option<OnGap>,
+    /// From when on a [shorter memory](crate::past::memories) may have ended its record.
+    pub forgotten_at: Option<LogTime>,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision, mark, on_gap);
+} revision, mark, on_gap, forgotten_at);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

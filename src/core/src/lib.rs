@@ -23,6 +23,7 @@ pub mod limits;
 pub mod money;
 pub mod nonce;
 pub mod outcome;
+pub mod past;
 pub mod policy;
 pub mod portable;
 pub mod prepare_request;

@@ -162,6 +162,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
         revision: ask.revision,
         mark: ask.mark,
         on_gap: None,
+        forgotten_at: None,
     }
 }
 

@@ -1,10 +1,12 @@
 //! A node: starts its replicas, the router and the background tasks, and stops them again.
 
+use crate::base::atomic_file::AtomicFileError;
 use crate::base::call::{Call, Caller};
 use crate::base::config::NodeConfig;
 use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
 use crate::base::own_replicas::Placement;
+use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
 use crate::cluster::founding::watch as founding_watch;
 use crate::cluster::map_edit::{EditError, edit, read_newest};
@@ -23,11 +25,11 @@ use crate::shard::serve::payload_memory::Payloads;
 pub use crate::shard::tasks::readiness::Readiness;
 use crate::shard::tasks::{
     boot_exchange, clock_poll, compare_digests, confirm_leadership, count_quotas, health_watch, heartbeats,
-    readiness, renew_files, scrub,
+    past_exchange, readiness, renew_files, scrub,
 };
 use crate::transport::links::Links;
 use futures_util::future::join_all;
-use hapax_core::Access;
+use hapax_core::{Access, LogTime};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::disk::Disk;
@@ -54,6 +56,12 @@ pub enum StartError {
     /// The disk cannot read at the moment which replicas must not serve.
     #[error("cannot read which replicas were stopped: {0}")]
     Halts(std::io::Error),
+    /// The file with the cluster's past.
+    #[error(
+        "the file `past` cannot be read: {0}. Copy it from another node of the cluster. Without one, remove it: keys that \
+         shorter policies have forgotten can then run again"
+    )]
+    Past(AtomicFileError),
 }
 
 /// The open storage of a node.
@@ -98,6 +106,8 @@ impl Node {
         links.follow(&map.now());
         let mut context = Context {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
+            past: PastFile::open(Arc::clone(&disk), dir, map.policies(), LogTime(env.clock.wall_ms()))
+                .map_err(StartError::Past)?,
             clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
             founding: Arc::clone(acceptor.peer_state().founding()),
             engine: config.engine,
@@ -167,6 +177,7 @@ impl Node {
         hapax_host::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
         hapax_host::task::spawn(boot_exchange::run(Arc::clone(context), stop()));
+        hapax_host::task::spawn(past_exchange::run(Arc::clone(context), stop()));
         hapax_host::task::spawn(count_quotas::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(scrub::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(renew_files::run(Arc::clone(context), stop()));

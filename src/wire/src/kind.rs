@@ -102,6 +102,10 @@ pub const CONTENT_REPLY: u8 = 181;
 pub const SITES_ASK: u8 = 182;
 /// Peers: where the peer and its connected peers are.
 pub const SITES_REPLY: u8 = 183;
+/// Peers: what the node knows of the cluster's past, and a request for what the peer knows.
+pub const PAST_ASK: u8 = 184;
+/// Peers: what the peer knows of it.
+pub const PAST_REPLY: u8 = 185;
 /// Peers: withdraws forwarded operations.
 pub const FORWARD_CANCEL: u8 = 90;
 /// Peers: asks whether replicas still follow the requesting leaders.

@@ -9,7 +9,11 @@ use crate::limits::NAME_BYTES;
 use crate::map::PackedPolicies;
 use crate::message::message;
 use crate::version::Versions;
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
+use hapax_core::past::Remembered;
 use hapax_core::regions::{Extension, Gap, Prefix, Route, Vote};
 use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, tagged};
 
@@ -57,8 +61,12 @@ pub enum RequestBody {
     Route(Box<RouteRequest>),
     /// What the region is like under this prefix: `Described`. From version 5.
     Describe(Prefix),
+    /// Which routes name the sender as a member: `Routes`. From version 5.
+    Routes,
 }
-tagged!(RequestBody { 1 => Ping, 2 => Cancel(Vec<u32>), 3 => Route(Box<RouteRequest>), 4 => Describe(Prefix) });
+tagged!(RequestBody {
+    1 => Ping, 2 => Cancel(Vec<u32>), 3 => Route(Box<RouteRequest>), 4 => Describe(Prefix), 5 => Routes,
+});
 
 /// A request about one route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -108,10 +116,12 @@ pub enum RegionReply {
     Refused(Refusal),
     /// What it is like.
     Described(Description),
+    /// The routes that name the sender.
+    Routes(Vec<Prefix>),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
-    6 => Described(Description),
+    6 => Described(Description), 7 => Routes(Vec<Prefix>),
 });
 
 /// What any node of a region can say about it.
@@ -121,6 +131,8 @@ pub struct Description {
     pub format: u8,
     /// Its policies under the prefix; `None` if they are too many to send.
     pub policies: Option<PackedPolicies>,
+    /// For how long it remembers the keys under the prefix, and did so earlier.
+    pub remembered: Remembered,
 }
 
 /// A new route.
@@ -178,7 +190,7 @@ pub struct Pull {
 }
 
 /// How far a feed has come. The default is its beginning.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
     /// When the source shard was last recovered or restored; its indexes mean nothing across that.
     pub seeded: LogTime,
@@ -190,7 +202,36 @@ pub struct Cursor {
     pub position: Token,
     /// Set while a scan comes before that log.
     pub scan: Option<Scan>,
+    /// The term and the time of the entry at `index`: another history of the log has other ones. From command format 4.
+    pub entry: Option<(u64, LogTime)>,
 }
+
+/// In the byte that says whether a cursor has a scan: it has an entry.
+const HAS_ENTRY: u8 = 2;
+
+impl Encode for Cursor {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let Self { seeded, index, skip, position, scan, entry } = self;
+        let parts = u8::from(scan.is_some()) | entry.map_or(0, |_| HAS_ENTRY);
+        (seeded, index, skip, position, parts).encode(encoder)?;
+        scan.iter().try_for_each(|scan| scan.encode(encoder))?;
+        entry.iter().try_for_each(|entry| entry.encode(encoder))
+    }
+}
+
+impl<C> Decode<C> for Cursor {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (seeded, index, skip, position, parts): (_, _, _, _, u8) = Decode::decode(decoder)?;
+        if parts > (1 | HAS_ENTRY) {
+            return Err(DecodeError::Other("scan"));
+        }
+        let scan = (parts & 1 != 0).then(|| Decode::decode(decoder)).transpose()?;
+        let entry = (parts & HAS_ENTRY != 0).then(|| Decode::decode(decoder)).transpose()?;
+        Ok(Self { seeded, index, skip, position, scan, entry })
+    }
+}
+
+bincode::impl_borrow_decode!(Cursor);
 
 /// How far a scan has come.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

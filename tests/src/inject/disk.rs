@@ -67,7 +67,7 @@ impl FaultyDisk {
         let is_audit = path.extension().is_some_and(|extension| extension == "jsonl");
         // A node outlives an error in these, so an ordered one would be spent without its effect.
         let is_spared = is_audit
-            || path.file_stem().is_some_and(|name| name == "clocks" || name == "telemetry")
+            || path.file_stem().is_some_and(|name| name == "clocks" || name == "past" || name == "telemetry")
             || path.parent().is_some_and(|folder| folder.ends_with("explain"));
         Arc::new(FaultyFile { real, is_spared, faults: Arc::clone(&self.faults) })
     }

@@ -16,6 +16,7 @@ mod founding;
 mod gateway;
 mod gateway_backends;
 mod gateway_routes;
+mod growing_memory;
 mod hanging_up;
 mod http_api;
 mod http_layer;

@@ -8,7 +8,7 @@ use std::fs;
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
 const ORDERS: [(&str, &[&str]); 16] = [
-    ("src/core/src", &["policy", "view", "record", "access", "verbs", "regions", "quota"]),
+    ("src/core/src", &["policy", "view", "record", "access", "verbs", "past", "regions", "quota"]),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
@@ -56,7 +56,17 @@ const ORDERS: [(&str, &[&str]); 16] = [
     ),
     (
         "src/raft/src/regions/tasks",
-        &["ballots", "status", "sweeps", "changes", "voter", "feed_source", "feed_pull", "publish"],
+        &[
+            "ballots",
+            "status",
+            "sweeps",
+            "founding",
+            "changes",
+            "voter",
+            "feed_source",
+            "feed_pull",
+            "publish",
+        ],
     ),
     (
         "src/server/src",

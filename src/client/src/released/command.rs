@@ -112,4 +112,4 @@ pub struct Claim {
 }
 converts!(Claim <=> protocol::Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms
-} added { revision, mark, on_gap });
+} added { revision, mark, on_gap, forgotten_at });

@@ -152,12 +152,12 @@ impl Policies {
     }
 
     /// The tenants that have a rule.
-    pub(super) fn tenants(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn tenants(&self) -> impl Iterator<Item = &str> {
         self.tenants.keys().map(String::as_str)
     }
 
     /// The operations that the rules of a tenant, and of those above it, name.
-    pub(super) fn operations_of<'a>(&'a self, tenant: &'a str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn operations_of<'a>(&'a self, tenant: &'a str) -> impl Iterator<Item = &'a str> {
         let paths = std::iter::successors(Some(tenant), |path| Some(path.rsplit_once('/')?.0));
         paths
             .filter_map(|path| self.tenants.get(path))

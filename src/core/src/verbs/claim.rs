@@ -27,7 +27,8 @@ pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
         return Transition::keep(shadow(claim, None));
     }
     let found = scene.found.filter(|record| !gives_way(record, claim, scene));
-    match answer(claim, found, scene) {
+    let forgotten = || may_be_forgotten(claim, found, scene).then_some(Reply::TooOld);
+    match answer(claim, found, scene).or_else(forgotten) {
         Some(reply @ Reply::Granted(_)) => Transition::keep(reply),
         Some(reply) if claim.terms.mode == Mode::Observe => Transition::keep(shadow(claim, Some(reply))),
         Some(reply @ Reply::Spent(_)) => match found.and_then(|record| remember(record, scene)) {
@@ -180,6 +181,15 @@ fn answer_retry(claim: &Claim, record: &Record, scene: &Scene<'_>) -> Option<Rep
 /// Whether the request was first sent so long ago that its outcome may have been forgotten.
 fn is_too_old(claim: &Claim, now: LogTime) -> bool {
     claim.first_sent.is_some_and(|sent| too_old_at(claim, sent).has_passed_at(now))
+}
+
+/// Whether a claim that would be granted may have run under a shorter memory. An earlier grant of its request shows that it has
+/// not; a placeholder was made without looking.
+fn may_be_forgotten(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> bool {
+    let was_granted = |record: &Record| {
+        is_retry(record, claim, scene) && !record.ancestry().suspect.is_some_and(|it| it.is_placeholder)
+    };
+    claim.forgotten_at.is_some_and(|at| at.has_passed_at(scene.now())) && !found.is_some_and(was_granted)
 }
 
 fn too_old_at(claim: &Claim, first_sent: LogTime) -> LogTime {

@@ -164,6 +164,7 @@ impl Script {
             revision: Revision::optional(number(args, "revision")?, number(args, "expect")?)?,
             mark: args.next_pos() == Some("mark"),
             on_gap: self.policy.on_gap,
+            forgotten_at: args.take_key("forgotten_at").map(duration).transpose()?.map(LogTime),
         })
     }
 

@@ -176,6 +176,7 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

@@ -9,6 +9,7 @@ pub mod current_map;
 pub mod layout;
 pub mod observe;
 pub mod own_replicas;
+pub mod past;
 pub mod policies;
 pub mod read_permits;
 pub mod routes;

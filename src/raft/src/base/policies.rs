@@ -1,5 +1,6 @@
 //! The policies that this node applies: those of its map, or those of its configuration until the map has any.
 
+use hapax_core::past::Memories;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::{Policies, PolicyTable};
 use hapax_wire::map::{Map, MapError};
@@ -16,6 +17,8 @@ pub struct ActivePolicies {
     pub has_quotas: bool,
     /// The longest time for which any policy remembers a success, ms.
     pub longest_memory_ms: u64,
+    /// For how long each of them does.
+    pub memories: Memories,
 }
 
 impl ActivePolicies {
@@ -32,6 +35,7 @@ impl ActivePolicies {
         }
         Ok(Self {
             longest_memory_ms: index.longest_memory_ms(),
+            memories: Memories::of(&index),
             index,
             has_quotas: all.any(|policy| !QuotaLimits::of(policy).is_none()),
         })

@@ -18,7 +18,7 @@ use crate::shard::consensus::convert::{ballot, to_log_id, to_position, vote};
 use crate::shard::consensus::dispute::DISPUTED;
 use crate::shard::consensus::snapshot_out::{Ends, SnapshotError, write_snapshot};
 use crate::shard::replica::replicas::Replicas;
-use crate::shard::tasks::{compare_digests, confirm_leadership, scrub};
+use crate::shard::tasks::{compare_digests, confirm_leadership, past_exchange, scrub};
 use crate::transport::STARTING;
 use crate::transport::boot_check::Guest;
 use crate::transport::connection::{next_frame, write_out};
@@ -239,6 +239,7 @@ async fn take_request(
                 async move { replies.send(rpc, scrub::answer(&replicas, ask).await) },
             ));
         }
+        PeerBody::PastAsk(ask) => replies.send(rpc, past_exchange::answer(replicas.context(), &ask)),
         PeerBody::SitesAsk(ask) => {
             replies.send(rpc, moved_nodes::answer(replicas.context(), guest.node, ask))
         }

@@ -4,12 +4,13 @@ use super::leaders::{commit_here, confirm, read};
 use super::local::LocalRegion;
 use super::rules::Event;
 use super::supervisor::Supervisor;
-use super::tasks::{changes, feed_source, status, sweeps, voter};
+use super::tasks::{changes, feed_source, founding, status, sweeps, voter};
 use crate::shard::replica::Replica;
 use crate::shard::serve::scheduler::refusals::not_leader;
 use hapax_core::regions::{RegionVerb, RouteTable};
 use hapax_core::{Address, Refusal};
 use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, ShardFacts, Task};
+use hapax_wire::region::RegionReply;
 use std::sync::Arc;
 
 /// The most conflicts in one page.
@@ -32,6 +33,9 @@ pub(super) async fn carry_out(
             RoutesReply::Region(Box::pin(voter::answer(&supervisor.coordinator()?, &from, request)).await?)
         }
         Task::Status => RoutesReply::Status(status::of(&*supervisor.coordinator()?)),
+        Task::RoutesOf(name) => RoutesReply::Region(RegionReply::Routes(
+            founding::routes_of(&*supervisor.coordinator()?, &name).await?,
+        )),
         Task::SetBack(id) => {
             let coordinator = supervisor.coordinator()?;
             coordinator.apply(Event::SetBack { id }).await?;

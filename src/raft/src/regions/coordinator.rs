@@ -201,18 +201,17 @@ impl Coordinator {
 
     /// What is known beyond a ledger.
     fn known(&self, ledger: &Ledger) -> Known {
-        let facts = self.facts.borrow();
         let ids = ledger.entries().iter().map(|entry| entry.route().id);
-        let is_enrolled =
-            |id: &u64| self.has_all_facts(&facts) && facts.values().all(|it| it.table.by_id(*id).is_some());
+        let enrolled = ids.filter(|id| self.is_in_all_shards(*id)).collect();
+        let next_token = self.facts.borrow().values().map(|it| it.next_token).max().unwrap_or_default();
         Known {
             now: self.region.now(),
             has_listened: self.began.elapsed() >= LISTEN_TIMEOUT,
             format: self.region.context().links.format(),
-            next_token: facts.values().map(|it| it.next_token).max().unwrap_or_default(),
+            next_token,
             data_seeded: self.data_seeded(),
             memory_ms: self.region.context().map.policies().longest_memory_ms,
-            enrolled: ids.filter(is_enrolled).collect(),
+            enrolled,
             routes: ledger
                 .entries()
                 .iter()
@@ -226,6 +225,12 @@ impl Coordinator {
         let map = self.region.context().map.now();
         let seeds = map.rows.iter().filter(|row| row.shard != META_SHARD).filter_map(|row| row.lineage.seed);
         seeds.map(|seed| seed.at).max().unwrap_or_default()
+    }
+
+    /// Whether all data shards have reported a table with this route.
+    pub(super) fn is_in_all_shards(&self, id: u64) -> bool {
+        let facts = self.facts.borrow();
+        self.has_all_facts(&facts) && facts.values().all(|it| it.table.by_id(id).is_some())
     }
 
     pub(super) fn has_all_facts(&self, facts: &BTreeMap<u32, ShardFacts>) -> bool {
@@ -256,8 +261,7 @@ impl Coordinator {
 
     /// What this region tells the other members.
     pub(super) fn report(&self, entry: &Entry) -> Report {
-        let checksum =
-            self.region.describe(&entry.route().prefix).policies.map_or(0, |packed| packed.checksum());
+        let checksum = self.region.policies(&entry.route().prefix).map_or(0, |packed| packed.checksum());
         self.known_route(entry).report(entry, self.region.now(), self.region.context().shards, checksum)
     }
 

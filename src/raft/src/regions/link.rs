@@ -140,14 +140,21 @@ impl Link {
         }
     }
 
+    /// The routes of the region that name this one.
+    pub(super) async fn routes(&self, within: Duration) -> Result<Vec<Prefix>, Refusal> {
+        let connection = self.connection().await?;
+        if connection.version < VERSION_OF_DESCRIPTIONS {
+            return Err(unavailable("it runs an earlier version, which cannot list its routes"));
+        }
+
+        match connection.send(RequestBody::Routes)?.only_reply(within).await? {
+            RegionReply::Routes(routes) => Ok(routes),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
     async fn exchange(&self, body: RequestBody, within: Duration) -> Result<RegionReply, Refusal> {
-        let mut sent = self.send(body).await?;
-        let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "it did not answer in time"));
-        let reply = timeout(within, sent.next()).await.unwrap_or_else(|_| late());
-        sent.note_use(
-            !matches!(&reply, Err(it) if matches!(it.code, ErrorCode::Unavailable | ErrorCode::Deadline)),
-        );
-        reply
+        self.send(body).await?.only_reply(within).await
     }
 
     /// Sends a request that may have several replies.
@@ -304,6 +311,15 @@ impl Sent {
         let mut out = BytesMut::new();
         RegionRequest { id: self.id, body }.put(&mut out).map_err(|fault| fault.refusal())?;
         self.connection.out.send(out).map_err(|_| unavailable("the connection has just ended"))
+    }
+
+    async fn only_reply(mut self, within: Duration) -> Result<RegionReply, Refusal> {
+        let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "it did not answer in time"));
+        let reply = timeout(within, self.next()).await.unwrap_or_else(|_| late());
+        self.note_use(
+            !matches!(&reply, Err(it) if matches!(it.code, ErrorCode::Unavailable | ErrorCode::Deadline)),
+        );
+        reply
     }
 
     /// The next reply.

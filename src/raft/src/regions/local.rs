@@ -74,7 +74,11 @@ impl LocalRegion {
     /// The links to a region that may share a route with this prefix.
     pub(super) fn links_to(&self, region: &str, prefix: &Prefix) -> Result<&Links, Refusal> {
         self.peer(region, prefix)?;
-        self.links.get(region).ok_or_else(unexpected_reply)
+        self.links(region).ok_or_else(unexpected_reply)
+    }
+
+    pub(super) fn links(&self, region: &str) -> Option<&Links> {
+        self.links.get(region)
     }
 
     /// The configuration of a region that may share a route with this prefix.
@@ -88,10 +92,19 @@ impl LocalRegion {
         Err(Refusal::definite(ErrorCode::Forbidden, why))
     }
 
-    /// What the other regions are told of this one.
+    /// The policies under a prefix; `None` if they are too many to send.
+    pub(super) fn policies(&self, prefix: &Prefix) -> Option<PackedPolicies> {
+        PackedPolicies::pack_whole(&self.context().map.policies().index.under(prefix)).ok()
+    }
+
+    /// What the other regions hear of this one.
     pub(super) fn describe(&self, prefix: &Prefix) -> Description {
-        let policies = PackedPolicies::pack_whole(&self.context().map.policies().index.under(prefix)).ok();
-        Description { format: self.context().links.format(), policies }
+        let known = self.context().past.now();
+        Description {
+            format: self.context().links.format(),
+            policies: self.policies(prefix),
+            remembered: known.past.remembered.under(prefix, known.present()),
+        }
     }
 
     /// When a shard was last recovered or restored; zero if it never was.

@@ -28,8 +28,9 @@ use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tokio::io::{ReadHalf, WriteHalf};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
 /// The requests of one connection that may be unanswered: a pull for each shard of each route would be far more, but waits.
@@ -199,6 +200,7 @@ impl Guest {
                     None
                 }
                 RequestBody::Route(request) => self.take(id, *request).err().map(RegionReply::Refused),
+                RequestBody::Routes => self.list_routes(id).err().map(RegionReply::Refused),
                 RequestBody::Describe(prefix) => {
                     let described =
                         self.local.peer(&self.region, &prefix).map(|_| self.local.describe(&prefix));
@@ -215,8 +217,7 @@ impl Guest {
     fn take(&mut self, id: u64, request: RouteRequest) -> Result<(), Refusal> {
         let (local, from) = (Arc::clone(&self.local), self.region.clone());
         local.peer(&from, &request.prefix)?;
-        let full = |_| Refusal::definite(ErrorCode::Overloaded, "the connection has too many requests");
-        let slot = Arc::clone(&self.requests).try_acquire_owned().map_err(full)?;
+        let slot = self.slot()?;
         let table = local.context().routes.applied.table();
         let known = table.as_ref().and_then(|table| table.by_id(request.route));
         let is_news = known.is_some_and(|known| known.generation < request.generation);
@@ -251,8 +252,28 @@ impl Guest {
             }
             ask => (META_SHARD, of_route(ask), CHANGE_TIMEOUT),
         };
-        let (answered, responses) = (local.ask(shard, task, within), self.responses.clone());
-        spawn_until(&local.stop, async move {
+        self.pass_on(id, (shard, task, within), slot);
+        Ok(())
+    }
+
+    /// Begins to answer which routes name the region.
+    fn list_routes(&self, id: u64) -> Result<(), Refusal> {
+        if self.local.context().links.format() < 4 {
+            return Err(unavailable("not all its nodes are upgraded and connected"));
+        }
+        self.pass_on(id, (META_SHARD, Task::RoutesOf(self.region.clone()), TASK_TIMEOUT), self.slot()?);
+        Ok(())
+    }
+
+    fn slot(&self) -> Result<OwnedSemaphorePermit, Refusal> {
+        let full = |_| Refusal::definite(ErrorCode::Overloaded, "the connection has too many requests");
+        Arc::clone(&self.requests).try_acquire_owned().map_err(full)
+    }
+
+    /// Has the leader of a shard answer a request.
+    fn pass_on(&self, id: u64, (shard, task, within): (u32, Task, Duration), slot: OwnedSemaphorePermit) {
+        let (answered, responses) = (self.local.ask(shard, task, within), self.responses.clone());
+        spawn_until(&self.local.stop, async move {
             let reply = match answered.await {
                 Ok(RoutesReply::Region(reply)) => reply,
                 Ok(RoutesReply::Batch(batch)) => RegionReply::Batch(batch),
@@ -261,7 +282,6 @@ impl Guest {
             let _gone = responses.send(RegionResponse { id, reply });
             drop(slot);
         });
-        Ok(())
     }
 
     /// Submits the calls of one frame of a client.
@@ -270,7 +290,7 @@ impl Guest {
         id: u64,
         prefix: &hapax_core::regions::Prefix,
         calls: Vec<RegionCall>,
-        slot: tokio::sync::OwnedSemaphorePermit,
+        slot: OwnedSemaphorePermit,
     ) -> Result<(), Refusal> {
         let Some(principal) = calls.first().map(|call| call.principal.clone()) else { return Ok(()) };
         let is_allowed = |call: &RegionCall| {
@@ -304,7 +324,7 @@ impl Guest {
 struct Answers {
     id: u64,
     responses: mpsc::UnboundedSender<RegionResponse>,
-    _slot: tokio::sync::OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl ReplySink for Answers {

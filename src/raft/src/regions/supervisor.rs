@@ -5,7 +5,7 @@ use super::local::LocalRegion;
 use super::refusals::unavailable;
 use super::rules::Event;
 use super::spawn::{StopOnDrop, spawn_until};
-use super::tasks::{ballots, descriptions, feed_pull, publish, sweeps};
+use super::tasks::{ballots, descriptions, feed_pull, founding, publish, sweeps};
 use hapax_core::{META_SHARD, Refusal};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -30,6 +30,8 @@ impl Supervisor {
 
     /// Runs until the node stops.
     pub(super) async fn run(&self, region: &Arc<LocalRegion>) {
+        spawn_until(&region.stop, founding::ask_regions(Arc::clone(region)));
+
         let mut changes = region.context().leader_changes.subscribe();
         while !region.stop.is_up() {
             if region.is_involved() && region.router.leads(META_SHARD) {
@@ -63,6 +65,7 @@ impl Supervisor {
                 break;
             }
             run_tasks(&coordinator, &mut routes);
+            founding::free_routed(&coordinator);
             let _either = timeout(STEP_INTERVAL, coordinator.wake.notified()).await;
         }
         *self.coordinator.lock() = None;

@@ -5,8 +5,11 @@
 
 pub(crate) mod forward;
 pub mod http_hint;
+mod shared_tenants;
 
 use crate::base::call::{Call, Caller};
+use crate::base::past::KnownPast;
+use crate::base::policies::ActivePolicies;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
@@ -18,8 +21,8 @@ use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
 use futures_util::future::BoxFuture;
 use hapax_core::{
-    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Policies, Prepared, ReadRights, Refusal, Reply, Trace,
-    Verb, prepare_request,
+    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Prepared, ReadRights, Refusal, Reply, Trace, Verb,
+    prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -127,7 +130,7 @@ impl Router {
         let mut remote: HashMap<NodeId, Vec<Call>> = HashMap::new();
         let (commanded, grants) = (commanded(&calls), rules.access.grants(caller.principal()));
         // Once for all calls, so that none of them takes a lock for it.
-        let policies = self.context().map.policies();
+        let (policies, known) = (self.context().map.policies(), self.context().past.now());
         let is_stopped = self.context().founding.is_stopped();
         // A call that has come from a peer or a region is refused by its shard instead.
         let routes =
@@ -165,7 +168,7 @@ impl Router {
                 continue;
             };
             if self.leads(shard) || !rules.may_forward {
-                if let Some(queued) = self.prepare((shard, reads), call, caller, &policies.index) {
+                if let Some(queued) = self.prepare((shard, reads), call, caller, (&policies, &known)) {
                     local.entry(shard).or_default().push(queued);
                 }
             } else {
@@ -194,7 +197,7 @@ impl Router {
         (shard, reads): (u32, ReadRights),
         call: Call,
         caller: &Arc<Caller>,
-        policies: &Policies,
+        (policies, known): (&Arc<ActivePolicies>, &KnownPast),
     ) -> Option<QueuedCall> {
         let arrived = Instant::now();
         let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
@@ -207,6 +210,10 @@ impl Router {
             self.answer_now(caller, shard, &call, Reply::Error(refusal));
             return None;
         }
+        if let Some(refusal) = shared_tenants::refusal(self.context(), known, &call.request.ask) {
+            self.answer_now(caller, shard, &call, Reply::Error(refusal));
+            return None;
+        }
         let share = match self.context().payloads.take(&call.request.ask) {
             Ok(share) => share,
             Err(refusal) => {
@@ -216,11 +223,16 @@ impl Router {
         };
         let principal = caller.principal();
         let format = self.context().links.format();
-        let (work, wait_ms) = match prepare_request(&call.request, principal, reads, policies, format) {
+        let (work, wait_ms) = match prepare_request(&call.request, principal, reads, &policies.index, format)
+        {
             Ok(Prepared::Command { mut command, wait_ms, quota }) => {
                 // The record keeps the trace of its first run, so that a replay can link to it.
                 if let (Verb::Claim(claim), Some(trace)) = (&mut command.verb, call.trace) {
                     claim.trace = claim.trace.take().or_else(|| Trace::new(trace.to_string()).ok());
+                }
+                if let (Verb::Claim(claim), 4..) = (&mut command.verb, format) {
+                    let forgotten_at = |sent| known.forgotten_at(&command.address, sent, policies);
+                    claim.forgotten_at = claim.first_sent.and_then(forgotten_at);
                 }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)
             }

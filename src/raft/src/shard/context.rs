@@ -3,6 +3,7 @@
 use crate::base::config::NodeConfig;
 use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
+use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
 use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
@@ -69,6 +70,8 @@ pub struct Context {
     pub observer: Arc<dyn Observer>,
     /// The newest map of the cluster that this node has.
     pub map: CurrentMap,
+    /// What this node knows of the cluster's past.
+    pub past: PastFile,
     /// The routes, as the replicas of this node have applied them.
     pub routes: Arc<crate::base::routes::NodeRoutes>,
     /// How many data shards the cluster has.

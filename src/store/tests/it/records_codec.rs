@@ -476,6 +476,7 @@ fn filled(length: usize) -> Vec<Command> {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

@@ -2,6 +2,7 @@
 
 use super::content::{ContentAsk, ContentReply};
 use super::http::{HttpAsk, HttpReply};
+use super::past::{PastAsk, PastReply};
 use super::routes::{RoutesAsk, RoutesReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::{
@@ -188,6 +189,10 @@ bodies! {
     SitesAsk,
     /// Where the others are.
     SitesReply,
+    /// What the node knows of the cluster's past.
+    PastAsk,
+    /// What the peer knows of it.
+    PastReply,
     /// Requests a snapshot.
     SnapshotAsk,
     /// A snapshot begins.

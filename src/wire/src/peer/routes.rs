@@ -39,14 +39,16 @@ pub enum Task {
     Status,
     /// The leader of the meta shard, to change a route: `Status`.
     Change((Prefix, RouteChange)),
-    /// The leader of the meta shard, to note that the other region of this route has more of a log than there is: `Status`.
+    /// The leader of the meta shard, to note that the other region of this route has read entries that its log lacks: `Status`.
     /// From version 5.
     SetBack(u64),
+    /// The leader of the meta shard, for the routes that name this region: `Region`. From version 5.
+    RoutesOf(String),
 }
 tagged!(Task {
     1 => Commit(Vec<Command>), 2 => Publish(Option<Arc<RouteTable>>), 3 => Pull(FeedPull), 4 => Sweep(Sweep),
     5 => Conflicts(ConflictsAsk), 6 => Region((String, RouteRequest)), 7 => Status, 8 => Change((Prefix, RouteChange)),
-    9 => SetBack(u64),
+    9 => SetBack(u64), 10 => RoutesOf(String),
 });
 
 /// The result of a [`Task`].

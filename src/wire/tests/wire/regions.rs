@@ -2,6 +2,7 @@
 
 use crate::samples::{Sample, address, answer, call, outcome, refusal};
 use hapax_core::command::{Claim, FORMAT};
+use hapax_core::past::{Memories, Past, SharedTenants};
 use hapax_core::policy::{FirstSentRule, OnGap, PolicyRule, released};
 use hapax_core::record::{InDoubt, State};
 use hapax_core::regions::orders::{
@@ -13,18 +14,18 @@ use hapax_core::regions::{
     Run, ShardRoute, Side, Suspect, Vector, Vote,
 };
 use hapax_core::{
-    At, Blob, Command, Fields, Fingerprint, LogTime, Nonce, OutcomeClass, Policy, PolicyTable, Principal,
-    Record, Reply, StateKind, Token, Verb, transition,
+    At, Blob, Command, Fields, Fingerprint, LogTime, Nonce, OutcomeClass, Policies, Policy, PolicyTable,
+    Principal, Record, Reply, StateKind, Token, Verb, transition,
 };
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, PackedPolicies};
 use hapax_wire::peer::routes::{
     Chore, Conflict, ConflictsAsk, FeedPull, RoutesAsk, RoutesReply, ShardFacts, Sweep, Task,
 };
-use hapax_wire::peer::{PeerBody, PeerFrame};
+use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame};
 use hapax_wire::region::{
-    Ballot, Cursor, FeedBatch, FeedEnd, Join, Pull, RegionAsk, RegionCall, RegionHello, RegionReply,
-    RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
+    Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Pull, RegionAsk, RegionCall, RegionHello,
+    RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
 };
 use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_REGIONS};
 use hapax_wire::{ClusterId, Versions};
@@ -53,6 +54,8 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(responses().into_iter().map(response));
     all.extend(tasks().into_iter().map(ask));
     all.extend(results().into_iter().map(reply));
+    all.push(peer("peer_past_ask".to_owned(), PastAsk(past().into()).into()));
+    all.push(peer("peer_past_reply".to_owned(), PastReply(Box::default()).into()));
     all
 }
 
@@ -70,6 +73,9 @@ fn requests() -> Vec<(&'static str, RequestBody)> {
         ("take_over", about_route(RegionAsk::TakeOver)),
         ("pull", about_route(RegionAsk::Pull(pull()))),
         ("calls", about_route(RegionAsk::Calls(vec![call]))),
+        ("describe", RequestBody::Describe(prefix())),
+        ("routes", RequestBody::Routes),
+        ("pull_after_entry", about_route(RegionAsk::Pull(Pull { cursor: cursor_with_entry(), ..pull() }))),
     ]
 }
 
@@ -80,6 +86,8 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("batch", RegionReply::Batch(batch(vec![record()]))),
         ("answers", RegionReply::Answers(vec![(3, answer(Reply::Released))])),
         ("refused", RegionReply::Refused(refusal())),
+        ("described", RegionReply::Described(description())),
+        ("routes", RegionReply::Routes(vec![prefix(), Prefix::ALL])),
     ]
 }
 
@@ -125,6 +133,12 @@ fn tasks() -> Vec<(&'static str, Task)> {
         ("remove", change(RouteChange::Remove { force: true })),
         ("handover", change(RouteChange::Handover { to: "us".into() })),
         ("failover", change(RouteChange::Failover { force: true })),
+        ("failover_to_weaker", change(RouteChange::FailoverToWeaker { force: true })),
+        ("free", change(RouteChange::Free)),
+        ("keep", Task::Commit(vec![RegionVerb::Keep(token(2)).on(address())])),
+        ("publish_set_back", Task::Publish(Some(table_of_format_4()))),
+        ("set_back", Task::SetBack(9)),
+        ("routes_of", Task::RoutesOf("us".into())),
     ]
 }
 
@@ -192,6 +206,35 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
     Arc::new(RouteTable { origin: 5, version: 6, floor: token(7), routes, lasting_gaps, is_unknown: false })
 }
 
+fn table_of_format_4() -> Arc<RouteTable> {
+    let mut table = RouteTable::clone(&table(&[Duty::Candidate]));
+    (table.routes[0].format, table.routes[0].set_back_at) = (4, Some(TIME));
+    Arc::new(table)
+}
+
+/// With a memory that has grown, and each kind of shared tenant.
+fn past() -> Past {
+    let mut past = Past::default();
+    for memory_ms in [1_000, 5_000] {
+        let mut table = policies(Policy::default(), Policy { memory_ms, ..Policy::default() });
+        table.rules[0].operation = Some("pay".into());
+        past.remembered.replace(&Memories::of(&Policies::new(&table).unwrap()), TIME);
+    }
+    past.shared = SharedTenants::founded([("us".to_owned(), Prefix::ALL)]);
+    past.shared.answer("us", vec![prefix()]);
+    past.shared.free(&Prefix::new("beta").unwrap());
+    past
+}
+
+fn description() -> Description {
+    let policies = PackedPolicies::pack_whole(&PolicyTable::default()).ok();
+    Description { format: 4, policies, remembered: past().remembered }
+}
+
+fn cursor_with_entry() -> Cursor {
+    Cursor { entry: Some((2, TIME)), ..cursor() }
+}
+
 fn report() -> Report {
     let vote = Vote { promised: 3, accepted: [extension(3), extension(2)], is_enrolled: true };
     Report {
@@ -208,7 +251,7 @@ fn report() -> Report {
 
 fn cursor() -> Cursor {
     let scan = Some(Scan { after: Some(address()), position: token(6) });
-    Cursor { seeded: LogTime(11), index: 900, skip: 12, position: token(5), scan }
+    Cursor { seeded: LogTime(11), index: 900, skip: 12, position: token(5), scan, entry: None }
 }
 
 fn pull() -> Pull {
@@ -251,6 +294,7 @@ fn record() -> Record {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     };
     let (principal, verb) = (Principal::default(), Verb::Claim(claim));
     let command = Command { format: FORMAT, principal, not_after: None, address: address(), verb };

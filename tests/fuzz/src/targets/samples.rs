@@ -108,6 +108,7 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             revision: None,
             mark: false,
             on_gap: None,
+            forgotten_at: None,
         }),
     )
 }

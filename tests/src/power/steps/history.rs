@@ -72,6 +72,7 @@ impl History {
             revision: None,
             mark: false,
             on_gap: None,
+            forgotten_at: None,
         };
         self.apply(shard, 1, keys.clone(), |_| Verb::Claim(claim.clone()))?;
         self.apply(shard, 1, keys, |token| {

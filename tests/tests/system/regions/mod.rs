@@ -12,6 +12,7 @@ mod removal;
 mod security;
 mod set_back;
 mod standby;
+mod wiped;
 
 use crate::charges::{charge, claim, keep};
 use anyhow::{Context as _, Result, ensure};

@@ -2,6 +2,7 @@
 
 use super::{FAILOVER, ROUND_TRIP, short, specs};
 use crate::charges::{keep, kept};
+use crate::growing_memory::{SHORT, grants_older_requests, is_forgotten, is_too_old, run_dated};
 use anyhow::{Result, ensure};
 use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::{RouteChange, RouteRole};
@@ -45,5 +46,22 @@ async fn weaker_policies_are_named_also_after_a_restart_and_take_over_only_by_an
 
     world.insist(standby, RouteChange::FailoverToWeaker { force: false }).await?;
     kept(&world.client(standby, WITHIN)?, "before").await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_the_old_home_has_forgotten_is_too_old_in_one_that_remembers_longer() -> Result<()> {
+    let mut specs = specs(3);
+    specs[EU] = specs[EU].clone().extra(SHORT);
+    let world = World::start(program!(), specs, ROUND_TRIP).await?;
+    let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
+    let sent = run_dated(&eu, "old").await?;
+    is_forgotten(world.cluster(EU), "old").await?;
+    world.add(short()).await?;
+
+    world.insist(US, FAILOVER).await?;
+    ensure!(world.steady().await? == US);
+    is_too_old(&us, "old", sent).await?;
+    grants_older_requests(&us).await?;
     world.finish()
 }

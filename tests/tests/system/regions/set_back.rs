@@ -1,12 +1,27 @@
 //! A home whose disk is set back to a copy.
 
-use super::{exports_agree, is_unavailable, keep_many, outlives_its_horizon, short, start};
+use super::{exports_agree, is_unavailable, keep_many, manual, outlives_its_horizon, short, start};
 use crate::charges::kept;
 use anyhow::{Result, ensure};
 use hapax_core::regions::orders::RegionStatus;
 use hapax_server::telemetry::report::RegionQuestion;
-use hapax_tests::regions::{EU, US, WITHIN};
+use hapax_tests::TestCluster;
+use hapax_tests::regions::{AP, EU, US, WITHIN};
 use std::process::Command;
+
+async fn take_copy(cluster: &TestCluster) -> Result<()> {
+    cluster.stop(0).await?;
+    ensure!(
+        Command::new("cp").arg("-a").arg(cluster.data_dir(0)).arg(cluster.path("copy")).status()?.success()
+    );
+    Ok(())
+}
+
+async fn put_copy_back(cluster: &TestCluster) -> Result<()> {
+    cluster.stop(0).await?;
+    std::fs::remove_dir_all(cluster.data_dir(0))?;
+    Ok(std::fs::rename(cluster.path("copy"), cluster.data_dir(0))?)
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn it_stops_and_the_standby_takes_over_with_all_that_it_had() -> Result<()> {
@@ -15,15 +30,11 @@ async fn it_stops_and_the_standby_takes_over_with_all_that_it_had() -> Result<()
     world.add(short()).await?;
     keep_many(&world.client(EU, WITHIN)?, "before", 3).await?;
 
-    eu.stop(0).await?;
-    let copy = eu.path("copy");
-    ensure!(Command::new("cp").arg("-a").arg(eu.data_dir(0)).arg(&copy).status()?.success());
+    take_copy(eu).await?;
     world.launch_all().await?;
     outlives_its_horizon(&world.client(EU, WITHIN)?, "after").await?;
     exports_agree(&world).await?;
-    eu.stop(0).await?;
-    std::fs::remove_dir_all(eu.data_dir(0))?;
-    std::fs::rename(&copy, eu.data_dir(0))?;
+    put_copy_back(eu).await?;
 
     world.launch_all().await?;
     world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
@@ -36,5 +47,31 @@ async fn it_stops_and_the_standby_takes_over_with_all_that_it_had() -> Result<()
     }
     world.kill(US)?;
     is_unavailable(&world, EU, "").await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_stops_when_the_standby_returns_with_a_cursor_on_another_history() -> Result<()> {
+    let world = start(3).await?;
+    let (eu, client) = (world.cluster(EU), world.client(EU, WITHIN)?);
+    world.add(manual()).await?;
+    exports_agree(&world).await?;
+
+    // Only the standby sees what is lost.
+    world.kill(AP)?;
+    take_copy(eu).await?;
+    eu.launch_all()?;
+    keep_many(&client, "lost", 3).await?;
+    exports_agree(&world).await?;
+    world.isolate(US);
+    put_copy_back(eu).await?;
+
+    // And it returns when the logs are longer, and the horizon is later, than any that it has seen.
+    world.cluster(AP).launch_all()?;
+    eu.launch_all()?;
+    keep_many(&client, "other", 100).await?;
+    outlives_its_horizon(&client, "later").await?;
+    world.heal();
+    world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
     world.finish()
 }

@@ -116,7 +116,7 @@ enum RouteCommand {
         /// Remove it without the members that do not answer, after they were destroyed
         #[arg(long)]
         force: bool,
-        /// In the former standby: serve the tenants again, without any of their records. Keys that have run can run again
+        /// In the former standby, or a new cluster that waits for other regions: serve the tenants without any of their records. Keys that have run can run again
         #[arg(long, conflicts_with = "force")]
         serve_empty: bool,
     },
@@ -220,6 +220,9 @@ fn warning(change: &RouteChange) -> Option<&'static str> {
 /// What a change has led to.
 fn outcome(prefix: &Prefix, change: &RouteChange, status: &RegionStatus, now_ms: u64) -> String {
     let Some(route) = status.routes.iter().find(|it| it.route == *prefix) else {
+        if *change == RouteChange::Free {
+            return format!("this region serves the tenants under {prefix} by itself");
+        }
         return format!("this region no longer has the route {prefix}");
     };
     let (home, standby) = (&route.home, &route.standby);

@@ -381,5 +381,6 @@ fn claim(
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     }
 }

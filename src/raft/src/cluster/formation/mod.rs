@@ -20,12 +20,14 @@ use crate::base::config::NodeConfig;
 use crate::base::current_map;
 use crate::base::current_map::MapFileError;
 use crate::base::layout::{self, Layout, LayoutError};
+use crate::base::past;
 use crate::base::security::Stream;
 use crate::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
 use crate::cluster::peer_state::PeerState;
 use crate::founding_record::record::Record;
 use crate::transport::connection::{dial, request};
 use futures_util::future::join_all;
+use hapax_core::past::SharedTenants;
 use hapax_core::{Blob, META_SHARD};
 use hapax_store::disk::Disk;
 use hapax_store::log::{Log, LogError};
@@ -34,7 +36,7 @@ use hapax_wire::founding::{NodeState, Stage};
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapError};
 use hapax_wire::peer::{BootReportAsk, Channel, MapAsk, PeerBody, PeerFrame};
-use hapax_wire::version::VERSION_OF_MAPS;
+use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_PASTS};
 use search::{Entry, name_of, search};
 use std::io;
 use std::path::Path;
@@ -227,6 +229,7 @@ pub async fn form(
             }
             let (entry, record) = search(peer_state, config, make_layout, &mut reporter).await?;
             record.save(disk, dir)?;
+            save_shared_tenants(peer_state, config, &entry, (disk, dir))?;
             let map = match entry {
                 Entry::Founded(layout) => {
                     layout.save(disk, dir, config.cluster)?;
@@ -245,6 +248,22 @@ pub async fn form(
     peer_state.founding().follow(&map, Stage::Starting);
     save_record(peer_state, disk, dir)?;
     Ok(map)
+}
+
+/// Notes the tenants that a founder must ask other regions about. A node that is held at an earlier protocol cannot ask.
+fn save_shared_tenants(
+    peer_state: &PeerState,
+    config: &NodeConfig,
+    entry: &Entry,
+    (disk, dir): (&dyn Disk, &Path),
+) -> io::Result<()> {
+    let is_founder = !matches!(entry, Entry::Joined(map) if map.version > 1);
+    let can_ask = peer_state.me().versions.max >= VERSION_OF_PASTS;
+    let Some(region) = config.region.as_ref().filter(|_| is_founder && can_ask) else { return Ok(()) };
+
+    let shared =
+        region.peers.iter().flat_map(|(name, peer)| peer.tenants.iter().map(|it| (name.clone(), it.clone())));
+    past::save_founded(disk, dir, SharedTenants::founded(shared))
 }
 
 /// Goes on with the map of the data directory, or a newer one.

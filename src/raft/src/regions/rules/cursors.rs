@@ -33,7 +33,7 @@ pub(crate) struct Feed {
 pub(crate) struct Save {
     /// `None` if these are saved already.
     pub(crate) cursors: Option<SavedCursors>,
-    sealed: u64,
+    pub(crate) sealed: u64,
 }
 
 /// All feeds of one copy.

@@ -4,7 +4,7 @@
 //! operator; only an `add` that was interrupted must be repeated or removed. Repeating a change is no error.
 
 use super::ballots::{self, VOTE_TIMEOUT};
-use super::{descriptions, removed, status};
+use super::{descriptions, founding, removed, status};
 use crate::regions::coordinator::Coordinator;
 use crate::regions::leaders::TASK_TIMEOUT;
 use crate::regions::refusals::{invalid, is_removed_by_force, unavailable, unexpected_reply};
@@ -39,6 +39,7 @@ pub(in crate::regions) async fn carry_out(
         }
         RouteChange::Remove { force: false } => remove(coordinator, &entry?).await,
         RouteChange::Remove { force: true } => Box::pin(remove_alone(coordinator, &entry?)).await,
+        RouteChange::Free if entry.is_err() && founding::free(&coordinator.region, prefix).await? => Ok(()),
         RouteChange::Free => {
             let id = entry?.route().id;
             coordinator.apply(Event::Free { id }).await?;

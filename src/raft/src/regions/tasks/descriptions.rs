@@ -5,11 +5,13 @@
 use super::ballots::VOTE_TIMEOUT;
 use crate::regions::coordinator::{Compared, Coordinator};
 use crate::regions::local::LocalRegion;
-use crate::regions::refusals::unexpected_reply;
+use crate::regions::refusals::{unavailable, unexpected_reply};
 use crate::regions::register::Register;
-use crate::regions::rules::{Entry, Event};
+use crate::regions::rules::{Entry, Event, Phase};
+use crate::shard::tasks::past_exchange;
 use hapax_core::{Policies, Refusal};
 use hapax_wire::map::PackedPolicies;
+use hapax_wire::region::Description;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,14 +119,34 @@ pub(super) async fn learn(
     coordinator: &Coordinator,
     entry: &Entry,
 ) -> Result<Option<PackedPolicies>, Refusal> {
-    let region = &coordinator.region;
-    let route = entry.route();
-    let other = route.region(entry.side().ok_or_else(unexpected_reply)?.other());
-    let link = &region.links_to(other, &route.prefix)?.votes;
-    let Some(description) = link.describe(&route.prefix, VOTE_TIMEOUT).await? else { return Ok(None) };
+    let Some(description) = describe(coordinator, entry).await? else { return Ok(None) };
 
     // Rule 19.
-    let format = description.format.min(region.context().links.format());
-    coordinator.apply(Event::BothSupport { id: route.id, format }).await?;
+    let format = description.format.min(coordinator.region.context().links.format());
+    coordinator.apply(Event::BothSupport { id: entry.route().id, format }).await?;
     Ok(description.policies)
+}
+
+/// Rule 24: learns for how long the other region has remembered keys. Returns once the nodes of this one know it.
+pub(super) async fn learn_memories(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
+    let (region, route, theirs) = (&coordinator.region, entry.route(), entry.theirs());
+    // Only a home knows that the other region has stopped.
+    let is_home = matches!(entry.phase(), Phase::Home(_));
+    if is_home && theirs.generation == 0 {
+        return Ok(());
+    }
+    let Some(description) = describe(coordinator, entry).await? else { return Ok(()) };
+
+    let now = region.now().after(route.settings.max_skew_ms);
+    let end = is_home.then(|| theirs.gap(route.settings.max_skew_ms).end);
+    let past = &region.context().past;
+    let is_news = past.change(|known| known.hear_region(&description.remembered, &route.prefix, now, end));
+    let saved = if is_news { past_exchange::spread(region.context()).await } else { past.save().await };
+    saved.map_err(|error| unavailable(format!("the file `past` could not be saved: {error}")))
+}
+
+async fn describe(coordinator: &Coordinator, entry: &Entry) -> Result<Option<Description>, Refusal> {
+    let route = entry.route();
+    let other = route.region(entry.side().ok_or_else(unexpected_reply)?.other());
+    coordinator.region.links_to(other, &route.prefix)?.votes.describe(&route.prefix, VOTE_TIMEOUT).await
 }

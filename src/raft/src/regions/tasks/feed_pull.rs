@@ -2,6 +2,7 @@
 //!
 //! Contract: [`FeedCursors`] hears of a batch only after all its records have committed, and of a save only after it is stored.
 
+use super::descriptions;
 use super::feed_source::size_bytes;
 use crate::base::routes::RouteCount;
 use crate::regions::coordinator::Coordinator;
@@ -89,6 +90,16 @@ impl Feeds<'_> {
         loop {
             let _either = timeout(SAVE_INTERVAL, self.must_save.notified()).await;
             let save = self.cursors.lock().begin_save();
+
+            // Rule 24: no gap covers a generation once it is drained.
+            if let Some(entry) = self.coordinator.entry(self.route.id).filter(|it| it.drained() < save.sealed)
+                && let Err(refusal) = descriptions::learn_memories(self.coordinator, &entry).await
+            {
+                tracing::debug!(%refusal, "the other region has not said for how long it remembers keys");
+                sleep(PULL_BACKOFF).await;
+                continue;
+            }
+
             if let Some(cursors) = &save.cursors {
                 register.write(&self.coordinator.region, Some(cursors)).await?;
             }

@@ -4,16 +4,20 @@
 //! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
 //! every change before that is sent.
 
+use crate::base::codec::decode_payload;
+use crate::base::types::Payload;
 use crate::regions::leaders;
 use crate::regions::local::{LocalRegion, millis};
 use crate::regions::refusals::unavailable;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
-use hapax_core::{Address, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect};
+use hapax_core::{
+    Address, Batch, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
+};
 use hapax_store::address_map::AddressSet;
 use hapax_store::codec::batch::decode_batch;
-use hapax_store::log::{GroupLog, LogError};
+use hapax_store::log::{GroupLog, LogEntry, LogError};
 use hapax_store::records::{AppliedMeta, PageSize};
 use hapax_wire::peer::routes::{FeedPull, Task};
 use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, Scan};
@@ -64,34 +68,29 @@ pub(in crate::regions) async fn batch(
     let route = route_in(&meta, &ask)?.clone();
     let seeded = region.seeded(state.shard).max(route.set_back_at.unwrap_or_default());
 
-    // Rule 20: the other region has read more of this log than there is.
-    if pull.cursor.seeded == seeded
-        && pull.cursor.index > index_of(&meta)
-        && region.context().links.format() >= 4
-    {
-        region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
-        return Err(unavailable("the shard was set back to a copy of its disk"));
-    }
-
     let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.sealed() });
     let log = region.context().log.group(replica.placement().log_group());
-    let source = Source { state: Arc::clone(&state), meta, route, seeded };
-    let mut cursor = pull.cursor.clone();
-    if cursor.index == 0 || cursor.seeded != seeded {
-        cursor = source.scan_from(Token::NONE);
-    }
-    state.retained_log.feed(ask.route, cursor.index);
-    let (records, next, is_all) = if cursor.scan.is_none() {
-        leaders::read(move || source.follow_log(&log, cursor)).await?
-    } else if pull.may_scan {
-        let _slot = region.scans.acquire().await;
-        let page = leaders::read(move || source.scan(cursor)).await?;
-        let bytes: usize = page.0.iter().map(size_bytes).sum();
-        sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;
-        page
-    } else {
-        (Vec::new(), cursor, false)
+    let source = Source { state: Arc::clone(&state), log, meta, route, seeded };
+    let is_fresh = pull.cursor.index == 0 || pull.cursor.seeded != seeded;
+    let cursor = if is_fresh { source.scan_from(Token::NONE) } else { pull.cursor.clone() };
+    // With the entry at the cursor, which shows its history.
+    state.retained_log.feed(ask.route, cursor.index.saturating_sub(1));
+
+    let is_scan = cursor.scan.is_some() && pull.may_scan;
+    let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
+    let part = leaders::read(move || source.part_after(cursor, is_scan)).await?;
+
+    // Rule 20.
+    let Some((records, next, is_all)) = part else {
+        if region.context().links.format() >= 4 {
+            region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
+        }
+        return Err(unavailable("the shard was set back to a copy of its disk"));
     };
+    if is_scan {
+        let bytes: usize = records.iter().map(size_bytes).sum();
+        sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;
+    }
     Ok(FeedBatch { generation, records, next, end: is_all.then_some(end) })
 }
 
@@ -116,12 +115,21 @@ fn route_in<'a>(meta: &'a AppliedMeta, ask: &FeedPull) -> Result<&'a ShardRoute,
     }
 }
 
+/// An entry's commands; one that has none has no time either.
+fn batch_of(entry: &LogEntry) -> Result<Batch, String> {
+    match decode_payload(&entry.payload).map_err(|error| error.to_string())? {
+        Payload::Normal(it) => decode_batch(&it.0).map_err(|error| error.to_string()),
+        _ => Ok(Batch::default()),
+    }
+}
+
 /// Records, the cursor after them, and whether nothing is left.
 type Part = (Vec<(Address, Record)>, Cursor, bool);
 
 /// A shard as of one applied position. Its records may be newer, which does no harm.
 struct Source {
     state: Arc<ReplicaState>,
+    log: GroupLog,
     meta: AppliedMeta,
     route: ShardRoute,
     seeded: LogTime,
@@ -135,7 +143,38 @@ impl Source {
     /// The cursor of a scan for the changes from `position` on. The log has what changes while it runs.
     fn scan_from(&self, position: Token) -> Cursor {
         let scan = Some(Scan { after: None, position: self.next_position() });
-        Cursor { seeded: self.seeded, index: index_of(&self.meta), skip: 0, position, scan }
+        Cursor { seeded: self.seeded, index: index_of(&self.meta), skip: 0, position, scan, entry: None }
+    }
+
+    /// The next part of the feed; `None` if the cursor is beyond the end of the log, or on another history of it.
+    fn part_after(&self, cursor: Cursor, is_scan: bool) -> Result<Option<Part>, String> {
+        if cursor.index > index_of(&self.meta) {
+            return Ok(None);
+        }
+        let (index, own) = (cursor.index, self.entry_at(cursor.index)?);
+        if cursor.entry.zip(own).is_some_and(|(theirs, own)| theirs != own) {
+            return Ok(None);
+        }
+
+        let (records, mut next, is_all) = match cursor.scan {
+            None => self.follow_log(cursor)?,
+            Some(_) if is_scan => self.scan(cursor)?,
+            Some(_) => (Vec::new(), cursor, false),
+        };
+        next.entry = if next.index == index { own } else { self.entry_at(next.index)? };
+        Ok(Some((records, next, is_all)))
+    }
+
+    /// The term and the time of an entry; `None` if it is purged, or the other region cannot take them (rule 19).
+    fn entry_at(&self, index: u64) -> Result<Option<(u64, LogTime)>, String> {
+        if self.route.format < 4 {
+            return Ok(None);
+        }
+        match self.log.read(index, index + 1, LOG_BYTES_MAX) {
+            Err(LogError::Purged { .. }) => Ok(None),
+            Err(error) => Err(error.to_string()),
+            Ok(entries) => entries.first().map(|it| Ok((it.term, batch_of(it)?.time))).transpose(),
+        }
     }
 
     fn side(&self) -> Side {
@@ -181,9 +220,10 @@ impl Source {
         is_own && self.route.route.prefix.covers(&command.address)
     }
 
-    fn follow_log(&self, log: &GroupLog, mut cursor: Cursor) -> Result<Part, String> {
+    fn follow_log(&self, mut cursor: Cursor) -> Result<Part, String> {
         let last = index_of(&self.meta);
-        let entries = match (cursor.index < last).then(|| log.read(cursor.index + 1, last + 1, LOG_BYTES_MAX))
+        let entries = match (cursor.index < last)
+            .then(|| self.log.read(cursor.index + 1, last + 1, LOG_BYTES_MAX))
         {
             None => Vec::new(),
             Some(Err(LogError::Purged { .. })) => {
@@ -195,15 +235,7 @@ impl Source {
         };
         let (mut records, mut bytes, mut seen) = (Vec::new(), 0, AddressSet::default());
         for entry in entries {
-            let commands = match crate::base::codec::decode_payload(&entry.payload)
-                .map_err(|error| error.to_string())?
-            {
-                crate::base::types::Payload::Normal(it) => {
-                    decode_batch(&it.0).map_err(|error| error.to_string())?.commands
-                }
-                _ => Vec::new(),
-            };
-            for command in commands.into_iter().skip(cursor.skip as usize) {
+            for command in batch_of(&entry)?.commands.into_iter().skip(cursor.skip as usize) {
                 if records.len() >= BATCH.rows || bytes >= BATCH.bytes {
                     return Ok((records, cursor, false));
                 }

@@ -5,6 +5,7 @@ pub(super) mod changes;
 pub(super) mod descriptions;
 pub(super) mod feed_pull;
 pub(super) mod feed_source;
+pub(super) mod founding;
 pub(super) mod publish;
 pub(super) mod removed;
 pub(super) mod status;

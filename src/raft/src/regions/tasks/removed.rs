@@ -1,4 +1,4 @@
-//! The routes that this region has removed by force. A member that returns with one of them is told to stop (rule 21).
+//! The routes that this region has removed by force. A member that returns with one of them stops (rule 21).
 //!
 //! Contract: an id is stored before its route is removed, and counts only once the route is gone.
 

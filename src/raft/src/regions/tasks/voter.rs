@@ -35,9 +35,12 @@ pub(in crate::regions) async fn answer(
             return Err(removed_by_force());
         }
         let unknown = || {
-            unavailable(format!(
-                "it does not have this route {prefix}. If it was wiped, it grants those keys by itself: keep callers away from it"
-            ))
+            let advice = if coordinator.region.context().past.now().past.shared.holds_under(&prefix) {
+                "It was founded again, and refuses those tenants: remove the route and add it again"
+            } else {
+                "If it was wiped, it grants those keys by itself: keep callers away from it"
+            };
+            unavailable(format!("it does not have this route {prefix}. {advice}"))
         };
         return (ask == RegionAsk::Leave).then_some(RegionReply::Done).ok_or_else(unknown);
     };

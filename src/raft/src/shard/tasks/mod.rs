@@ -7,6 +7,7 @@ pub mod confirm_leadership;
 pub mod count_quotas;
 pub(crate) mod health_watch;
 pub mod heartbeats;
+pub mod past_exchange;
 pub mod readiness;
 pub mod renew_files;
 pub mod scrub;

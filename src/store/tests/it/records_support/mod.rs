@@ -244,6 +244,7 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             revision: None,
             mark: false,
             on_gap: None,
+            forgotten_at: None,
         }),
     )
 }

@@ -238,6 +238,7 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         revision: None,
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     }
 }
 

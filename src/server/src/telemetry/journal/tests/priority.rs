@@ -22,6 +22,7 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         revision: Some(Revision::new(number, expect).unwrap()),
         mark: false,
         on_gap: None,
+        forgotten_at: None,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }

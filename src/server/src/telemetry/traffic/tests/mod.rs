@@ -137,6 +137,7 @@ impl Answered {
             revision: None,
             mark: false,
             on_gap: None,
+            forgotten_at: None,
         };
         Self { claim: Some(claim), ..self }
     }

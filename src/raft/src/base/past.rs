@@ -1,0 +1,149 @@
+//! What this node knows of its cluster's [past](hapax_core::past), and the file that keeps it.
+//!
+//! Contract: what it hears counts at once, and is saved soon after. What a kill loses, it hears again. The file has the memories in
+//! force, so a start with another configuration finds what they were.
+
+use super::atomic_file::{AtomicFileError, Kind};
+use super::policies::ActivePolicies;
+use hapax_core::past::{Memories, Past, Remembered, SharedTenants};
+use hapax_core::regions::Prefix;
+use hapax_core::{Address, LogTime};
+use hapax_host::env::aside;
+use hapax_store::disk::Disk;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::sync::{Mutex, watch};
+
+const FILE_NAME: &str = "past";
+const KIND: Kind = Kind { magic: b"HAPAXPA\n", version: 1 };
+
+/// Writes the file of a node that founds its cluster.
+pub(crate) fn save_founded(disk: &dyn Disk, dir: &Path, shared: SharedTenants) -> io::Result<()> {
+    KIND.save(disk, &dir.join(FILE_NAME), &Past { shared, ..Past::default() })
+}
+
+/// The past, under the policies that it has last seen.
+#[derive(Clone, Debug)]
+pub(crate) struct KnownPast {
+    pub(crate) past: Past,
+    policies: Arc<ActivePolicies>,
+}
+
+impl KnownPast {
+    /// From when on a shorter memory than that of the `active` policies may have ended the record of a request.
+    pub(crate) fn forgotten_at(
+        &self,
+        address: &Address,
+        first_sent: LogTime,
+        active: &Arc<ActivePolicies>,
+    ) -> Option<LogTime> {
+        let earlier = self.past.remembered.earlier.forgotten_at(address, first_sent);
+        if Arc::ptr_eq(&self.policies, active) {
+            return earlier;
+        }
+
+        // The policies have changed just now.
+        let last = self.policies.index.find(address.tenant(), address.operation());
+        let forgotten_at = first_sent.after(last.retention_success_ms).after(last.memory_ms);
+        Some(earlier.map_or(forgotten_at, |earlier| earlier.min(forgotten_at)))
+    }
+
+    /// The memories in force.
+    pub(crate) fn present(&self) -> &Memories {
+        &self.policies.memories
+    }
+
+    /// Adds what another node of the cluster knows.
+    pub(crate) fn hear(&mut self, theirs: &Past, now: LogTime) {
+        self.past.remembered.hear(&theirs.remembered, &Prefix::ALL, (now, None), &self.policies.memories);
+        self.past.shared.hear(&theirs.shared);
+    }
+
+    /// Adds what another region remembers under a prefix. It has granted nothing after `end`, if that is known.
+    pub(crate) fn hear_region(
+        &mut self,
+        theirs: &Remembered,
+        prefix: &Prefix,
+        now: LogTime,
+        end: Option<LogTime>,
+    ) {
+        self.past.remembered.hear(theirs, prefix, (now, end), &self.policies.memories);
+    }
+
+    /// Notes the policies that are in force from `now` on.
+    pub(crate) fn follow(&mut self, policies: Arc<ActivePolicies>, now: LogTime) {
+        if !Arc::ptr_eq(&self.policies, &policies) {
+            self.past.remembered.replace(&policies.memories, now);
+            self.policies = policies;
+        }
+    }
+}
+
+/// The past of a running node.
+pub struct PastFile {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+    known: watch::Sender<Arc<KnownPast>>,
+    /// What the file has; held while it is written.
+    saved: Arc<Mutex<Past>>,
+}
+
+impl PastFile {
+    /// Reads the file, and notes the policies with which the node starts.
+    pub(crate) fn open(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        policies: Arc<ActivePolicies>,
+        now: LogTime,
+    ) -> Result<Self, AtomicFileError> {
+        let path = dir.join(FILE_NAME);
+        let mut saved: Past = KIND.load(disk.as_ref(), &path)?.unwrap_or_default();
+        let mut past = saved.clone();
+        past.remembered.replace(&policies.memories, now);
+
+        // Before the first grant. A node starts on a full disk too, and then tries again.
+        if past != saved && KIND.save(disk.as_ref(), &path, &past).is_ok() {
+            saved = past.clone();
+        }
+        let known = watch::Sender::new(Arc::new(KnownPast { past, policies }));
+        Ok(Self { disk, path, known, saved: Arc::new(Mutex::new(saved)) })
+    }
+
+    pub(crate) fn now(&self) -> Arc<KnownPast> {
+        Arc::clone(&self.known.borrow())
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<KnownPast>> {
+        self.known.subscribe()
+    }
+
+    /// Adds to what is known; returns whether that was news.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut KnownPast)) -> bool {
+        self.known.send_if_modified(|known| {
+            let mut changed = KnownPast::clone(known);
+            change(&mut changed);
+            let is_news = changed.past != known.past;
+            *known = Arc::new(changed);
+            is_news
+        })
+    }
+
+    /// Returns once what is known now is on disk.
+    pub(crate) async fn save(&self) -> io::Result<()> {
+        let mut saved = Arc::clone(&self.saved).lock_owned().await;
+        let known = self.now();
+        if *saved == known.past {
+            return Ok(());
+        }
+
+        // The write keeps the lock if the caller gives up, or it could replace a newer file.
+        let (disk, path) = (Arc::clone(&self.disk), self.path.clone());
+        let written = aside(move || {
+            KIND.save(disk.as_ref(), &path, &known.past)?;
+            saved.clone_from(&known.past);
+            Ok(())
+        });
+        written.await.unwrap_or_else(|| Err(io::Error::other("writing the file `past` failed")))
+    }
+}

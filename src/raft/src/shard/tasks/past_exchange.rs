@@ -1,0 +1,109 @@
+//! Keeps this node's [past](crate::base::past) up to date with its policies, on disk, and known to its peers.
+//!
+//! A peer is told when it connects and when there is news. One with other memories is asked again and again, since it grants under
+//! them for as long as it runs.
+
+use crate::base::past::KnownPast;
+use crate::shard::context::Context;
+use crate::transport::link::PeerLink;
+use futures_util::future::{join, join_all};
+use hapax_core::LogTime;
+use hapax_core::past::Past;
+use hapax_host::stop::Stopping;
+use hapax_wire::ids::NodeId;
+use hapax_wire::peer::{PastAsk, PastReply, PeerBody};
+use hapax_wire::version::VERSION_OF_PASTS;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The pause between two looks at the peers: less than it takes a node that has just connected to become a leader.
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Timeout for one exchange.
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(1);
+/// What a request usually takes at most, bytes.
+const ASK_BYTES: usize = 4096;
+
+/// Runs until `stop`.
+pub async fn run(context: Arc<Context>, mut stop: Stopping) {
+    tokio::select! {
+        _never = join(keep(&context), tell_peers(&context)) => {}
+        () = stop.wait() => {}
+    }
+}
+
+/// Follows the policies, and saves what is known.
+async fn keep(context: &Context) {
+    let (mut maps, mut news) = (context.map.subscribe(), context.past.subscribe());
+    let mut has_failed = false;
+    loop {
+        context.past.change(|known| known.follow(context.map.policies(), now(context)));
+        let saved = context.past.save().await;
+        if let (Err(error), false) = (&saved, has_failed) {
+            tracing::error!(%error, "the file `past` could not be saved");
+        }
+        has_failed = saved.is_err();
+
+        tokio::select! {
+            _sender_lives = maps.changed() => {}
+            _sender_lives = news.changed() => {}
+            () = sleep(EXCHANGE_TIMEOUT), if has_failed => {}
+        }
+    }
+}
+
+async fn tell_peers(context: &Context) {
+    let mut news = context.past.subscribe();
+    let mut told: BTreeMap<NodeId, Arc<KnownPast>> = BTreeMap::new();
+    loop {
+        let known = Arc::clone(&news.borrow_and_update());
+        told.retain(|peer, last| context.links.is_up(*peer) && last.past == known.past);
+
+        let mut due = connected(context);
+        due.retain(|link| !told.contains_key(&link.peer()));
+        let replies = join_all(due.iter().map(|link| exchange(context, link, &known.past))).await;
+        for (link, theirs) in due.iter().zip(replies) {
+            if theirs.is_some_and(|theirs| theirs.remembered.in_force == known.past.remembered.in_force) {
+                told.insert(link.peer(), Arc::clone(&known));
+            }
+        }
+
+        tokio::select! {
+            _sender_lives = news.changed() => {}
+            () = sleep(LOOK_INTERVAL) => {}
+        }
+    }
+}
+
+/// Returns once what this node knows is on its disk, and each connected peer has heard it or had its time.
+pub(crate) async fn spread(context: &Context) -> io::Result<()> {
+    let (known, links) = (context.past.now(), connected(context));
+    let told = join_all(links.iter().map(|link| exchange(context, link, &known.past)));
+    join(context.past.save(), told).await.0
+}
+
+fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
+    let mut links = context.links.all();
+    links.retain(|link| link.is_up() && link.speaks(VERSION_OF_PASTS));
+    links
+}
+
+async fn exchange(context: &Context, link: &PeerLink, own: &Past) -> Option<Box<Past>> {
+    let reply = link.ask(PastAsk(Box::new(own.clone())), ASK_BYTES, EXCHANGE_TIMEOUT).await.ok()?;
+    let PeerBody::PastReply(PastReply(theirs)) = reply else { return None };
+    context.past.change(|known| known.hear(&theirs, now(context)));
+    Some(theirs)
+}
+
+/// Takes what a peer knows, and returns what this node does.
+#[must_use]
+pub fn answer(context: &Context, PastAsk(theirs): &PastAsk) -> PastReply {
+    context.past.change(|known| known.hear(theirs, now(context)));
+    PastReply(Box::new(context.past.now().past.clone()))
+}
+
+fn now(context: &Context) -> LogTime {
+    LogTime(context.env.clock.wall_ms())
+}
