@@ -6,7 +6,7 @@
 //! index.
 
 use crate::access::ReadRights;
-use crate::command::{Command, Verb};
+use crate::command::{Command, FORMAT, Verb};
 use crate::fingerprint::Fingerprint;
 use crate::policy::Mode;
 use crate::record::Record;
@@ -68,7 +68,7 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Ga
     let decided = decide(found, command, anywhere(now), now);
     let is_granted = matches!(decided, Transition { reply: Reply::Granted(_), change: Change::Put(_) });
     let settled = found.and_then(|record| record.settle(now));
-    if !is_granted || lost.is_cleared(claim, settled.as_deref()) == Some(true) {
+    if !is_granted || lost.is_cleared(claim, settled.as_deref(), FORMAT) == Some(true) {
         return None;
     }
 

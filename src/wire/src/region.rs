@@ -117,12 +117,21 @@ pub enum RegionReply {
     /// What it is like.
     Described(Description),
     /// The routes that name the sender.
-    Routes(Vec<Prefix>),
+    Routes(Memberships),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
-    6 => Described(Description), 7 => Routes(Vec<Prefix>),
+    6 => Described(Description), 7 => Routes(Memberships),
 });
+
+/// The routes of a region that name another one as a member.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Memberships {
+    /// Those that it has.
+    pub present: Vec<Prefix>,
+    /// Those that it has removed, and whose records it has kept.
+    pub former: Vec<Prefix>,
+}
 
 /// What any node of a region can say about it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -168,11 +177,12 @@ pub struct Report {
     pub is_failing_over: bool,
     /// The number of its data shards.
     pub shards: u32,
-    /// The highest generation of the other region of which it has every change.
+    /// The highest generation of the other region of which it has every change. From a witness: 0, or the generation whose
+    /// `policies` it passes on.
     pub drained: u64,
     /// How far its copy is behind, ms; `None` while it has no whole copy.
     pub lag_ms: Option<u64>,
-    /// A checksum of its policies under the prefix.
+    /// A checksum of its policies under the prefix, or of those that it passes on.
     pub policies: u32,
 }
 

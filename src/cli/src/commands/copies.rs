@@ -3,7 +3,7 @@
 use crate::session::Session;
 use hapax_client::Error;
 use hapax_core::regions::Prefix;
-use hapax_core::regions::orders::RegionStatus;
+use hapax_core::regions::orders::{RegionStatus, RouteRole};
 use hapax_core::{Address, ErrorCode, Reply, StateKind};
 use hapax_server::backup::routes::RouteCopy;
 use hapax_server::telemetry::report::{Question, RegionQuestion};
@@ -31,6 +31,8 @@ pub(super) async fn status_for_remark(session: &Session, under: &Prefix) -> Regi
 pub(super) struct Copies {
     /// `Err` if the routes are not known.
     found: Result<Vec<RouteCopy>, String>,
+    /// The tenants that it refuses, and so has no records of.
+    refused: Vec<Prefix>,
     under: Prefix,
     began_ms: u64,
 }
@@ -38,8 +40,16 @@ pub(super) struct Copies {
 impl Copies {
     /// Before the first record under a prefix is read.
     pub(super) async fn before(session: &Session, under: &Prefix, began_ms: u64) -> Self {
-        let found = status(session, under).await.map(|status| RouteCopy::all(&status, began_ms));
-        Self { found: found.map_err(|error| format!("{error:#}")), under: under.clone(), began_ms }
+        let status = status(session, under).await.map_err(|error| format!("{error:#}"));
+        let retired = status.iter().flat_map(|it| &it.routes).filter(|it| it.role == RouteRole::Retired);
+        let refused = status.iter().flat_map(|it| &it.refused).map(|it| &it.prefix);
+        let refused = refused.chain(retired.map(|it| &it.route)).cloned().collect();
+        Self {
+            found: status.map(|status| RouteCopy::all(&status, began_ms)),
+            refused,
+            under: under.clone(),
+            began_ms,
+        }
     }
 
     /// After the last one: a copy may have been dropped meanwhile.
@@ -63,7 +73,12 @@ impl Copies {
     /// What may be missing.
     pub(super) fn shortfalls(&self) -> Vec<String> {
         match &self.found {
-            Ok(found) => found.iter().flat_map(|copy| copy.shortfalls(self.began_ms)).collect(),
+            Ok(found) => {
+                let refused = self.refused.iter().map(|it| {
+                    format!("this region refuses the tenants under {it}: their records may be in another one")
+                });
+                found.iter().flat_map(|copy| copy.shortfalls(self.began_ms)).chain(refused).collect()
+            }
             Err(why) => {
                 vec![format!("the routes between regions are not known, so a copy may be behind: {why}")]
             }

@@ -31,6 +31,25 @@ pub struct Held<'a> {
     pub is_named: bool,
 }
 
+impl std::fmt::Display for Held<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { region, prefix, is_named } = self;
+        if *is_named {
+            write!(
+                f,
+                "this cluster has lost its part in the route {prefix}: call the region that has its records. \
+                 To rejoin, remove the route there and add it again"
+            )
+        } else {
+            write!(
+                f,
+                "this cluster is new, and the region {region} has not yet said that no route under {prefix} names it. \
+                 If none does, run `hapax region route remove '{prefix}' --serve-empty`"
+            )
+        }
+    }
+}
+
 impl SharedTenants {
     /// For a cluster that is founded with these regions, each with what it may share.
     pub fn founded(peers: impl IntoIterator<Item = (String, Prefix)>) -> Self {

@@ -107,6 +107,8 @@ impl Ancestry {
         let forgotten = self.forgotten;
         let is_erased = forgotten.has_seen(self.granted);
         for run in self.conflicts.iter_mut().flat_map(|conflicts| &mut conflicts.losers) {
+            // An early one is of a later claim than the record's.
+            let is_erased = is_erased && !run.detail.is_early;
             run.outcome.take_if(|_| is_erased || forgotten.has_seen(Dot { side: run.side, at: run.token }));
         }
     }

@@ -37,9 +37,7 @@ pub(super) struct Site<'a> {
 
 /// Applies any command but [`RegionVerb::SetRoutes`] to the record as stored.
 pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &RouteTable) -> Transition {
-    let route = table.find(&command.address);
-    let format = route.map_or(command.format, |route| route.format.min(command.format));
-    let site = Site { table, route, at, format };
+    let site = Site { table, route: table.find(&command.address), at, format: table.format_of(command) };
     match &command.verb {
         Verb::Region(RegionVerb::Store(store)) => write_register(stored, store, at),
         Verb::Region(RegionVerb::Merge(merge)) => merge::apply(stored, merge, site),
@@ -108,7 +106,9 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
         Verb::Complete(complete) => match decided() {
             fenced @ Transition { reply: Reply::Fenced, .. } if site.format >= 4 => {
-                match conflict::complete(complete, found, site) {
+                match conflict::complete(complete, found, site)
+                    .or_else(|| gap::complete_released(complete, found, now))
+                {
                     Some(taken) => taken,
                     None => return early::store(complete, &command.address, before, site).unwrap_or(fenced),
                 }

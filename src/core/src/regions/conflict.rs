@@ -4,12 +4,13 @@
 
 use super::ancestry::{Run, RunDetail};
 use super::apply::{Site, held_back};
+use super::early;
 use crate::command::Complete;
 use crate::error::{ErrorCode, Invalid, Refusal};
 use crate::fingerprint::Fields;
 use crate::nonce::Nonce;
 use crate::outcome::OutcomeClass;
-use crate::record::{OpenCause, Record, State};
+use crate::record::{Matching, OpenCause, Record, State};
 use crate::reply::{CompletedReply, Reply};
 use crate::time::LogTime;
 use crate::token::Token;
@@ -106,6 +107,10 @@ pub(super) fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Tran
         return invalid("this run is of another revision than the kept one");
     }
 
+    if run.detail.is_early && former.history.is_some() {
+        return invalid("the revision of this run is not known before its claim arrives");
+    }
+
     let mut base = Record { token, nonce: Nonce::OF_IMPORT, ..former.clone() };
     if let Some(request) =
         run.detail.request.filter(|it| former.imported.is_some() || !it.is_same(&former.forms()))
@@ -114,6 +119,10 @@ pub(super) fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Tran
         base.exact = request.exact;
         base.fields = Fields::default();
         base.imported = None;
+    }
+    // The record may be that of another request.
+    if run.detail.is_early && !former.is_placeholder() {
+        base.imported = Some(Matching::Unknown);
     }
     let Some(mut record) = base.with_outcome_of(run, now.after(former.terms.retention_success_ms)) else {
         return invalid("this run has no outcome to replay");
@@ -125,7 +134,7 @@ pub(super) fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Tran
         State::Completed(_) | State::Spent(_) => false,
     };
     if let Some(ancestry) = &mut record.routed {
-        ancestry.suspect = None;
+        ancestry.suspect = run.detail.is_early.then_some(early::STANDS_IN);
         if may_be_running {
             ancestry.conflicts.get_or_insert_default().add(former.lost_run(site.format));
         }

@@ -11,7 +11,7 @@ use super::table::Gap;
 use super::{conflict, gap};
 use crate::address::Address;
 use crate::bytes::Blob;
-use crate::command::Complete;
+use crate::command::{Complete, FORMAT};
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::nonce::Nonce;
 use crate::policy::Policy;
@@ -22,6 +22,10 @@ use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::Transition;
 use crate::view::StateKind;
+
+/// Marks a record that stands in for a claim which has not arrived.
+pub(super) const STANDS_IN: Suspect =
+    Suspect { is_placeholder: true, is_vouched: false, route: 0, first_sent: LogTime::ZERO };
 
 /// Stores the outcome of a token that the record or tombstone `before` does not have. Returns `None` if the token is fenced.
 pub(super) fn store(
@@ -122,14 +126,19 @@ pub(super) fn placeholder(token: Token, now: LogTime) -> Record {
             marked: true,
         }),
     };
-    let suspect = Suspect { is_placeholder: true, is_vouched: false, route: 0, first_sent: LogTime::ZERO };
     let ancestry =
-        Ancestry { vector: Vector::default(), suspect: Some(suspect), ..record.ancestry().into_owned() };
+        Ancestry { vector: Vector::default(), suspect: Some(STANDS_IN), ..record.ancestry().into_owned() };
     record.routed = Some(Box::new(ancestry));
     record
 }
 
-/// Before a merge: gives `claim` the early outcome that `beside` has of it. Expiry must have been applied to both.
+/// Whether a record only says how the run of `claim` has ended. The claim knows the request, its terms and its revisions.
+pub(super) fn stands_in_for(record: &Record, claim: &Record) -> bool {
+    let is_of_claim = record.awaits_claim() || (record.is_placeholder() && record.token == claim.token);
+    is_of_claim && record.ending().is_some() && !claim.is_placeholder()
+}
+
+/// Before a merge: gives `claim` the early outcome that `beside` has of it, listed or as its own. Expiry must have been applied to both.
 pub(super) fn join(claim: &mut Record, beside: &mut Record, now: LogTime) {
     // A reset has seen these outcomes.
     let is_absent = claim.settle(now).is_none();
@@ -140,9 +149,10 @@ pub(super) fn join(claim: &mut Record, beside: &mut Record, now: LogTime) {
     });
 
     let is_own = |run: &Run| run.detail.is_early && run.token == claim.token;
-    let Some(run) = beside.conflicts().and_then(|it| it.losers.iter().find(|run| is_own(run))) else {
-        return;
-    };
+    let listed = beside.conflicts().and_then(|it| it.losers.iter().find(|run| is_own(run)));
+    // A verdict does not say which revision it is about.
+    let is_its_own = stands_in_for(beside, claim) && (beside.token == claim.token || claim.history.is_none());
+    let Some(run) = listed.cloned().or_else(|| is_its_own.then(|| beside.lost_run(FORMAT))) else { return };
     let joined = match &claim.state {
         _ if is_absent => return,
         _ if claim.ending() == run.ending => claim.clone(),

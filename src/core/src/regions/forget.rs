@@ -10,6 +10,7 @@ use crate::command::{Forget, ForgetMode};
 use crate::record::Record;
 use crate::reply::Reply;
 use crate::time::LogTime;
+use crate::token::Token;
 use crate::transition::{Change, Transition};
 
 /// What a forget does, given what it would do without routes.
@@ -37,6 +38,10 @@ pub(super) fn make_last(
     let spares_outcomes = site.format >= 4 && is_reset && has_no_outcome;
     if !is_repeated && !spares_outcomes {
         ancestry.forgotten = ancestry.vector;
+        // By this a merge tells it from a reset that has seen only an erase.
+        if let Some(route) = site.route.filter(|_| site.format >= 4 && is_reset) {
+            ancestry.forgotten.advance(route.side, Token::NONE);
+        }
     }
 
     let mut record = match &decided.change {
@@ -65,7 +70,10 @@ fn may_be_in(gap: Gap, forget: &Forget, found: Option<&Record>, site: Site<'_>) 
     let waits = forget.mode == ForgetMode::Erase || (site.format >= 4 && !forget.force);
     found.is_none_or(|record| {
         let is_old = record.token < gap.floor && waits;
-        record.state.checkpoint().is_some() && (record.is_placeholder() || is_old)
+        let is_erased_unended =
+            site.format >= 4 && forget.mode == ForgetMode::Reset && record.ending().is_none();
+        (record.state.checkpoint().is_some() && (record.is_placeholder() || is_old))
+            || (is_erased_unended && is_old)
     })
 }
 

@@ -8,7 +8,7 @@ use super::ancestry::{Ancestry, Suspect};
 use super::apply::{Site, held_back, unavailable};
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
-use crate::command::{Claim, Verb};
+use crate::command::{Claim, Complete, Verb};
 use crate::nonce::Nonce;
 use crate::policy::{Mode, OnGap, OnLapse};
 use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
@@ -18,7 +18,8 @@ use crate::text::Reason;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{Change, Transition};
-use crate::verbs::claim::{AHEAD_MAX_MS, shadow};
+use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow};
+use crate::verbs::complete::{completed, leaves_doubt};
 use crate::view::{StateKind, View};
 
 /// The field of a refusal that a gap causes.
@@ -27,11 +28,11 @@ const REFUSAL: &str = "the request may have run in a region that has failed: see
 pub(super) const DOUBT_REASON: &str = "it may have run in another region";
 
 /// Whether a claim that would be granted may have run in this gap. Expiry must have been applied to `found`.
-fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime) -> bool {
+fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime, format: u8) -> bool {
     if is_forgotten(claim, gap, now) {
         return false;
     }
-    match gap.is_cleared(claim, found) {
+    match gap.is_cleared(claim, found, format) {
         Some(is_cleared) => !is_cleared,
         None => claim.first_sent.is_some_and(|sent| sent < gap.end || sent > now.after(AHEAD_MAX_MS)),
     }
@@ -39,15 +40,16 @@ fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime) -> 
 
 impl Gap {
     /// Whether the open record of a claim's request was granted or resolved after this gap; `None` if there is no such record.
-    /// Expiry must have been applied to `found`.
-    pub(crate) fn is_cleared(self, claim: &Claim, found: Option<&Record>) -> Option<bool> {
+    /// That of another request clears nothing. Expiry must have been applied to `found`.
+    pub(crate) fn is_cleared(self, claim: &Claim, found: Option<&Record>, format: u8) -> Option<bool> {
         let is_own = |record: &&Record| {
             matches!(record.state, State::Open(_))
                 && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
         };
         let record = found.filter(is_own)?;
         let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
-        Some(record.token >= self.floor || resolved.is_some_and(|it| it.at >= self.end))
+        let is_cleared = record.token >= self.floor || resolved.is_some_and(|it| it.at >= self.end);
+        (!is_cleared || format < 4 || is_same_request(record, claim, format)).then_some(is_cleared)
     }
 }
 
@@ -89,7 +91,8 @@ pub(super) fn check(
         return decided;
     };
     let now = site.at.time;
-    let Some((route, _)) = site.table.gaps(address).find(|(_, gap)| is_suspect(claim, found, *gap, now))
+    let Some((route, _)) =
+        site.table.gaps(address).find(|(_, gap)| is_suspect(claim, found, *gap, now, site.format))
     else {
         return decided;
     };
@@ -190,6 +193,24 @@ pub(super) fn confirm(decided: Transition, token: Token, found: Option<&Record>)
     Transition::put(decided.reply, record)
 }
 
+/// Takes the outcome of a holder whose claim a verdict has released, if only a placeholder has come since: that was no grant.
+pub(super) fn complete_released(
+    complete: &Complete,
+    found: Option<&Record>,
+    now: LogTime,
+) -> Option<Transition> {
+    let is_released =
+        |record: &&Record| record.resolution.as_ref().is_some_and(|it| it.token == complete.token);
+    let is_unfinished = |record: &&Record| record.is_placeholder() && record.state.checkpoint().is_some();
+    let found =
+        found.filter(is_released).filter(is_unfinished).filter(|it| !leaves_doubt(it, &complete.outcome))?;
+
+    let mut record = Record { token: complete.token, resolution: None, ..found.clone() };
+    record.routed.as_mut()?.suspect = None;
+    let record = record.with_outcome(completed(&complete.outcome, complete.retention_ms, now));
+    Some(Transition::put(super::conflict::late(complete, now), record))
+}
+
 /// Ends a doubt whose gap has closed: a placeholder is released, and a claim has lapsed again.
 pub(super) fn clear(
     (token, address): (Token, &Address),
@@ -242,7 +263,9 @@ pub fn gap_reply<'a>(step: &Step<'_>, table: &'a RouteTable) -> Option<(&'a supe
     };
     table.gaps(address).find(|(_, gap)| !is_forgotten(claim, *gap, now))?;
     let found = step.found.and_then(|record| record.settle(now));
-    let was_suspect = || table.gaps(address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now));
+    let format = table.format_of(step.command);
+    let was_suspect =
+        || table.gaps(address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now, format));
     let reply = match (step.reply, step.change) {
         (Reply::InDoubt(_), Change::Put(_)) => GapReply::InDoubt,
         (Reply::Error(refusal), _) if refusal.text == REFUSAL => GapReply::Refused,

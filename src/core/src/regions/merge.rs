@@ -83,6 +83,15 @@ impl<'a> Version<'a> {
         is_imported && is_same(self.record, other.record)
     }
 
+    /// Whether it only tells of a run of which the other side has the record.
+    fn tells_of(&self, other: &Self) -> bool {
+        let last = |it: &Self| it.record.revisions().map(|it| it.last);
+        let is_import = self.only_repeats(other) && !other.only_repeats(self) && last(self) == last(other);
+        !self.is_absent
+            && !other.is_absent
+            && (early::stands_in_for(self.record, other.record) || (is_import && !other.is_placeholder()))
+    }
+
     /// Whether it only doubts a lapsed claim that the other side knows, and has carried on from.
     fn only_doubts(&self, other: &Self) -> bool {
         self.record.gap_doubt().is_some_and(|suspect| !suspect.is_placeholder)
@@ -145,6 +154,13 @@ fn local_wins(local: &Version<'_>, incoming: &Version<'_>) -> bool {
 }
 
 fn is_conflict(a: &Version<'_>, b: &Version<'_>, site: Site<'_>) -> bool {
+    let stands_in = |it: &Version<'_>, other: &Version<'_>| {
+        !other.is_absent && early::stands_in_for(it.record, other.record)
+    };
+    if stands_in(a, b) || stands_in(b, a) {
+        return a.record.ending() != b.record.ending();
+    }
+
     let is_same_revision = a.record.revisions().map(|it| it.last) == b.record.revisions().map(|it| it.last);
     // A placeholder with an outcome says how the other side's attempt ended.
     let is_resolved = |it: &Version<'_>, other: &Version<'_>| {
@@ -170,9 +186,16 @@ fn is_conflict(a: &Version<'_>, b: &Version<'_>, site: Site<'_>) -> bool {
 fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Record, Ancestry) {
     let is_forgotten = local.has_forgotten(incoming) || incoming.has_forgotten(local);
     let has_yielded = local.yields_to(incoming) || incoming.yields_to(local);
+    let is_erased_outcome = incoming.has_forgotten(local)
+        && incoming.ancestry.forgotten >= local.ancestry.forgotten
+        && incoming.record.ending().is_some();
     let keeps_local = match (is_forgotten, has_yielded) {
+        // The reset of an erased doubt has not seen this outcome.
+        (true, _) if site.format >= 4 && local.is_absent && is_erased_outcome => false,
         (true, _) => local.has_forgotten(incoming),
         (false, true) => incoming.yields_to(local),
+        (false, false) if site.format >= 4 && local.tells_of(incoming) => false,
+        (false, false) if site.format >= 4 && incoming.tells_of(local) => true,
         (false, false) => local_wins(local, incoming),
     };
     let is_conflict = !has_yielded && is_conflict(local, incoming, site);

@@ -40,7 +40,7 @@ pub enum RouteChange {
         /// Without a second vote.
         force: bool,
     },
-    /// Lets the former standby of a removed route serve its tenants, without any of their records. From command format 4.
+    /// Lets a former member of a route, or a new cluster, serve its tenants without any of their records. From command format 4.
     Free,
 }
 
@@ -84,7 +84,7 @@ pub enum RouteRole {
 }
 
 /// The routes, as one region sees them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionStatus {
     /// This region's name; `None` if the node has no `[region]`.
     pub region: Option<String>,
@@ -92,6 +92,19 @@ pub struct RegionStatus {
     pub routes: Vec<RouteStatus>,
     /// The gaps that no region can close.
     pub lasting_gaps: Vec<LastingGap>,
+    /// What the node that was asked refuses without a route.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused: Vec<RefusedTenants>,
+}
+crate::fields_except!(RegionStatus { region, routes, lasting_gaps } refused);
+
+/// Tenants whose records may be in another region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedTenants {
+    /// The tenants.
+    pub prefix: Prefix,
+    /// What their callers hear.
+    pub why: String,
 }
 
 /// A gap that stays until nothing of its time is remembered.

@@ -211,6 +211,11 @@ impl RouteTable {
         lasting.map(|(_, gap)| (0, *gap)).chain(open)
     }
 
+    /// The format whose rules apply to a command: its own, or that of its route if that is older.
+    pub(super) fn format_of(&self, command: &Command) -> u8 {
+        self.find(&command.address).map_or(command.format, |route| route.format.min(command.format))
+    }
+
     /// Whether only apply can answer a command, since what it names may be in a gap.
     #[must_use]
     pub fn must_apply(&self, command: &Command) -> bool {

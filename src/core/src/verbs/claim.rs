@@ -46,12 +46,14 @@ fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
     let is_plain = record.history.is_none() && claim.revision.is_none();
     let was_no_request = record.awaits_claim() && matches!(record.state, State::Open(_));
-    was_no_request || (scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene))
+    was_no_request
+        || (scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene.format))
 }
 
 /// Whether the claim is for the record's last revision, if it has revisions, and for its request.
 fn is_retry(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
-    last_revision(record) == claim.revision.map(Revision::number) && is_same_request(record, claim, scene)
+    last_revision(record) == claim.revision.map(Revision::number)
+        && is_same_request(record, claim, scene.format)
 }
 
 fn last_revision(record: &Record) -> Option<u64> {
@@ -63,10 +65,10 @@ fn current_revision(record: &Record) -> Option<u64> {
 }
 
 /// Whether the claim is for the record's request. Before format 3 only the fingerprint counts, byte for byte.
-fn is_same_request(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
+pub(crate) fn is_same_request(record: &Record, claim: &Claim, format: u8) -> bool {
     if matches!(record.imported, Some(Matching::Unknown | Matching::Any)) {
         true
-    } else if scene.format >= 3 {
+    } else if format >= 3 {
         record.forms().is_same(&forms(claim))
     } else {
         record.fingerprint == claim.fingerprint

@@ -55,10 +55,20 @@ pub(super) struct Compared {
 }
 
 impl Live {
+    /// What the members have reported; whether the policies are weaker is left out.
+    fn reported(&self, entry: &Entry) -> KnownRoute {
+        let (route, heard) = (entry.route(), |name: &str| self.members.get(name)?.heard);
+        KnownRoute {
+            peer: entry.side().and_then(|side| heard(route.region(side.other()))),
+            witness: route.witness.as_deref().and_then(heard),
+            fed: self.fed,
+            is_weaker: false,
+        }
+    }
+
     /// The result of the comparison, unless either side has changed its policies since.
-    fn weaker(&self, ours: &Arc<ActivePolicies>, other: &str) -> Option<&BTreeSet<&'static str>> {
-        let reported = self.members.get(other).and_then(|it| Some(it.heard?.report.policies));
-        let compared = self.compared.as_ref()?;
+    fn weaker(&self, ours: &Arc<ActivePolicies>, entry: &Entry) -> Option<&BTreeSet<&'static str>> {
+        let (compared, reported) = (self.compared.as_ref()?, self.reported(entry).their_policies(entry));
         (Arc::ptr_eq(&compared.ours, ours) && compared.reported == reported).then_some(&compared.weaker)
     }
 }
@@ -238,25 +248,21 @@ impl Coordinator {
     }
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
-        let route = entry.route();
-        let is_weaker = self.weaker(entry).is_none_or(|weaker| !weaker.is_empty());
+        let ours = self.region.context().map.policies();
         let live = self.live.lock();
-        let Some((live, side)) = live.get(&route.id).zip(entry.side()) else {
+        let Some(live) = live.get(&entry.route().id).filter(|_| entry.side().is_some()) else {
             return KnownRoute::default();
         };
-        let heard = |name: &str| live.members.get(name)?.heard;
         KnownRoute {
-            peer: heard(route.region(side.other())),
-            witness: route.witness.as_deref().and_then(heard),
-            fed: live.fed,
-            is_weaker,
+            is_weaker: live.weaker(&ours, entry).is_none_or(|it| !it.is_empty()),
+            ..live.reported(entry)
         }
     }
 
     /// The settings in which this region protects less than the other data region; `None` until their present policies are compared.
     pub(super) fn weaker(&self, entry: &Entry) -> Option<BTreeSet<&'static str>> {
-        let (route, ours) = (entry.route(), self.region.context().map.policies());
-        self.live.lock().get(&route.id)?.weaker(&ours, route.region(entry.side()?.other())).cloned()
+        let ours = self.region.context().map.policies();
+        self.live.lock().get(&entry.route().id)?.weaker(&ours, entry).cloned()
     }
 
     /// What this region tells the other members.

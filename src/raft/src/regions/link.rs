@@ -14,7 +14,8 @@ use bytes::BytesMut;
 use hapax_core::regions::Prefix;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::region::{
-    Description, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody, RouteRequest,
+    Description, Memberships, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody,
+    RouteRequest,
 };
 use hapax_wire::version::{VERSION_OF_DESCRIPTIONS, VERSION_OF_REGIONS, Versions};
 use hapax_wire::{Decoder, Message, client, kind, limits};
@@ -141,7 +142,7 @@ impl Link {
     }
 
     /// The routes of the region that name this one.
-    pub(super) async fn routes(&self, within: Duration) -> Result<Vec<Prefix>, Refusal> {
+    pub(super) async fn routes(&self, within: Duration) -> Result<Memberships, Refusal> {
         let connection = self.connection().await?;
         if connection.version < VERSION_OF_DESCRIPTIONS {
             return Err(unavailable("it runs an earlier version, which cannot list its routes"));

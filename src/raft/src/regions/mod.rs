@@ -81,7 +81,7 @@ impl Regions {
         if !self.is_involved() {
             return Ok(RegionStatus::default());
         }
-        status_in(self.local.ask_again(META_SHARD, Task::Status).await?)
+        self.status_in(self.local.ask_again(META_SHARD, Task::Status).await?)
     }
 
     /// The routes, if this node leads the meta shard.
@@ -110,7 +110,12 @@ impl Regions {
         }
         self.local.ask_again(META_SHARD, Task::Status).await?;
         let timeout = changes::CHANGE_TIMEOUT + TASK_TIMEOUT;
-        status_in(self.local.ask(META_SHARD, Task::Change((route, change)), timeout).await?)
+        self.status_in(self.local.ask(META_SHARD, Task::Change((route, change)), timeout).await?)
+    }
+
+    fn status_in(&self, reply: RoutesReply) -> Result<RegionStatus, Refusal> {
+        let RoutesReply::Status(status) = reply else { return Err(unexpected_reply()) };
+        Ok(status::with_refused(&self.local, status))
     }
 
     /// The first conflicts under a prefix after an address, in address order and without outcomes.
@@ -191,8 +196,4 @@ impl OtherRegions for Regions {
             answers::carry_out(&self.local, &self.supervisor, ask).await.unwrap_or_else(RoutesReply::Refused)
         })
     }
-}
-
-fn status_in(reply: RoutesReply) -> Result<RegionStatus, Refusal> {
-    if let RoutesReply::Status(status) = reply { Ok(status) } else { Err(unexpected_reply()) }
 }

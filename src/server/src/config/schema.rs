@@ -64,7 +64,8 @@ pub struct Config {
 pub struct NodeSection {
     /// The node has this name: 1 to 64 of `a-z 0-9 . _ -`. It must be one of `cluster.nodes`.
     pub name: String,
-    /// The node keeps all persistent data in this directory. Each node needs its own; never share or copy it.
+    /// The node keeps all persistent data in this directory. Each node needs its own; never share or copy it. A relative
+    /// path starts at the working directory.
     pub data_dir: PathBuf,
     /// The node listens for clients on this address, `ip:port`.
     #[serde(default = "default_client_listen")]

@@ -152,6 +152,7 @@ async fn visible(node: &Node, under: &Prefix, caller: &Caller) -> Result<RegionS
     let mut status = node.regions().status().await?;
     status.routes.retain(|route| route.route.overlaps(under));
     status.lasting_gaps.retain(|gap| gap.prefix.overlaps(under));
+    status.refused.retain(|refused| refused.prefix.overlaps(under));
     Ok(status)
 }
 

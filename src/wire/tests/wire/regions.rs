@@ -24,8 +24,8 @@ use hapax_wire::peer::routes::{
 };
 use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame};
 use hapax_wire::region::{
-    Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Pull, RegionAsk, RegionCall, RegionHello,
-    RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
+    Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Memberships, Pull, RegionAsk, RegionCall,
+    RegionHello, RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
 };
 use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_REGIONS};
 use hapax_wire::{ClusterId, Versions};
@@ -87,7 +87,7 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("answers", RegionReply::Answers(vec![(3, answer(Reply::Released))])),
         ("refused", RegionReply::Refused(refusal())),
         ("described", RegionReply::Described(description())),
-        ("routes", RegionReply::Routes(vec![prefix(), Prefix::ALL])),
+        ("routes", RegionReply::Routes(Memberships { present: vec![prefix()], former: vec![Prefix::ALL] })),
     ]
 }
 
@@ -352,7 +352,7 @@ fn status() -> RegionStatus {
         policies_differ: false,
     };
     let lasting_gaps = vec![LastingGap { prefix: Prefix::ALL, end_ms: TIME.0 }];
-    RegionStatus { region: Some("eu".into()), routes: vec![route], lasting_gaps }
+    RegionStatus { region: Some("eu".into()), routes: vec![route], lasting_gaps, refused: Vec::new() }
 }
 
 /// A table with a default and one rule.

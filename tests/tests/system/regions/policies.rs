@@ -1,13 +1,13 @@
 //! Data regions whose policies differ.
 
-use super::{FAILOVER, ROUND_TRIP, short, specs};
+use super::{FAILOVER, ROUND_TRIP, outlives_its_horizon, short, specs};
 use crate::charges::{keep, kept};
 use crate::growing_memory::{SHORT, grants_older_requests, is_forgotten, is_too_old, run_dated};
 use anyhow::{Result, ensure};
 use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::{RouteChange, RouteRole};
 use hapax_tests::program;
-use hapax_tests::regions::{EU, US, WITHIN, World};
+use hapax_tests::regions::{EU, US, WITHIN, World, opposite};
 
 async fn set(world: &World, region: usize, policy: &str) -> Result<String> {
     let cluster = world.cluster(region);
@@ -63,5 +63,19 @@ async fn a_key_that_the_old_home_has_forgotten_is_too_old_in_one_that_remembers_
     ensure!(world.steady().await? == US);
     is_too_old(&us, "old", sent).await?;
     grants_older_requests(&us).await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_witness_tells_a_standby_that_is_cut_off_of_a_change() -> Result<()> {
+    let world = World::start(program!(), specs(3), ROUND_TRIP).await?;
+    world.add(short()).await?;
+    let home = world.steady().await?;
+    world.cut(EU, US);
+    set(&world, home, "on_lapse = 'always_in_doubt'").await?;
+    outlives_its_horizon(&world.client(home, WITHIN)?, "after").await?;
+
+    world.kill(home)?;
+    world.refuses(opposite(home), FAILOVER, "a change of which it has not heard").await?;
     world.finish()
 }

@@ -23,6 +23,7 @@ async fn after_a_removal_the_home_keeps_the_records_and_the_standby_refuses_the_
     ensure!(status.routes.is_empty() && status.lasting_gaps.is_empty(), "{status:?}");
     let witness: RegionStatus = world.ask(AP, RegionQuestion::Status).await?;
     ensure!(witness.routes.is_empty(), "{witness:?}");
+    is_unavailable(&world, AP, "its records are in the region eu").await?;
     kept(&eu, "before-0").await?;
     keep(&eu, "after").await?;
     world.sees(US, "the removal", |route| route.role == RouteRole::Retired).await?;
@@ -111,5 +112,40 @@ async fn a_member_that_returns_after_a_forced_removal_stops_and_keeps_its_record
     world.refuses(EU, FORCE, "has removed the route by force").await?;
     let listed = super::hapax(&world, EU, "list payments.charge --tenant acme").await?;
     ensure!(listed.text().contains("before"), "{listed:?}");
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_addition_that_is_refused_does_not_free_the_former_standby() -> Result<()> {
+    let world = start(3).await?;
+    world.add(manual()).await?;
+    keep(&world.client(EU, WITHIN)?, "before").await?;
+    exports_agree(&world).await?;
+    world.insist(EU, REMOVE).await?;
+
+    world.insist(AP, RouteChange::Free).await?;
+    keep(&world.client(AP, WITHIN)?, "in-the-witness").await?;
+    for _ in 0..2 {
+        world.refuses(EU, world.addition(manual()), "it has records").await?;
+    }
+    is_unavailable(&world, US, "was removed").await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_route_is_added_again_at_once_also_after_a_forced_removal_in_the_witness() -> Result<()> {
+    let world = start(3).await?;
+    world.add(manual()).await?;
+    keep_many(&world.client(EU, WITHIN)?, "before", 5).await?;
+    exports_agree(&world).await?;
+    world.insist(AP, FORCE).await?;
+    is_unavailable(&world, AP, "was removed").await?;
+
+    world.insist(EU, REMOVE).await?;
+    if let Err(error) = world.change(EU, world.addition(manual())).await {
+        ensure!(!format!("{error:#}").contains("has records"), "{error:#}");
+    }
+    world.add(manual()).await?;
+    ensure!(exports_agree(&world).await? == 5);
     world.finish()
 }

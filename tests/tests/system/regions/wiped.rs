@@ -23,16 +23,28 @@ async fn a_wiped_standby_refuses_the_route_until_it_is_added_again() -> Result<(
     world.heal();
     is_unavailable(&world, US, "has lost its part in the route acme").await?;
     claim_and_complete(&us, &address("beta", "payments.charge", "own")?, "own").await?;
+    world.refuses(US, RouteChange::Free, "has the route acme, which names this one").await?;
+    let backup = format!("backup {}", world.cluster(US).path("backup").display());
+    for command in ["region status", "doctor", &backup] {
+        let ran = hapax(&world, US, command).await?;
+        ensure!((ran.text() + &ran.stderr).contains("the tenants under acme"), "{ran:?}");
+    }
 
-    // No route names it now, and it has been restarted.
+    // Also once the route is removed, after a restart, and after another wipe.
     world.insist(EU, RouteChange::Remove { force: false }).await?;
-    world.kill(US)?;
-    world.launch_all().await?;
-    is_unavailable(&world, US, "has lost its part in the route acme").await?;
+    for is_wiped in [false, true] {
+        world.kill(US)?;
+        if is_wiped {
+            std::fs::remove_dir_all(world.cluster(US).data_dir(0))?;
+        }
+        world.launch_all().await?;
+        is_unavailable(&world, US, "has lost its part in the route acme").await?;
+    }
 
     world.add(manual()).await?;
     exports_agree(&world).await?;
     world.insist(EU, handover(US)).await?;
+    let us = world.client(US, WITHIN)?;
     kept(&us, "before").await?;
     keep(&us, "after").await?;
     world.finish()

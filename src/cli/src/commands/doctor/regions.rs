@@ -1,7 +1,7 @@
 //! The checks of a cluster that is a region; other clusters have none of them.
 
 use super::check::Check;
-use crate::commands::region::status::{advice, with_cause};
+use crate::commands::region::status::{advice, refusal, with_cause};
 use crate::render::figures::counted;
 use crate::session::Session;
 use hapax_core::policy::FirstSentRule;
@@ -52,7 +52,10 @@ impl Routes {
         let routes = counted(status.routes.len() as u64, "route");
         let mut checks = vec![
             judged(
-                Check::ok("routes", format!("{routes}, none without a home")),
+                Check::ok("routes", format!("{routes}, none without a home")).warn(
+                    status.refused.iter().map(refusal),
+                    "send their callers to the region that has the records",
+                ),
                 &[NoHome, Forced, Policies, Unfinished, Retired],
             ),
             judged(Check::ok("region-gaps", "none"), &[Gap, LastingGap]),

@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::render::Screen;
 use crate::render::figures::counted;
 use crate::session::Session;
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use hapax_core::StateKind;
 use hapax_server::config::read_text;
@@ -152,6 +152,12 @@ fn others_in(listing: &str) -> anyhow::Result<Vec<Other>> {
         let pair = Pair { tenant: row.tenant, operation: row.operation };
         region_address(&pair, &row.key_hex).with_context(|| format!("conflict {number}"))?;
         for run in row.others {
+            ensure!(
+                !row.kept.is_verdict || run.is_verdict || run.outcome.is_none(),
+                "conflict {number}: callers get a verdict, and the run {} has the real result. Settle it with `hapax region ack`, \
+                 with or without --keep, and remove it from the file",
+                run.token.escape_debug()
+            );
             let token =
                 run.token.parse().with_context(|| format!("conflict {number}: a token is no number"))?;
             all.push(Other { pair: pair.clone(), key_hex: row.key_hex.clone(), token });
@@ -176,5 +182,11 @@ mod tests {
         };
         assert_eq!(listing("6b", "8").unwrap().iter().map(|run| run.token).collect::<Vec<_>>(), [7, 8]);
         assert!(listing("6b", "8e3").is_err() && listing("k", "8").is_err() && others_in("[]").is_err());
+
+        let verdict = json!({"token": "9", "state": "completed", "is_verdict": true, "since_ms": 1});
+        let real = json!({"token": "7", "state": "completed", "outcome": "success", "is_verdict": false, "since_ms": 1});
+        let row = json!({"tenant": "acme", "operation": "pay", "key_hex": "6b", "kept": verdict, "others": [real], "unlisted": 0});
+        let refused = others_in(&json!({ "conflicts": [row] }).to_string()).err().unwrap();
+        assert!(refused.to_string().contains("the run 7 has the real result"));
     }
 }

@@ -108,7 +108,7 @@ enum RouteCommand {
     Add(AddArgs),
     /// Remove a route: its home keeps the records, and its standby drops them
     ///
-    /// Run it in the home. The former standby goes on refusing the route's tenants, and can become a standby again.
+    /// Run it in the home. Standby and witness go on refusing the route's tenants, and can join a new route.
     Remove {
         /// Remove this route
         #[arg(value_parser = prefix)]
@@ -116,7 +116,7 @@ enum RouteCommand {
         /// Remove it without the members that do not answer, after they were destroyed
         #[arg(long)]
         force: bool,
-        /// In the former standby, or a new cluster that waits for other regions: serve the tenants without any of their records. Keys that have run can run again
+        /// In the former standby or witness, or a new cluster that waits for other regions: serve the tenants without any of their records. Keys that have run can run again
         #[arg(long, conflicts_with = "force")]
         serve_empty: bool,
     },

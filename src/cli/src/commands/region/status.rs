@@ -9,7 +9,7 @@ use crate::render::grid::Grid;
 use crate::render::sheet::{Sheet, Span, Tone};
 use crate::render::span;
 use crate::session::Session;
-use hapax_core::regions::orders::{RegionStatus, RouteRole, RouteStatus};
+use hapax_core::regions::orders::{RefusedTenants, RegionStatus, RouteRole, RouteStatus};
 use hapax_server::telemetry::inspect::{Trouble, TroubleKind, troubles};
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 
@@ -52,6 +52,10 @@ pub(super) fn sheet(status: &RegionStatus, now_ms: u64) -> Sheet {
         sheet.say(tone.of(with_cause(&trouble)));
         sheet.say_at(2, advice(&trouble));
     }
+    for refused in &status.refused {
+        sheet.blank();
+        sheet.say(Tone::Warning.of(refusal(refused)));
+    }
     sheet
 }
 
@@ -87,6 +91,11 @@ fn row(route: &RouteStatus, now_ms: u64) -> [Span; 8] {
     ]
 }
 
+/// Tenants that are refused without a route, and why.
+pub(in crate::commands) fn refusal(refused: &RefusedTenants) -> String {
+    format!("the tenants under {} are refused: {}", refused.prefix, refused.why)
+}
+
 /// An open gap and its end.
 pub(super) fn open_gap(end_ms: u64, now_ms: u64) -> String {
     format!("open, to {}", second(end_ms, now_ms))
@@ -105,7 +114,7 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
             "read the status in the other regions; if none serves, run `hapax region failover {route}` in the one that should"
         ),
         TroubleKind::Conflicts => format!("keys may have run in both regions: see `hapax region conflicts {route}`"),
-        TroubleKind::Gap => "bring the former home back; until then, claims that may have run there are in doubt, \
+        TroubleKind::Gap => "bring the former home back with its data, or remove the route with --force if that is lost; until then, claims that may have run there are in doubt, \
              or follow the policy on_gap"
             .to_owned(),
         TroubleKind::LostVotes => {
@@ -121,7 +130,7 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
         TroubleKind::Policies => "set the same policies in both regions: no failover to weaker ones is automatic".to_owned(),
         TroubleKind::Skew => "run NTP in all regions: beyond max_skew, two regions may grant at once".to_owned(),
         TroubleKind::Feed => "check the link, and that all shards of both regions have a leader; \
-             a failover now loses what has not arrived"
+             a failover needs a whole copy, and loses what has not arrived since"
             .to_owned(),
         TroubleKind::Unfinished => format!(
             "if it stays so, repeat the command that began it, or run `hapax region route remove {route}` in this region"

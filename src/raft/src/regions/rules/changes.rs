@@ -60,7 +60,9 @@ pub(crate) fn check_removal(entry: &Entry, conflicts: Option<u64>) -> Result<(),
     }
     // Rule 16.
     if !entry.is_drained() {
-        return Err(unavailable("the gap is open: the other region would drop records that this one lacks"));
+        return Err(unavailable(
+            "the gap is open: the other region would drop records that this one lacks. If they are lost for good, add --force",
+        ));
     }
     if conflicts != Some(0) {
         return Err(unavailable(
@@ -119,7 +121,9 @@ pub(super) fn free(ledger: &mut Ledger, id: u64) -> Result<(), Refusal> {
             Ok(())
         }
         Some(Phase::Retired { .. }) => Err(unavailable("this region is still dropping its copy")),
-        Some(_) => Err(invalid("only the former standby of a route that its home has removed can be freed")),
+        Some(_) => {
+            Err(invalid("only the former standby or witness of a route that was removed can be freed"))
+        }
     }
 }
 
@@ -127,9 +131,13 @@ pub(super) fn remove_alone(ledger: &mut Ledger, id: u64, known: &Known) -> Resul
     let Some(entry) = ledger.entry_mut(id) else { return Ok(()) };
     let may_be_deposed = match entry.phase {
         Phase::Retired { .. } | Phase::Inheriting(_) => return Ok(()),
+        _ if entry.side.is_none() => {
+            ledger.leave_empty(id, known.format);
+            return Ok(());
+        }
         Phase::Adding => false,
         Phase::Home(held) => entry.route.witness.is_some() && held.horizon.has_passed_at(known.now),
-        Phase::Candidate { .. } | Phase::Standby | Phase::Emptying => entry.side.is_some(),
+        Phase::Candidate { .. } | Phase::Standby | Phase::Emptying => true,
     };
     if !may_be_deposed {
         ledger.remove(id);

@@ -4,7 +4,7 @@ use super::votes::Sender;
 use hapax_core::regions::{Extension, Route, RouteTable, Side};
 use hapax_core::{LogTime, Token};
 use hapax_wire::peer::routes::Chore;
-use hapax_wire::region::Join;
+use hapax_wire::region::{Ballot, Join};
 use std::sync::Arc;
 
 /// What a task tells the coordinator. `id` is that of a route; for one that is gone, only a vote is refused.
@@ -26,7 +26,7 @@ pub(crate) enum Event {
     /// The other data region has removed the route by force.
     RemovedElsewhere { id: u64 },
     /// A data region has sent a ballot.
-    AskedToVote { id: u64, sender: Sender, extension: Option<Extension>, is_enrolled: bool },
+    AskedToVote { id: u64, sender: Sender, ballot: Box<Ballot> },
     /// The first home of a new route wants this region as its standby, or without a side as its witness.
     AskedToJoin { join: Box<Join>, side: Option<Side> },
     /// A data region removes the route.

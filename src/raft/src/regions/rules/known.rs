@@ -75,15 +75,29 @@ impl KnownRoute {
         (reached > LogTime::ZERO).then(|| now.left_at(reached))
     }
 
+    /// The checksum of the other data region's policies, as it or the witness has heard it last.
+    pub(crate) fn their_policies(&self, entry: &Entry) -> Option<u32> {
+        let other = entry.side?.other();
+        let passes_on = |it: &Report| it.drained > 0 && it.drained == it.vote.of(other).generation;
+        let witness = self.witness.map(|heard| heard.report).filter(passes_on);
+        let reports = witness.into_iter().chain(self.peer.map(|heard| heard.report));
+        reports
+            .max_by_key(|it| (it.vote.of(other).generation, it.vote.of(other).horizon))
+            .map(|it| it.policies)
+    }
+
     /// What this region tells the other members, given the number of its shards and the checksum of its policies.
     pub(crate) fn report(&self, entry: &Entry, now: LogTime, shards: u32, policies: u32) -> Report {
+        let passed_on =
+            entry.added.home_policies.map(|it| (entry.vote.of(entry.vote.last_home()).generation, it));
+        let (drained, policies) = passed_on.unwrap_or((entry.copy.drained, policies));
         Report {
             vote: entry.vote,
             time: now,
             is_home: matches!(entry.phase, Phase::Home(_)),
             is_failing_over: entry.is_failing_over(),
             shards,
-            drained: entry.copy.drained,
+            drained,
             lag_ms: self.lag_ms(entry, now),
             policies,
         }

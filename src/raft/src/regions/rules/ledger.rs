@@ -64,6 +64,10 @@ pub(super) struct Added {
     pub(super) format: Option<u8>,
     /// When this region found that its disks were set back to a copy.
     pub(super) set_back_at: Option<LogTime>,
+    /// Whether the route has replaced one of which this region was the former standby. It never serves those tenants by itself.
+    pub(super) was_retired: bool,
+    /// In the witness: the checksum of the policies that came with the last extension.
+    pub(super) home_policies: Option<u32>,
 }
 
 impl Encode for Entry {
@@ -386,6 +390,11 @@ impl Entry {
         }
     }
 
+    /// Whether all that is left of the route is a witness's refusal of its tenants.
+    pub(crate) fn is_former_witness(&self) -> bool {
+        self.side.is_none() && matches!(self.phase, Phase::Retired { .. })
+    }
+
     /// Whether it has had the last extension.
     pub(crate) fn is_last_home(&self) -> bool {
         self.side == Some(self.vote.last_home())
@@ -404,7 +413,7 @@ impl Entry {
         let max_stale_ms = self.route.settings.max_stale_ms;
         let replays = self.has_shipped() && self.copy.reached > LogTime::ZERO && max_stale_ms > 0;
         let duty = match self.phase {
-            _ if self.side.is_none() => Duty::Witness,
+            Phase::Standby if self.side.is_none() => Duty::Witness,
             Phase::Adding => return None,
             Phase::Home(extension) => Duty::Home(extension),
             Phase::Candidate { .. } => Duty::Candidate,
@@ -419,7 +428,11 @@ impl Entry {
         let ceiling = Token::of_grant(self.ceiling().epoch(), 0, 0).unwrap_or_default();
         Some(ShardRoute {
             route,
-            side: self.side.unwrap_or(Side::First),
+            side: self.side.unwrap_or(if duty == Duty::Retired {
+                self.vote.last_home().other()
+            } else {
+                Side::First
+            }),
             generation,
             duty,
             gap: self.gap,
@@ -482,6 +495,19 @@ impl Ledger {
             if let Some(gap) = entry.gap {
                 self.add_lasting_gap(&entry.route.prefix, gap);
             }
+        }
+    }
+
+    /// Ends a route of which this region has no records. It goes on refusing the tenants if they may have some elsewhere.
+    pub(super) fn leave_empty(&mut self, id: u64, format: u8) {
+        match self.entry_mut(id) {
+            Some(entry)
+                if entry.added.was_retired
+                    || (format >= 4 && (entry.vote.is_enrolled || entry.has_lost_votes)) =>
+            {
+                entry.phase = Phase::Retired { is_empty: true };
+            }
+            _ => self.remove(id),
         }
     }
 

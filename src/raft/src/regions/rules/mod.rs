@@ -55,11 +55,9 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::BothSupport { id, format } => ledger.change_entry(id, |it| it.raise_format(format)),
         Event::SetBack { id } => ledger.change_entry(id, |it| it.set_back(now)),
         Event::RemovedElsewhere { id } => ledger.change_entry(id, |it| it.be_left_behind(now)),
-        Event::AskedToVote { id, sender, extension, is_enrolled } => {
-            votes::vote(ledger, id, sender, extension, is_enrolled, now)?;
-        }
+        Event::AskedToVote { id, sender, ballot } => votes::vote(ledger, id, sender, &ballot, known)?,
         Event::AskedToJoin { join, side } => votes::join(ledger, *join, side, known)?,
-        Event::AskedToLeave { id, sender } => votes::leave(ledger, id, sender)?,
+        Event::AskedToLeave { id, sender } => votes::leave(ledger, id, sender, known)?,
 
         Event::Add(route) => changes::add(ledger, *route, known)?,
         Event::AllJoined { id, first } => ledger.change_entry(id, |it| changes::begin_to_serve(it, first)),

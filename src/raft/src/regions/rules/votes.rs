@@ -3,10 +3,10 @@
 use super::known::Known;
 use super::ledger::{Entry, Ledger, Phase};
 use crate::regions::refusals::{invalid, unavailable};
+use hapax_core::Refusal;
 use hapax_core::regions::route::ROUTES_MAX;
 use hapax_core::regions::{Extension, Prefix, Side};
-use hapax_core::{LogTime, Refusal};
-use hapax_wire::region::Join;
+use hapax_wire::region::{Ballot, Join};
 
 /// The data region that a request comes from.
 #[derive(Clone, Copy, Debug)]
@@ -27,9 +27,8 @@ pub(super) fn vote(
     ledger: &mut Ledger,
     id: u64,
     sender: Sender,
-    extension: Option<Extension>,
-    is_enrolled: bool,
-    now: LogTime,
+    ballot: &Ballot,
+    known: &Known,
 ) -> Result<(), Refusal> {
     let entry = ledger.entry_mut(id).ok_or_else(|| unavailable("the route was removed"))?;
     // Rule 4.
@@ -43,11 +42,17 @@ pub(super) fn vote(
     }
 
     // Rules 3 and 8.
-    entry.observe(sender.generation, now);
+    entry.observe(sender.generation, known.now);
     let is_allowed = |it: &Extension| sender.owns(it.generation) && it.generation >= entry.vote.promised;
-    if let Some(extension) = extension.filter(is_allowed) {
+    if let Some(extension) = ballot.extension.filter(is_allowed) {
+        let is_newest = entry.vote.of(sender.side).join(extension) == extension;
         entry.vote.accept(extension);
-        entry.vote.is_enrolled |= is_enrolled;
+        entry.vote.is_enrolled |= ballot.report.vote.is_enrolled;
+
+        // Rule 22: the standby may be cut off from the home when that changes its policies.
+        if entry.side.is_none() && is_newest && known.format >= 4 {
+            entry.added.home_policies = Some(ballot.report.policies);
+        }
     }
     Ok(())
 }
@@ -67,7 +72,7 @@ pub(super) fn join(
     let prefix = &route.prefix;
     let is_replaced =
         |it: &Entry| it.phase == Phase::Retired { is_empty: true } && prefix.contains(&it.route.prefix);
-    ledger.entries.retain(|entry| !is_replaced(entry));
+    let was_retired = ledger.entries.extract_if(.., |entry| is_replaced(entry)).count() > 0;
     check_room(ledger, prefix)?;
 
     // Rule 17: it may become home before those gaps have ended.
@@ -77,7 +82,9 @@ pub(super) fn join(
     if ledger.entries.is_empty() {
         ledger.data_seeded = ledger.data_seeded.max(known.data_seeded);
     }
-    ledger.insert(Entry::new(route, side, extension, known.now));
+    let mut entry = Entry::new(route, side, extension, known.now);
+    entry.added.was_retired = was_retired && known.format >= 4;
+    ledger.insert(entry);
     Ok(())
 }
 
@@ -85,7 +92,7 @@ pub(super) fn join(
 pub(super) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal> {
     match ledger.overlapping(prefix) {
         Some(Entry { route, phase: Phase::Retired { .. }, .. }) => Err(invalid(format!(
-            "it was the standby of the route {0}, and refuses those tenants until `hapax region route remove {0} --serve-empty`",
+            "it was the standby or the witness of the route {0}, and refuses those tenants until `hapax region route remove {0} --serve-empty`",
             route.prefix
         ))),
         Some(other) => Err(invalid(format!("{prefix} overlaps the route {}", other.route.prefix))),
@@ -96,7 +103,7 @@ pub(super) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal
     }
 }
 
-pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender) -> Result<(), Refusal> {
+pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender, known: &Known) -> Result<(), Refusal> {
     let Some(entry) = ledger.entry_mut(id) else { return Ok(()) };
     let is_home = sender.owns(entry.vote.promised);
     // The home has never served the route, so nothing was copied.
@@ -107,7 +114,9 @@ pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender) -> Result<(), 
 
     match entry.phase {
         Phase::Retired { .. } => {}
-        Phase::Standby if is_home && (entry.side.is_none() || is_unused) => ledger.remove(id),
+        Phase::Standby if is_home && (entry.side.is_none() || is_unused) => {
+            ledger.leave_empty(id, known.format)
+        }
         Phase::Standby | Phase::Emptying if is_home => entry.phase = Phase::Retired { is_empty: false },
         _ => return Err(unavailable("the sender is no longer the home of the route")),
     }

@@ -161,6 +161,7 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
     let clears = || unavailable("the doubts of the last gap are still being ended");
     coordinator.wait_for(VOTE_TIMEOUT, is_cleared).await.ok_or_else(clears)?;
 
+    removed::remember_members(&coordinator.region, entry.route()).await?;
     coordinator.apply(Event::Remove { id }).await?;
     wait_until_removed(coordinator, id).await
 }
@@ -173,6 +174,7 @@ async fn remove_alone(coordinator: &Coordinator, entry: &Entry) -> Result<(), Re
 
     if let Some(side) = entry.side().filter(|_| entry.phase().is_voting()) {
         Box::pin(part_from_members(coordinator, entry, side)).await?;
+        removed::remember_members(&coordinator.region, entry.route()).await?;
         removed::remember(&coordinator.region, id).await?;
     }
     coordinator.apply(Event::RemoveAlone { id }).await?;
@@ -225,8 +227,11 @@ async fn check_policies(coordinator: &Coordinator, entry: &Entry) -> Result<(), 
 }
 
 async fn wait_until_removed(coordinator: &Coordinator, id: u64) -> Result<(), Refusal> {
-    let is_removed =
-        coordinator.wait_for(CANDIDATE_TIMEOUT, |ledger| ledger.entry(id).is_none().then_some(())).await;
+    let is_removed = coordinator
+        .wait_for(CANDIDATE_TIMEOUT, |ledger| {
+            ledger.entry(id).is_none_or(Entry::is_former_witness).then_some(())
+        })
+        .await;
     let is_in_force = is_removed.is_some() && coordinator.wait_until_published(TASK_TIMEOUT).await;
     is_in_force.then_some(()).ok_or_else(|| continues("the removal"))
 }

@@ -61,7 +61,7 @@ async fn follow(coordinator: &Coordinator, id: u64) -> Result<(), Refusal> {
     let (mut register, mut theirs) = Register::read::<PackedPolicies>(region, &register_name(id)).await?;
     let mut compared = None;
     while let Some(entry) = coordinator.entry(id) {
-        let reported = coordinator.known_route(&entry).peer.map(|heard| heard.report.policies);
+        let reported = coordinator.known_route(&entry).their_policies(&entry);
         let stored = theirs.as_ref().map(PackedPolicies::checksum);
         let is_outdated = reported.is_some() && reported != stored;
 

@@ -1,14 +1,16 @@
 //! Finds out whether a new cluster is a member of a route that has lost its disks (rule 23).
 
 use super::ballots::VOTE_TIMEOUT;
+use super::removed;
 use crate::regions::coordinator::Coordinator;
 use crate::regions::local::LocalRegion;
-use crate::regions::refusals::unavailable;
+use crate::regions::refusals::{invalid, unavailable};
 use crate::regions::rules::{Entry, Phase};
 use crate::shard::tasks::past_exchange;
 use futures_util::future::join_all;
 use hapax_core::regions::Prefix;
 use hapax_core::{ErrorCode, Refusal};
+use hapax_wire::region::Memberships;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -34,12 +36,13 @@ async fn ask(region: &LocalRegion, name: &str) {
     {
         let Some(links) = region.links(name) else { return };
         match links.votes.routes(VOTE_TIMEOUT).await {
-            Ok(routes) => {
+            Ok(Memberships { present, former }) => {
+                let routes = [present, former].concat();
                 for route in routes.iter().filter(|route| !past.now().past.shared.is_freed(route)) {
                     tracing::warn!(
                         region = name,
                         %route,
-                        "a route names this new cluster: it refuses those tenants until it has that route, or a new one"
+                        "a route names this new cluster, or did so: it refuses those tenants until it joins a route for them"
                     );
                 }
                 past.change(|known| known.past.shared.answer(name, routes));
@@ -62,7 +65,7 @@ async fn ask(region: &LocalRegion, name: &str) {
 pub(in crate::regions) async fn routes_of(
     coordinator: &Coordinator,
     name: &str,
-) -> Result<Vec<Prefix>, Refusal> {
+) -> Result<Memberships, Refusal> {
     // After a restore, the routes are in the shards alone.
     if !coordinator.wait_for_shards(VOTE_TIMEOUT / 2, |_| true).await {
         return Err(unavailable("not all its shards have a leader"));
@@ -73,21 +76,20 @@ pub(in crate::regions) async fn routes_of(
             entry.route().side_of(name).is_some() || entry.route().witness.as_deref() == Some(name);
         is_member && !matches!(entry.phase(), Phase::Adding | Phase::Retired { .. })
     };
-    Ok(coordinator
-        .committed()
-        .entries()
-        .iter()
-        .filter(names_it)
-        .map(|it| it.route().prefix.clone())
-        .collect())
+    let ledger = coordinator.committed();
+    let present = ledger.entries().iter().filter(names_it).map(|it| it.route().prefix.clone()).collect();
+    Ok(Memberships { present, former: removed::routes_of(&coordinator.region, name).await? })
 }
 
-/// Frees the tenants of each route that all shards have: their tables decide from then on.
+/// Frees the tenants of each route that all shards have: their tables decide from then on. Until it is enrolled, it may be taken back.
 pub(in crate::regions) fn free_routed(coordinator: &Coordinator) {
     let past = &coordinator.region.context().past;
     for entry in coordinator.committed().entries() {
         let route = entry.route();
-        if past.now().past.shared.holds_under(&route.prefix) && coordinator.is_in_all_shards(route.id) {
+        if entry.vote().is_enrolled
+            && past.now().past.shared.holds_under(&route.prefix)
+            && coordinator.is_in_all_shards(route.id)
+        {
             past.change(|known| known.past.shared.free(&route.prefix));
         }
     }
@@ -99,6 +101,18 @@ pub(super) async fn free(region: &LocalRegion, prefix: &Prefix) -> Result<bool, 
     let known = context.past.now();
     if !known.past.shared.holds_under(prefix) && !known.past.shared.is_freed(prefix) {
         return Ok(false);
+    }
+
+    // As for a forced removal, only silent regions are skipped.
+    let peers = region.config().into_iter().flat_map(|config| config.peers.keys());
+    let asked = peers
+        .map(|name| async move { Some((name, region.links(name)?.votes.routes(VOTE_TIMEOUT).await.ok()?)) });
+    for (name, routes) in join_all(asked).await.into_iter().flatten() {
+        if let Some(route) = routes.present.iter().find(|route| route.overlaps(prefix)) {
+            return Err(invalid(format!(
+                "the region {name} has the route {route}, which names this one: remove it in its home first"
+            )));
+        }
     }
 
     context.past.change(|known| known.past.shared.free(prefix));

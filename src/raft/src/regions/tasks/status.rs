@@ -1,8 +1,12 @@
 //! The routes as operators see them.
 
 use crate::regions::coordinator::{Coordinator, Live};
+use crate::regions::local::LocalRegion;
 use crate::regions::rules::{Entry, Phase};
-use hapax_core::regions::orders::{LastingGap, RegionStatus, RouteRole, RouteStatus, VoterStatus};
+use hapax_core::regions::Duty;
+use hapax_core::regions::orders::{
+    LastingGap, RefusedTenants, RegionStatus, RouteRole, RouteStatus, VoterStatus,
+};
 
 /// A voter that has missed this many extensions is down.
 const MISSED_VOTES_MAX: u64 = 3;
@@ -15,8 +19,14 @@ pub(in crate::regions) fn of(coordinator: &Coordinator) -> RegionStatus {
         .map(|(prefix, gap)| LastingGap { prefix: prefix.clone(), end_ms: gap.end.0 });
     RegionStatus {
         region: coordinator.region.config().map(|config| config.name.clone()),
-        routes: ledger.entries().iter().map(|entry| of_route(coordinator, entry)).collect(),
+        routes: ledger
+            .entries()
+            .iter()
+            .filter(|it| !it.is_former_witness())
+            .map(|entry| of_route(coordinator, entry))
+            .collect(),
         lasting_gaps: gaps.collect(),
+        refused: Vec::new(),
     }
 }
 
@@ -74,8 +84,8 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         gap_end_ms: entry.gap().filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),
         is_forced: entry.is_forced(),
         policies_differ: known
-            .peer
-            .is_some_and(|heard| heard.report.policies != coordinator.report(entry).policies),
+            .their_policies(entry)
+            .is_some_and(|theirs| theirs != coordinator.report(entry).policies),
         has_lost_votes: entry.has_lost_votes(),
         in_doubt: counts.map(|(doubts, _)| doubts),
         conflicts: counts.map(|(_, conflicts)| conflicts),
@@ -98,4 +108,22 @@ pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
         let counts = facts.counts.get(facts.table.routes.iter().position(|it| it.route.id == id)?)?;
         Some((doubts + counts.0, conflicts + counts.1))
     })
+}
+
+/// Adds the tenants that this node refuses although the status has no route for them.
+pub(in crate::regions) fn with_refused(region: &LocalRegion, mut status: RegionStatus) -> RegionStatus {
+    let context = region.context();
+    let (known, table) = (context.past.now(), context.routes.applied.table());
+    let held = known.past.shared.held().filter(|it| region.links(it.region).is_some() || it.is_named);
+    let held = held.filter(|_| region.config().is_some()).map(|it| (it.prefix, it.to_string()));
+    let retired = table.iter().flat_map(|table| &table.routes).filter(|it| it.duty == Duty::Retired);
+
+    for (prefix, why) in held.chain(retired.map(|it| (&it.route.prefix, it.refusal().text))) {
+        let is_shown = status.routes.iter().any(|it| it.route == *prefix)
+            || status.refused.iter().any(|it| it.prefix == *prefix);
+        if !is_shown {
+            status.refused.push(RefusedTenants { prefix: prefix.clone(), why });
+        }
+    }
+    status
 }

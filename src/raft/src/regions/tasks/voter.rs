@@ -7,7 +7,7 @@ use super::changes::{self, CHANGE_TIMEOUT};
 use super::{removed, sweeps};
 use crate::regions::coordinator::{Coordinator, SEAL_TIMEOUT};
 use crate::regions::refusals::{invalid, removed_by_force, unavailable};
-use crate::regions::rules::{Event, Sender};
+use crate::regions::rules::{Entry, Event, Ledger, Phase, Sender};
 use hapax_core::regions::{RouteTable, Side};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::region::{Ballot, Join, RegionAsk, RegionReply, RouteRequest};
@@ -72,10 +72,7 @@ async fn vote(
     sender: Sender,
     ballot: Ballot,
 ) -> Result<RegionReply, Refusal> {
-    let is_enrolled = ballot.report.vote.is_enrolled;
-    let ledger = coordinator
-        .apply(Event::AskedToVote { id, sender, extension: ballot.extension, is_enrolled })
-        .await?;
+    let ledger = coordinator.apply(Event::AskedToVote { id, sender, ballot: Box::new(ballot) }).await?;
     let entry = ledger.entry(id).ok_or_else(|| unavailable("the route was removed"))?;
 
     if let Some(generation) = entry.must_seal() {
@@ -100,8 +97,16 @@ async fn join(coordinator: &Coordinator, from: &str, join: Join) -> Result<Regio
             "it has records under {prefix}; a standby or a witness must begin without any: use a new cluster"
         ))
     };
-    if coordinator.entry(id).is_none() && sweeps::has_records(region, &prefix).await? {
-        return Err(has_records());
+    if coordinator.entry(id).is_none() {
+        let is_dropping = |it: &Entry| {
+            it.phase() == Phase::Retired { is_empty: false } && it.route().prefix.overlaps(&prefix)
+        };
+        let has_dropped = |ledger: &Ledger| (!ledger.entries().iter().any(is_dropping)).then_some(());
+        let drops = || unavailable("it is still dropping its copy of the last route");
+        coordinator.wait_for(JOIN_TIMEOUT / 2, has_dropped).await.ok_or_else(drops)?;
+        if sweeps::has_records(region, &prefix).await? {
+            return Err(has_records());
+        }
     }
     coordinator.apply(Event::AskedToJoin { join: Box::new(join), side }).await?;
 

@@ -7,11 +7,9 @@ use crate::regions::rules::ledger::{Cause, Entry, Ledger};
 use crate::regions::rules::{
     Event, FeedCursors, Known, KnownRoute, LastReport, SavedCursors, Sender, WantedFeeds, apply,
 };
-use hapax_core::regions::{
-    Admission, Duty, Extension, Prefix, Route, RouteSettings, RouteTable, ShardRoute, Side,
-};
+use hapax_core::regions::{Admission, Duty, Prefix, Route, RouteSettings, RouteTable, ShardRoute, Side};
 use hapax_core::{LogTime, Refusal, Token};
-use hapax_wire::region::{Cursor, FeedEnd, Join, Report};
+use hapax_wire::region::{Ballot, Cursor, FeedEnd, Join, Report};
 use std::collections::BTreeMap;
 
 pub(super) const NAMES: [&str; 3] = ["eu", "us", "ap"];
@@ -51,7 +49,7 @@ pub(super) struct Grant {
 }
 
 enum Message {
-    Ballot { generation: u64, extension: Option<Extension>, is_enrolled: bool },
+    Ballot { generation: u64, ballot: Ballot },
     Voted(Report),
 }
 
@@ -219,10 +217,11 @@ impl World {
         let Some(entry) = self.members[to].ledger.entry(route) else { return };
         let side = entry.route.side_of(NAMES[from]);
         match message {
-            Message::Ballot { generation, extension, is_enrolled } => {
+            Message::Ballot { generation, ballot } => {
                 self.apply(to, Event::SawGeneration { id: route, generation }).unwrap();
                 let sender = Sender { side: side.unwrap(), generation };
-                if self.apply(to, Event::AskedToVote { id: route, sender, extension, is_enrolled }).is_ok() {
+                if self.apply(to, Event::AskedToVote { id: route, sender, ballot: Box::new(ballot) }).is_ok()
+                {
                     self.send((to, from), route, Message::Voted(self.report(to, route)));
                 }
             }
@@ -276,9 +275,12 @@ impl World {
                 own.next_token = own.next_token.max(own.table.floor.as_u64());
             }
             for entry in own.ledger.entries.clone() {
-                let (generation, is_enrolled) = (entry.vote.promised, entry.vote.is_enrolled);
+                let (generation, report) = (entry.vote.promised, self.report(member, entry.route.id));
                 for voter in [1 - member, AP] {
-                    let ballot = Message::Ballot { generation, extension: entry.proposal(), is_enrolled };
+                    let ballot = Message::Ballot {
+                        generation,
+                        ballot: Ballot { extension: entry.proposal(), report },
+                    };
                     self.send((member, voter), entry.route.id, ballot);
                 }
                 self.pull(member, &entry);
