@@ -23,11 +23,18 @@ pub(super) fn refusal() -> Transition {
     held_back("conflict", "the key may have run in two regions: see `hapax region conflicts`")
 }
 
-/// A first mark announces an effect, as a grant does.
+/// A first mark announces an effect, as a grant does. A claim that has arrived after a run of its revision was acknowledged gets none.
 pub(super) fn hold_first_mark(decided: Transition, found: Option<&Record>, site: Site<'_>) -> Transition {
     let is_marked = matches!(&decided.reply, Reply::Renewed(renewed) if renewed.marked);
-    let is_first = found.is_some_and(|record| record.conflicts().is_some() && !record.state.is_marked());
-    if site.format >= 4 && is_marked && is_first { refusal() } else { decided }
+    match found.filter(|record| site.format >= 4 && is_marked && !record.state.is_marked()) {
+        Some(record) if record.conflicts().is_some() => refusal(),
+        Some(record)
+            if record.routed.is_some() && record.revisions().is_some_and(|it| it.supersede(it.last)) =>
+        {
+            Transition::keep(Reply::Fenced)
+        }
+        _ => decided,
+    }
 }
 
 /// A run that its holder completes at `now`.
