@@ -119,8 +119,8 @@ phase_deliberate_bugs() {
     export CARGO_TARGET_DIR=$PWD/target
     cd target/bugs/tests/sim || return
     cargo build -q
-    for bug in region-sim-no-wait region-sim-early-cursor; do
+    for bug in region-sim-{no-wait,early-cursor,wiped-serves,grown-memory,false-conflict}; do
         found=$(DELIBERATE_BUG=$bug cargo run -q -- run --regions --seconds 40 --seeds 100..140) || true
-        grep -m 1 '^FAILED seed .*: R[16]' <<<"$found" || { echo "not caught: $bug"; return 1; }
+        grep -m 1 '^FAILED seed .*: R[1-6]' <<<"$found" || { echo "not caught: $bug"; return 1; }
     done
 }

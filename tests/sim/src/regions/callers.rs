@@ -4,7 +4,7 @@
 //! all before it, as a payment provider would after a cancellation.
 
 use super::history::{Event, Fact, Key, Kind, Span};
-use super::plan::Plan;
+use super::plan::{Plan, Policies};
 use super::site::{Counts, hosts};
 use crate::clock::ClientClock;
 use crate::entropy::Seeded;
@@ -18,8 +18,8 @@ use hapax_core::policy::PolicyRule;
 use hapax_core::reply::{Granted, InDoubtReply};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ForgetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
 use hapax_core::{
-    Address, Ask, Basis, Fields, LogTime, Metadata, Outcome, OutcomeClass, Payload, Policy, PolicyTable,
-    Reason, Reply, Request, Revision, Token,
+    Address, Ask, Basis, Fields, LogTime, Metadata, Mode, Outcome, OutcomeClass, Payload, Policy,
+    PolicyTable, Reason, Reply, Request, Revision, Token,
 };
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -33,18 +33,17 @@ const KINDS: [Kind; 9] = {
     use Kind::{Brief, Dated, Entity, Private, Undated, Watched};
     [Dated, Dated, Undated, Undated, Watched, Entity, Private, Private, Brief]
 };
-/// A brief order is retried for so long, ms: for less than it is remembered, whatever the clocks say.
-const BRIEF_RETRIES_MS: u64 = 8_000;
 
 /// How long a claim with the mark is valid, ms.
 const MARK_WITHIN_MS: u64 = 3_000;
 
-/// The policies of all regions.
+/// The table of these policies.
 #[must_use]
-pub fn policies() -> PolicyTable {
-    let default = Policy { lease_min_ms: 100, ..Policy::default() };
-    let policy =
-        Policy { retention_success_ms: 2_000, memory_ms: 10_000, abandoned_ms: 12_000, ..default.clone() };
+pub fn policies(which: Policies) -> PolicyTable {
+    let mode = if which == Policies::Observing { Mode::Observe } else { Mode::Enforce };
+    let default = Policy { lease_min_ms: 100, mode, ..Policy::default() };
+    let memory_ms = if which == Policies::Short { 10_000 } else { 600_000 };
+    let policy = Policy { retention_success_ms: 2_000, memory_ms, abandoned_ms: 12_000, ..default.clone() };
     PolicyTable { default, rules: vec![PolicyRule { tenant: "acme/brief".into(), operation: None, policy }] }
 }
 
@@ -57,7 +56,10 @@ fn address((kind, number): Key) -> Address {
 #[must_use]
 pub fn key_of(address: &Address) -> Option<Key> {
     let (kind, number) = str::from_utf8(address.key()).ok()?.split_once('-')?;
-    Some((KINDS.into_iter().find(|it| format!("{it:?}") == kind)?, number.parse().ok()?))
+    Some((
+        KINDS.into_iter().chain([Kind::Doomed]).find(|it| format!("{it:?}") == kind)?,
+        number.parse().ok()?,
+    ))
 }
 
 /// A result as text.
@@ -84,7 +86,6 @@ struct Order {
     key: Key,
     revision: Option<u64>,
     first_sent: Option<LogTime>,
-    made_ms: u64,
 }
 
 /// What the ledger has of one request.
@@ -101,6 +102,10 @@ struct Account {
 pub struct Shop {
     /// The callers use so many regions: one until there is a route, and none when they rest.
     pub regions: Cell<usize>,
+    /// While this is set, all orders are [`Kind::Doomed`].
+    pub is_doomed: Cell<bool>,
+    /// By region, whether it has got other disks. A client refuses a cluster that has changed, so callers make new ones.
+    pub replaced: Cell<[bool; 2]>,
     /// Callers in the middle of an order.
     pub busy: Cell<usize>,
     /// By region, when the last claim was sent that was granted through it, ms.
@@ -124,21 +129,25 @@ pub async fn run(plan: Rc<Plan>, shop: Rc<Shop>) -> turmoil::Result {
         let clients = [connect(&plan, 0, &env).await, connect(&plan, 1, &env).await];
         let caller =
             Caller { shop: Rc::clone(&shop), clients, random, skew_ms: plan.skew_ms(&name), region: 0 };
-        tokio::task::spawn_local(Box::pin(caller.run()));
+        tokio::task::spawn_local(Box::pin(caller.run(Rc::clone(&plan))));
     }
     std::future::pending().await
 }
 
 async fn connect(plan: &Plan, region: usize, env: &Env) -> Client {
+    loop {
+        match try_connect(plan, region, env).await {
+            Some(client) => return client,
+            None => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
+    }
+}
+
+async fn try_connect(plan: &Plan, region: usize, env: &Env) -> Option<Client> {
     let mut config = ClientConfig::new(hosts(plan, region).map(|host| format!("{host}:7401")));
     config.timeout = Duration::from_millis(700);
     config.retry_backoff = (Duration::from_millis(100), Duration::from_millis(400));
-    loop {
-        match Client::connect_in(config.clone(), env.clone()).await {
-            Ok(client) => return client,
-            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-        }
-    }
+    Client::connect_in(config, env.clone()).await.ok()
 }
 
 struct Caller {
@@ -152,9 +161,19 @@ struct Caller {
 }
 
 impl Caller {
-    async fn run(mut self) {
+    async fn run(mut self, plan: Rc<Plan>) {
+        let mut replaced = [false; 2];
         loop {
             self.think(200).await;
+            for (region, now) in self.shop.replaced.get().into_iter().enumerate() {
+                if replaced[region] != now
+                    && let Some(client) =
+                        Box::pin(try_connect(&plan, region, self.clients[region].env())).await
+                {
+                    (self.clients[region], replaced[region]) = (client, now);
+                }
+            }
+
             if self.shop.regions.get() == 0 {
                 continue;
             }
@@ -162,7 +181,7 @@ impl Caller {
             if self.random.permille(150) {
                 self.region = self.random.index(self.shop.regions.get());
             }
-            if self.random.permille(100) {
+            if self.random.permille(100) && !self.shop.is_doomed.get() {
                 self.forget().await;
             } else {
                 let order = self.choose();
@@ -179,14 +198,16 @@ impl Caller {
     /// A recent order, an older one, or a new one.
     fn choose(&mut self) -> Order {
         let mut orders = self.shop.orders.borrow_mut();
-        let back = 1 + [self.random.index(10), self.random.index(120)][self.random.index(2)];
-        let is_due = |it: &&Order| it.key.0 != Kind::Brief || now_ms() < it.made_ms + BRIEF_RETRIES_MS;
-        if let Some(order) = orders.iter().nth_back(back - 1).filter(is_due)
+        let within = [10, 10, 120, 120, 400][self.random.index(5)];
+        let is_doomed = self.shop.is_doomed.get();
+        let is_due = |it: &&Order| !is_doomed || it.key.0 == Kind::Doomed;
+        if let Some(order) = orders.iter().nth_back(self.random.index(within)).filter(is_due)
             && self.random.permille(650)
         {
             return *order;
         }
-        let (kind, number) = (KINDS[self.random.index(KINDS.len())], orders.len() as u64);
+        let kind = if is_doomed { Kind::Doomed } else { KINDS[self.random.index(KINDS.len())] };
+        let number = orders.len() as u64;
         // Its first sendings may have been lost, long ago.
         let age_ms =
             if kind == Kind::Dated && self.random.permille(400) { self.random.below(120_000) } else { 0 };
@@ -195,7 +216,6 @@ impl Caller {
             key: (kind, if kind == Kind::Entity { self.random.below(ENTITIES) } else { number }),
             revision: (kind == Kind::Entity).then_some(number),
             first_sent: kind.is_dated().then_some(first_sent),
-            made_ms: now_ms(),
         };
         orders.push(order);
         order
@@ -224,6 +244,9 @@ impl Caller {
                 Ok(answer) => answer,
                 Err(error) => {
                     self.shop.counts.add(&format!("errors: {}", error.code().name()), 1);
+                    if matches!(ask, Ask::Claim(_)) && !error.is_definite() {
+                        self.note(order, Span { from_ms, to_ms: now_ms() }, Fact::Unanswered);
+                    }
                     self.region = (self.region + 1) % self.shop.regions.get().max(1);
                     continue;
                 }

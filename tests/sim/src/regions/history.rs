@@ -17,6 +17,8 @@ pub enum Kind {
     Private,
     /// Dated, under a policy that remembers it for seconds.
     Brief,
+    /// Dated, and made in a home that then loses its disks before it has shipped them.
+    Doomed,
 }
 
 impl Kind {
@@ -44,6 +46,8 @@ pub struct Span {
 pub enum Fact {
     /// A new token was granted.
     Granted(u64),
+    /// A claim has ended without an answer, and may have been granted.
+    Unanswered,
     /// The effect is in the ledger. The span is that of the claim.
     Ran,
     /// This result is about to be sent by its holder.
@@ -136,7 +140,7 @@ pub type Settled = BTreeSet<(Key, u64)>;
 pub struct History {
     /// In the order in which they became known.
     pub events: Vec<Event>,
-    /// By generation.
+    /// In their order.
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,

@@ -6,6 +6,9 @@
 use super::history::{Ending, Event, Fact, History, Key, Kind, Span, Stored, Turn};
 use std::collections::BTreeMap;
 
+/// No two clocks differ by more, ms.
+const SKEW_MAX_MS: u64 = 1_000;
+
 /// Every broken promise; each begins with its name.
 #[must_use]
 pub fn judge(history: &History) -> Vec<String> {
@@ -25,6 +28,7 @@ pub fn judge(history: &History) -> Vec<String> {
             story.results(),
             story.refusals(),
             story.forgets(),
+            story.conflicts(),
         ];
         found.extend(
             broken.into_iter().flatten().map(|text| format!("{text}: {key:?}, at last {:?}", story.stored)),
@@ -70,6 +74,11 @@ pub fn disagreement([a, b]: &[Ending; 2]) -> Option<String> {
 
 fn overlaps(spans: &[Span], from_ms: u64, to_ms: u64) -> bool {
     spans.iter().any(|span| span.from_ms <= to_ms && from_ms <= span.to_ms)
+}
+
+/// Whether a result is that of the run with this token.
+fn is_of(result: &str, token: u64) -> bool {
+    result.ends_with(&format!(" by {token}"))
 }
 
 fn token(event: &Event) -> Option<u64> {
@@ -181,9 +190,10 @@ impl Story<'_> {
         })
     }
 
-    /// R6: each acknowledged result is kept, superseded or in a conflict, unless that very result was deleted.
+    /// R6: each acknowledged result is kept, superseded or in a conflict, unless that very result was deleted. It is not
+    /// promised beyond its retention, or if only a home that never returns had it.
     fn results(&self) -> Option<String> {
-        if self.key.0 == Kind::Brief {
+        if matches!(self.key.0, Kind::Brief | Kind::Doomed) {
             return None;
         }
         self.events.iter().find_map(|event| {
@@ -195,12 +205,45 @@ impl Story<'_> {
             let is_superseded =
                 event.revision.is_some() && self.stored.is_some_and(|it| it.current >= event.revision);
             // Acknowledging a run deletes its result.
-            let is_settled = |(_, token): &(Key, u64)| result.ends_with(&format!(" by {token}"));
+            let is_settled = |(_, token): &(Key, u64)| is_of(result, *token);
             let is_deleted = self.has(&Fact::Forgetting(result.clone()))
                 || self.history.settled.range((self.key, 0)..=(self.key, u64::MAX)).any(is_settled);
             (!self.keeps(result) && !is_superseded && !is_deleted)
                 .then(|| format!("R6: {result:?}, acknowledged at {:?}, is lost", event.span))
         })
+    }
+
+    /// R6: no conflict is needless, since it stops its key until a person has looked.
+    fn conflicts(&self) -> Option<String> {
+        let count = |is: fn(&Fact) -> bool| self.events.iter().filter(|event| is(&event.fact)).count();
+        let attempts = count(|it| matches!(it, Fact::Granted(_) | Fact::Unanswered | Fact::Deciding(_)));
+        let has_conflict = self.settled() > 0 || self.stored.is_some_and(|it| !it.losers.is_empty());
+        if has_conflict && attempts.max(count(|it| *it == Fact::Ran)) < 2 {
+            return Some("R6: a conflict lists a single attempt".to_owned());
+        }
+
+        let mut listed = self.history.settled.range((self.key, 0)..=(self.key, u64::MAX));
+        let (_, token) = listed.find(|(_, token)| self.was_in_order(*token) == Some(true))?;
+        Some(format!("R6: the revision of {token} is listed, although only later ones ran after it"))
+    }
+
+    /// Whether a revision ended while its home served without a gap, and only later ones were tried until the next gap closed.
+    fn was_in_order(&self, token: u64) -> Option<bool> {
+        let is_its_end = |it: &&&Event| matches!(&it.fact, Fact::Acknowledged(it) if is_of(it, token));
+        let ended = self.events.iter().find(is_its_end).filter(|event| event.revision.is_some())?;
+        let (number, old) = self.history.turns.iter().rfind(|(_, turn)| turn.floor <= token)?;
+        let (_, new) = self.history.turns.range(number + 1..).next()?;
+        let (gap, _) = new.gap?;
+
+        let is_in_time = old.gap.is_none() && ended.span.to_ms + SKEW_MAX_MS < old.open.to_ms;
+        let has_closed = gap.to_ms + SKEW_MAX_MS < new.open.to_ms;
+        let is_between = |it: &&&Event| it.span.to_ms > ended.span.to_ms && it.span.from_ms <= gap.to_ms;
+        let is_later = |it: &&Event| match it.fact {
+            Fact::Replayed(_) | Fact::ReplayedStale(_) => true,
+            Fact::Deciding(_) => false,
+            _ => it.revision > ended.revision,
+        };
+        Some(is_in_time && has_closed && self.events.iter().filter(is_between).all(is_later))
     }
 
     /// R7. A resolve may write the result again, and over a gap a forget takes effect when it arrives.

@@ -1,13 +1,16 @@
 //! One seed with regions, from its beginning to its verdict: two data regions, mostly a witness, and one route.
 //!
 //! Contract: the shop works before the route is added, and through the faults. After the heal, claims must be granted through
-//! both regions, the gap must close, and both must agree once the shop rests. Then R1 to R7 are judged.
+//! both regions, the gap must close, and both must agree once the shop rests. Then R1 to R7 are judged; and again
+//! after an upheaval, if the seed has one.
 
+mod backup;
 mod callers;
 mod history;
 mod judge;
 mod plan;
 mod site;
+mod upheaval;
 mod watch;
 
 pub use plan::Plan;
@@ -16,9 +19,9 @@ use crate::run::Verdict;
 use crate::trace;
 use callers::{Shop, key_of};
 use hapax_core::regions::orders::RouteChange;
-use history::{Fact, History, Key, Kind, Settled};
+use history::{Ending, Fact, History, Key, Kind, Settled};
 use parking_lot::Mutex;
-use plan::{NAMES, WITNESS};
+use plan::{Blow, NAMES, Policies, WITNESS};
 use site::{Site, prefix};
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -26,7 +29,7 @@ use std::sync::Arc;
 use watch::Watch;
 
 /// What many seeds must have shown, or they prove too little.
-pub const NEEDED: [&str; 8] = [
+pub const NEEDED: [&str; 10] = [
     "orders: handover",
     "homes with a gap",
     "placeholders",
@@ -35,6 +38,8 @@ pub const NEEDED: [&str; 8] = [
     "scans of a purged feed",
     "replies: replayed, stale",
     "replies: forgotten",
+    "replies: too_old",
+    "orders: route_remove",
 ];
 /// How long each wait for the regions may take, ms.
 const WITHIN_MS: u64 = 60_000;
@@ -77,7 +82,7 @@ impl Run {
     fn phases(&mut self) -> anyhow::Result<History> {
         self.shop.regions.set(1);
         self.require("no claim is granted without a route", |run| run.shop.events.borrow().len() > 40)?;
-        self.add_route()?;
+        self.add_route(0)?;
         self.shop.regions.set(2);
         let (began, plan) = (self.site.now_ms(), Rc::clone(&self.plan));
         for planned in plan.blows.iter().filter(|it| it.at_ms < plan.faults_ms) {
@@ -86,53 +91,78 @@ impl Run {
         }
         self.step_to(began + plan.faults_ms)?;
         self.site.heal();
+        if plan.blows.iter().any(|it| matches!(it.blow, Blow::Policy(..))) {
+            self.equalize(Policies::Long)?;
+        }
+        self.verdict.served_after_ms = self.serve_again()?;
+        let history = self.converge()?;
+
+        match plan.upheaval {
+            Some(upheaval) if self.verdict.failures.is_empty() => self.upheave(upheaval)?,
+            _ => return Ok(history),
+        }
+        self.serve_again()?;
+        self.converge()
+    }
+
+    /// Waits for a grant through each region, and for the gap to close; returns how long the grants took, ms.
+    fn serve_again(&mut self) -> anyhow::Result<u64> {
         let healed = self.site.now_ms();
         let serves = |run: &Self| run.shop.granted_ms.get().iter().all(|sent| *sent > healed);
         if !self.wait(|run| Ok(serves(run)))? {
             self.verdict.failures.push("the route does not serve again through both regions".to_owned());
         }
-        self.verdict.served_after_ms = self.site.now_ms() - healed;
-        self.wait(|run| Ok(run.watch.unsettled(&plan).is_none()))?;
-        self.shop.regions.set(0);
-        self.require("a call outlived its deadline", |run| run.shop.busy.get() == 0)?;
-        self.converge()
+        let served_after_ms = self.site.now_ms() - healed;
+
+        self.wait(|run| Ok(run.watch.unsettled(&run.plan).is_none()))?;
+        Ok(served_after_ms)
     }
 
-    fn add_route(&mut self) -> anyhow::Result<()> {
+    fn add_route(&mut self, home: usize) -> anyhow::Result<()> {
         let witness = (self.plan.nodes[WITNESS] > 0).then(|| NAMES[WITNESS].to_owned());
-        let add = RouteChange::Add { standby: NAMES[1].to_owned(), witness, settings: self.plan.settings };
-        let is_added = self.wait(|run| {
-            let is_added = run.site.counts.all().get("orders: route_add") > Some(&0);
-            if !is_added && run.site.now_ms().is_multiple_of(4 * LOOK_MS) {
-                run.site.order(0, add.clone());
-            }
-            Ok(is_added)
-        })?;
-        anyhow::ensure!(is_added, "the route cannot be added");
+        let add =
+            RouteChange::Add { standby: NAMES[1 - home].to_owned(), witness, settings: self.plan.settings };
+        let added = |run: &Self| run.site.counts.all().get("orders: route_add").copied().unwrap_or(0);
+        let before = added(self);
+        self.insist(home, &add, |run| added(run) > before)?;
         self.require("the standby does not get the route", |run| run.watch.unsettled(&run.plan).is_none())
     }
 
-    /// Waits until the regions agree, and collects all that the judge needs.
-    fn converge(&mut self) -> anyhow::Result<History> {
+    fn close_shop(&mut self) -> anyhow::Result<()> {
+        self.shop.regions.set(0);
+        self.require("a call outlived its deadline", |run| run.shop.busy.get() == 0)
+    }
+
+    /// Closes the shop, and waits until the regions agree; returns what they have.
+    fn rest(&mut self) -> anyhow::Result<[Ending; 2]> {
+        self.close_shop()?;
         let (rested, mut endings) = (self.site.now_ms(), Default::default());
         self.wait(|run| {
             endings = watch::endings(&run.site, &run.plan, &run.watch)?;
             Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
         })?;
-        self.verdict.agreed_after_ms = self.site.now_ms() - rested;
+        self.verdict.agreed_after_ms = self.verdict.agreed_after_ms.max(self.site.now_ms() - rested);
         self.verdict.failures.extend(self.watch.unsettled(&self.plan));
+        Ok(endings)
+    }
+
+    /// Rests, and judges all that has happened so far.
+    fn converge(&mut self) -> anyhow::Result<History> {
+        let mut endings = self.rest()?;
         for (region, ending) in endings.iter_mut().enumerate() {
             ending.listed = self.listed(region)?;
         }
         let settings = self.plan.settings;
-        Ok(History {
-            events: self.shop.events.take(),
+        let history = History {
+            events: self.shop.events.borrow().clone(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
             settled: self.settled.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
             endings,
-        })
+        };
+        self.verdict.failures.extend(judge::judge(&history));
+        Ok(history)
     }
 
     /// The conflicts that a region lists.
@@ -174,7 +204,10 @@ impl Run {
         while self.site.now_ms() < until_ms {
             self.site.step()?;
             self.watch.look(&self.site, &self.plan);
-            if self.shop.regions.get() == 2 && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS) {
+            if self.shop.regions.get() == 2
+                && !self.shop.is_doomed.get()
+                && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS)
+            {
                 self.acknowledge();
             }
         }
@@ -198,7 +231,6 @@ impl Run {
     }
 
     fn sum_up(&mut self, history: &History) {
-        self.verdict.failures.extend(judge::judge(history));
         self.verdict.operations = history.events.len() as u64;
         let runs = history.events.iter().filter(|it| it.fact == Fact::Ran && !it.key.0.is_dated());
         let runs: Vec<Key> = runs.map(|event| event.key).collect();

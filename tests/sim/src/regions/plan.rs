@@ -35,6 +35,36 @@ pub enum Blow {
     Handover(Who),
     /// An operator makes the standby home.
     Failover,
+    /// An operator sets the policies of one region.
+    Policy(Who, Policies),
+}
+
+/// The policies of a region.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Policies {
+    /// Brief orders are remembered for seconds.
+    Short,
+    /// They are remembered for minutes.
+    Long,
+    /// The same, and nothing is enforced.
+    Observing,
+}
+
+/// What an operator does once the faults have healed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Upheaval {
+    /// A region loses all its disks, and is founded again.
+    Wipe(Who),
+    /// It is restored from a backup.
+    Restore(Who),
+    /// Its disks are set back to a copy.
+    SetBack(Who),
+    /// The route is removed.
+    Remove,
+    /// It is removed by force, while the witness is away.
+    ForceRemoval,
+    /// The home is cut off while the standby enforces nothing.
+    Weaken,
 }
 
 /// A blow, and its time.
@@ -73,6 +103,10 @@ pub struct Plan {
     pub faults_ms: u64,
     /// The blows, in their order.
     pub blows: Vec<Planned>,
+    /// What follows them.
+    pub upheaval: Option<Upheaval>,
+    /// Whether a home that loses its disks has not shipped its last orders.
+    pub has_lag: bool,
 }
 
 impl Plan {
@@ -93,6 +127,8 @@ impl Plan {
             grace_ms,
         };
         let faults_ms = seconds * 1_000;
+        let mut operator = Random::of(seed, "operator");
+        let changes = policy_changes(&mut operator, faults_ms);
         Self {
             seed,
             nodes,
@@ -104,8 +140,26 @@ impl Plan {
             log_kept: [16, 16, 200][random.index(3)],
             forces: random.index(2),
             faults_ms,
-            blows: blows(&mut random, faults_ms, settings.horizon_ms + settings.max_skew_ms),
+            blows: blows(&mut random, changes, faults_ms, settings.horizon_ms + settings.max_skew_ms),
+            upheaval: operator.permille(500).then(|| upheaval(&mut operator)),
+            has_lag: operator.permille(600),
         }
+    }
+
+    /// The number of a region, while `home` is the last home.
+    #[must_use]
+    pub fn region(&self, who: Who, home: usize) -> usize {
+        match who {
+            Who::Home => home,
+            Who::Witness if self.nodes[WITNESS] > 0 => WITNESS,
+            Who::Standby | Who::Witness => 1 - home,
+        }
+    }
+
+    /// After how long a silent home has stopped, ms.
+    #[must_use]
+    pub fn end_ms(&self) -> u64 {
+        self.settings.horizon_ms + self.settings.max_skew_ms
     }
 
     /// How far a wall clock is off, ms: no two differ by more than `max_skew`, and many by just that. Hosts take turns
@@ -118,9 +172,33 @@ impl Plan {
     }
 }
 
-/// Episodes one after the other; some begin before the last one has ended. A home is replaced after about `end_ms`.
-fn blows(random: &mut Random, faults_ms: u64, end_ms: u64) -> Vec<Planned> {
-    let (mut all, mut at_ms) = (Vec::new(), random.between(500, 3_000));
+fn upheaval(random: &mut Random) -> Upheaval {
+    let who = [Who::Home, Who::Home, Who::Standby][random.index(3)];
+    match random.below(13) {
+        0..=2 => Upheaval::Wipe(who),
+        3 => Upheaval::Wipe(Who::Witness),
+        4..=6 => Upheaval::Restore(who),
+        7..=9 => Upheaval::SetBack(who),
+        10 => Upheaval::Remove,
+        11 => Upheaval::ForceRemoval,
+        _ => Upheaval::Weaken,
+    }
+}
+
+/// Most seeds have none: while the policies differ, no handover works.
+fn policy_changes(random: &mut Random, faults_ms: u64) -> Vec<Planned> {
+    let count = if random.permille(250) { random.between(1, 5) } else { 0 };
+    let change = |_| {
+        let who = [Who::Home, Who::Standby][random.index(2)];
+        let policies = [Policies::Long, Policies::Long, Policies::Short][random.index(3)];
+        Planned { at_ms: random.below(faults_ms.max(1)), for_ms: 0, blow: Blow::Policy(who, policies) }
+    };
+    (0..count).map(change).collect()
+}
+
+/// Adds episodes one after the other; some begin before the last one has ended. A home is replaced after about `end_ms`.
+fn blows(random: &mut Random, mut all: Vec<Planned>, faults_ms: u64, end_ms: u64) -> Vec<Planned> {
+    let mut at_ms = random.between(500, 3_000);
     while at_ms < faults_ms {
         let episode = episode(random, end_ms);
         let lasts_ms = episode.iter().map(|it| it.at_ms + it.for_ms).max().unwrap_or(0);

@@ -1,17 +1,20 @@
 //! The machines of all regions, the links between them, and the blows that strike both.
 
+use super::backup::{self, Taken};
 use super::callers::{self, Shop};
-use super::plan::{Blow, NAMES, Plan, Planned, WITNESS, Who};
+use super::plan::{Blow, NAMES, Plan, Planned, Policies, WITNESS};
 use crate::gate::Latency;
-use crate::host::{self, Cluster, Role};
-use crate::machine::{Machine, Making};
+use crate::host::{Cluster, Role};
+use crate::machine::{Machine, Making, Storage};
 use crate::random::Random;
 use crate::trace;
 use hapax_core::regions::Prefix;
 use hapax_core::regions::orders::RouteChange;
 use hapax_raft::node::Node;
 use hapax_server::config::{Config, PeerSection, RegionPeerSection, RegionSection, SecuritySection};
+use hapax_wire::map::{Change, PackedPolicies};
 use parking_lot::Mutex;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -21,6 +24,9 @@ use std::time::Duration;
 const CALLERS: &str = "callers";
 /// What a message within a region takes at most.
 const NEARBY: Duration = Duration::from_millis(4);
+
+/// How long a node tries to set the policies.
+const EDIT: Duration = Duration::from_millis(400);
 
 /// How often each thing has happened; the tasks of nodes add to it.
 #[derive(Clone, Debug, Default)]
@@ -40,13 +46,14 @@ impl Counts {
 }
 
 /// One machine of a region.
-#[derive(Debug)]
 pub struct Member {
     /// The number of its region.
     pub region: usize,
     /// The machine.
     pub machine: Arc<Machine>,
     down_until_ms: Option<u64>,
+    /// What it restores before its next start.
+    backup: Rc<Cell<Option<Taken>>>,
 }
 
 /// A cut or slow link between two regions.
@@ -127,8 +134,12 @@ impl Site {
             .build();
         let mut members = Vec::new();
         for region in 0..NAMES.len() {
-            let cluster =
-                Cluster::founded(plan.nodes[region], plan.shards[region], plan.log_kept, callers::policies());
+            let cluster = Cluster::founded(
+                plan.nodes[region],
+                plan.shards[region],
+                plan.log_kept,
+                callers::policies(Policies::Short),
+            );
             for name in hosts(plan, region) {
                 let machine = Machine::new(Making {
                     name: name.clone(),
@@ -140,9 +151,17 @@ impl Site {
                     tuning: cluster.tuning(),
                 });
                 machine.clock.step_wall(plan.skew_ms(&name));
-                members.push(Member { region, machine: Arc::clone(&machine), down_until_ms: None });
+                let backup = Rc::<Cell<Option<Taken>>>::default();
+                members.push(Member {
+                    region,
+                    machine: Arc::clone(&machine),
+                    down_until_ms: None,
+                    backup: Rc::clone(&backup),
+                });
                 let config = config(plan, &cluster, region, &name);
-                sim.host(name, move || host::run(Arc::clone(&machine), config.clone()));
+                sim.host(name, move || {
+                    backup::restore_and_run(backup.take(), Arc::clone(&machine), config.clone())
+                });
             }
         }
         let (planned, shop) = (Rc::clone(plan), Rc::clone(shop));
@@ -189,11 +208,8 @@ impl Site {
     pub fn strike(&mut self, Planned { for_ms, blow, .. }: Planned, home: usize) {
         let (now, has_witness) = (self.now_ms(), self.plan.nodes[WITNESS] > 0);
         let (until_ms, standby) = (now + for_ms, 1 - home);
-        let region = |who| match who {
-            Who::Home => home,
-            Who::Witness if has_witness => WITNESS,
-            Who::Standby | Who::Witness => standby,
-        };
+        let plan = Rc::clone(&self.plan);
+        let region = |who| plan.region(who, home);
         trace::note(&format!("{now} {blow:?} {home};"));
         tracing::warn!(target: "sim", now, ?blow, for_ms, home = NAMES[home], "strikes");
         match blow {
@@ -217,6 +233,41 @@ impl Site {
                 let force = !has_witness && standby == self.plan.forces;
                 self.order(standby, RouteChange::Failover { force });
             }
+            Blow::Policy(who, policies) => self.set_policies(region(who), policies),
+        }
+    }
+
+    /// Orders these policies in a region.
+    pub fn set_policies(&mut self, region: usize, policies: Policies) {
+        let table = PackedPolicies::pack_whole(&callers::policies(policies)).expect("they are valid");
+        let counts = self.counts.clone();
+        self.spawn(region, |node| async move {
+            let change = Change::Policies { replaces: node.map().policies_version(), table };
+            counts.add("orders: policy_set", u64::from(Box::pin(node.edit(&[change], EDIT)).await.is_ok()));
+        });
+    }
+
+    /// Whether all nodes of a region serve, under these policies.
+    #[must_use]
+    pub fn has_policies(&self, region: usize, policies: Policies) -> bool {
+        let wanted = hapax_core::Policies::new(&callers::policies(policies)).ok();
+        self.machines(region)
+            .all(|it| it.node().map(|node| node.context().map.policies().index.clone()) == wanted)
+    }
+
+    /// The machines of a region.
+    pub fn machines(&self, region: usize) -> impl Iterator<Item = &Arc<Machine>> {
+        self.members.iter().filter(move |member| member.region == region).map(|member| &member.machine)
+    }
+
+    /// Kills a region, and starts it again on other disks, or on empty ones. Its first machine restores the backup, if there is one.
+    pub fn replace_disks(&mut self, region: usize, mut disks: Vec<Storage>, mut backup: Option<Taken>) {
+        let until_ms = self.now_ms() + self.random.between(100, 4_000);
+        disks.resize_with(self.plan.nodes[region], Storage::default);
+        for (i, storage) in self.of_region(region).into_iter().zip(disks) {
+            self.kill(i, until_ms);
+            self.members[i].machine.refit(Role::Founder, storage);
+            self.members[i].backup.set(backup.take());
         }
     }
 

@@ -15,10 +15,13 @@ use std::sync::Arc;
 /// More than a shard ever has.
 const ALL: PageSize = PageSize { rows: 1 << 20, bytes: 1 << 30 };
 
+/// More than a route ever has.
+const GENERATIONS: u64 = 1_000;
+
 /// The route as the shards have had it.
 #[derive(Debug, Default)]
 pub struct Watch {
-    /// By generation.
+    /// By route and generation.
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
@@ -30,6 +33,8 @@ pub struct Watch {
     tables: BTreeMap<(usize, u32), Arc<RouteTable>>,
     /// By region, shard and generation, the positions of its log that it has applied as a standby.
     followed: BTreeMap<((usize, u32), u64), Range<u64>>,
+    /// The ids of the routes, in their order.
+    routes: Vec<u64>,
     /// By data region, how far its slowest wall clock is off, ms.
     slowest_ms: [i64; 2],
     tick_ms: u64,
@@ -70,12 +75,35 @@ impl Watch {
         self.turns.last_key_value().map_or(0, |(_, turn)| turn.region)
     }
 
+    /// Whether a region grants at this time, as the last home.
+    #[must_use]
+    pub fn serves(&self, region: usize, now_ms: u64) -> bool {
+        self.turns
+            .last_key_value()
+            .is_some_and(|(_, turn)| turn.region == region && turn.open.to_ms == now_ms)
+    }
+
+    /// The route in each shard of a region that has one.
+    pub fn routes_in(&self, region: usize) -> impl Iterator<Item = &ShardRoute> {
+        self.tables.range((region, 0)..=(region, u32::MAX)).flat_map(|(_, table)| &table.routes)
+    }
+
+    /// A region has other disks from now on.
+    pub fn forget(&mut self, region: usize) {
+        self.tables.retain(|(own, _), _| *own != region);
+    }
+
     /// Looks at all shards, after each tick.
     pub fn look(&mut self, site: &Site, plan: &Plan) {
         let is_emptying = |table: &RouteTable| table.routes.iter().any(|it| it.duty == Duty::Emptying);
         for (shard, records) in replicas(site, plan) {
             let meta = records.applied();
             let Some(table) = meta.routes.table.clone() else { continue };
+            for route in &table.routes {
+                if !self.routes.contains(&route.route.id) {
+                    self.routes.push(route.route.id);
+                }
+            }
             if let Some(ShardRoute { duty: Duty::Standby(_), generation, .. }) = table.routes.first() {
                 let index = meta.position.map_or(0, |position| position.index);
                 let next = meta.routes.token_after(meta.epoch, index).as_u64();
@@ -90,17 +118,23 @@ impl Watch {
         }
         let now = site.now_ms();
         let moment = Span { from_ms: now, to_ms: now };
+        let number = |it: &ShardRoute| {
+            GENERATIONS * self.routes.iter().take_while(|id| **id != it.route.id).count() as u64
+                + it.generation
+        };
         for ((region, _), table) in &self.tables {
-            let Some(ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else { continue };
+            let Some(route @ ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else {
+                continue;
+            };
             if (EPOCH_MS + now).saturating_add_signed(self.slowest_ms[*region]) >= held.horizon.0 {
                 continue;
             }
             let turn = Turn { region: *region, floor: table.floor.as_u64(), open: moment, gap: None };
-            let turn = self.turns.entry(held.generation).or_insert(turn);
+            let turn = self.turns.entry(number(route)).or_insert(turn);
             turn.open.to_ms = now;
             if let Some(gap) = gap {
                 turn.gap.get_or_insert((moment, gap.end.0));
-                self.with_gap.insert(held.generation);
+                self.with_gap.insert(number(route));
                 extend(&mut self.gaps, now, self.tick_ms);
             }
         }
@@ -108,9 +142,10 @@ impl Watch {
         // A gap counts for a turn while all its shards have it.
         for (generation, turn) in &mut self.turns {
             let mut own = self.tables.iter().filter(|((region, _), _)| *region == turn.region);
-            let has_gap = |route: &ShardRoute| route.generation == *generation && route.gap.is_some();
+            let has_gap = |route: &ShardRoute| number(route) == *generation && route.gap.is_some();
+            let has_shards = own.clone().next().is_some();
             if let Some((open, _)) =
-                turn.gap.as_mut().filter(|_| own.all(|(_, it)| it.routes.iter().any(has_gap)))
+                turn.gap.as_mut().filter(|_| has_shards && own.all(|(_, it)| it.routes.iter().any(has_gap)))
             {
                 open.to_ms = now;
             }
@@ -143,15 +178,19 @@ pub fn endings(site: &Site, plan: &Plan, watch: &Watch) -> anyhow::Result<[Endin
     let mut all = replicas(site, plan);
     all.sort_by_key(|(_, records)| records.applied().position.map(|position| position.index));
     let (mut endings, now) = (<[Ending; 2]>::default(), LogTime(EPOCH_MS + site.now_ms()));
+    let route = watch.routes.last().copied().unwrap_or_default();
     for (shard @ (region, _), records) in all.into_iter().collect::<BTreeMap<_, _>>() {
         let (page, _) = records.scan_page(&prefix().ranges(), None, ALL)?;
         anyhow::ensure!(page.next.is_none(), "a shard has more records than one page");
         let rows = page.rows.iter();
-        let rows =
-            rows.filter_map(|(address, record)| Some((key_of(address)?, stored(&*record.settle(now)?))));
+        let rows = rows
+            .filter_map(|(address, record)| Some((key_of(address)?, stored(&*record.settle(now)?, route))));
         for (key, stored) in rows {
             let mut followed = watch.followed.range((shard, 0)..=(shard, u64::MAX));
-            if followed.any(|(_, positions)| positions.contains(&stored.vector[region])) {
+            // Under a later route, the vectors also have positions of other sides and logs.
+            if watch.routes.len() == 1
+                && followed.any(|(_, positions)| positions.contains(&stored.vector[region]))
+            {
                 endings[region].changed_as_standby.insert(key);
             }
             endings[region].records.insert(key, stored);
@@ -160,7 +199,7 @@ pub fn endings(site: &Site, plan: &Plan, watch: &Watch) -> anyhow::Result<[Endin
     Ok(endings)
 }
 
-fn stored(record: &Record) -> Stored {
+fn stored(record: &Record, route: u64) -> Stored {
     let losers = record.conflicts().into_iter().flat_map(|conflicts| &conflicts.losers);
     Stored {
         token: record.token.as_u64(),
@@ -168,8 +207,8 @@ fn stored(record: &Record) -> Stored {
         state: record.state.kind().name(),
         result: if let State::Completed(it) = &record.state { Some(text(&it.outcome.result)) } else { None },
         current: record.revisions().and_then(|revisions| revisions.current),
-        // A doubt that has had a conflict waits for a resolve, also once that is acknowledged.
-        is_placeholder: record.gap_doubt().is_some_and(|suspect| suspect.route != 0),
+        // A doubt that has had a conflict waits for a resolve, also once that is acknowledged. So does one whose gap outlasts its route.
+        is_placeholder: record.gap_doubt().is_some_and(|suspect| suspect.route == route),
         losers: losers.map(|run| run.outcome.as_ref().map(|outcome| text(&outcome.result))).collect(),
     }
 }

@@ -109,7 +109,7 @@ fn a_standby_that_invents_an_answer_or_a_change_breaks_r5() {
 
 #[test]
 fn a_lost_result_a_fallen_revision_a_difference_and_a_placeholder_break_r6() {
-    let acknowledged = [Fact::Acknowledged("a".into())];
+    let acknowledged = [Fact::Granted(1), Fact::Granted(2), Fact::Acknowledged("a".into())];
     let mut history =
         told(Kind::Undated, &acknowledged, &Stored { losers: vec![Some("a".into())], ..kept("b") });
     assert_eq!(broken(&history), "");
@@ -136,4 +136,23 @@ fn a_forgotten_result_that_comes_back_breaks_r7() {
     assert_eq!(broken(&replayed), "R7");
     assert_eq!(broken(&History { stale_ms: 20, ..replayed.clone() }), "");
     assert_eq!(broken(&with_gap(replayed)), "");
+}
+
+#[test]
+fn a_conflict_of_one_attempt_or_of_revisions_in_order_breaks_r6() {
+    let conflict = Stored { losers: vec![None], ..Stored::default() };
+    let listed = |second| broken(&told(Kind::Dated, &[Fact::Granted(7), second], &conflict));
+    assert_eq!([Fact::Unanswered, Fact::Granted(9), Fact::Ran].map(listed), ["", "", "R6"]);
+
+    let followed_by = |revision| {
+        let facts = [Fact::Granted(7), Fact::Acknowledged("a by 7".into()), Fact::Granted(107)];
+        let mut history = told(Kind::Entity, &facts, &Stored::default());
+        (history.events[2].revision, history.events[2].span) = (Some(revision), span(3_000, 3_001));
+        history.settled.insert(((Kind::Entity, 1), 7));
+        history.turns.insert(1, Turn { region: 0, floor: 0, open: span(0, 2_000), gap: None });
+        let gap = Some((span(2_500, 4_000), 2_500));
+        history.turns.insert(2, Turn { region: 1, floor: 100, open: span(2_500, 9_000), gap });
+        broken(&history)
+    };
+    assert_eq!([4, 6].map(followed_by), ["", "R6"]);
 }
