@@ -21,6 +21,7 @@ use crate::verbs::claim::shadow;
 
 /// A checked request, with its policy applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "it is matched at once, and never stored")]
 pub enum Prepared {
     /// A verb that may change its record: answered by a read if possible, otherwise proposed.
     Command {

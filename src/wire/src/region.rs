@@ -115,13 +115,13 @@ pub enum RegionReply {
     /// It refuses.
     Refused(Refusal),
     /// What it is like.
-    Described(Description),
+    Described(Box<Description>),
     /// The routes that name the sender.
     Routes(Memberships),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
-    6 => Described(Description), 7 => Routes(Memberships),
+    6 => Described(Box<Description>), 7 => Routes(Memberships),
 });
 
 /// The routes of a region that name another one as a member.

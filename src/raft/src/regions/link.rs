@@ -136,7 +136,7 @@ impl Link {
 
         let mut sent = connection.send(RequestBody::Describe(prefix.clone()))?;
         match timeout(within, sent.next()).await.map_err(|_| unavailable("it did not answer in time"))?? {
-            RegionReply::Described(description) => Ok(Some(description)),
+            RegionReply::Described(description) => Ok(Some(*description)),
             _ => Err(unexpected_reply()),
         }
     }

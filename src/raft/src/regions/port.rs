@@ -202,8 +202,10 @@ impl Guest {
                 RequestBody::Route(request) => self.take(id, *request).err().map(RegionReply::Refused),
                 RequestBody::Routes => self.list_routes(id).err().map(RegionReply::Refused),
                 RequestBody::Describe(prefix) => {
-                    let described =
-                        self.local.peer(&self.region, &prefix).map(|_| self.local.describe(&prefix));
+                    let described = self
+                        .local
+                        .peer(&self.region, &prefix)
+                        .map(|_| Box::new(self.local.describe(&prefix)));
                     Some(described.map_or_else(RegionReply::Refused, RegionReply::Described))
                 }
             };

@@ -86,7 +86,7 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("batch", RegionReply::Batch(batch(vec![record()]))),
         ("answers", RegionReply::Answers(vec![(3, answer(Reply::Released))])),
         ("refused", RegionReply::Refused(refusal())),
-        ("described", RegionReply::Described(description())),
+        ("described", RegionReply::Described(Box::new(description()))),
         ("routes", RegionReply::Routes(Memberships { present: vec![prefix()], former: vec![Prefix::ALL] })),
     ]
 }
