@@ -44,6 +44,8 @@ async fn a_node_writes_on_while_every_port_has_more_connections_than_it_may_open
     let limited = vec!["prlimit".to_owned(), format!("--nofile={FILES}")];
     let spec = Spec { through: vec![limited], ..Spec::nodes(1).shards(1) };
     let world = World::prepare(program!(), vec![spec, Spec::nodes(1)], Duration::ZERO).await?;
+    // The other region never runs, so it shares none of these keys.
+    world.share(EU, "other")?;
     let cluster = world.cluster(EU);
     cluster.launch(0)?;
     cluster.ready(0).await?;
