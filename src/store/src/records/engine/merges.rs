@@ -284,6 +284,11 @@ impl Drop for Merge {
         state.running.remove(&self.number);
         state.waiting.remove(&self.number);
         state.has_replaced = true;
+        // Its old tables may go unnoticed while another merge runs, and the next one then needs all its room.
+        if !state.running.is_empty() {
+            state.written_bytes = 0;
+            self.merges.report(&state);
+        }
         if !self.is_finished {
             state.failed.insert(std::mem::take(&mut self.space));
         }
@@ -348,6 +353,16 @@ mod tests {
             merge.finish();
             assert_eq!(needed.bytes(), 40 * MIB, "although what the one before has replaced is there");
         }
+    }
+
+    #[test]
+    fn what_a_merge_has_written_is_needed_again_if_it_ends_beside_another() {
+        let (merges, needed) = on_disk(&Free::new(1000 * MIB));
+        merges.expect(100 * MIB);
+        let (mut merge, _other) = (merges.begin("s"), merges.begin("t"));
+        (0..30).for_each(|_| merge.write(|_| ((), 1 << 20)).expect("there is room"));
+        merge.finish();
+        assert_eq!(needed.bytes(), 100 * MIB);
     }
 
     #[test]
