@@ -95,7 +95,8 @@ pub struct Ancestry {
     pub conflicts: Option<Box<Conflicts>>,
     /// Its vector before [early outcomes](RunDetail::is_early) were stored beside it, while nothing else has changed since.
     pub unchanged: Option<Vector>,
-    /// Its doubt also stands for an acknowledged run, so its holder's release does not end it.
+    /// Its doubt also stands for an acknowledged run, so its holder's release does not end it. In an entity whose last revision
+    /// has ended, the next one begins with such a doubt.
     pub needs_verdict: bool,
     /// What this region has done to the entity under its open gap.
     pub order: Option<Box<GapOrder>>,

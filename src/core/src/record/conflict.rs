@@ -44,6 +44,11 @@ impl Record {
         }
 
         let is_unfinished = self.state.checkpoint().is_some();
+        if run.detail.is_early && self.history.is_some() && !is_unfinished {
+            self.routed.iter_mut().for_each(|ancestry| ancestry.needs_verdict = true);
+            return self;
+        }
+
         let other = run
             .revisions
             .zip(self.revisions())
@@ -61,6 +66,11 @@ impl Record {
             }
         }
         self
+    }
+
+    /// Whether it is an entity that stands for an acknowledged run of an unknown revision. Its next one may be that run.
+    pub(crate) fn doubts_next_revision(&self) -> bool {
+        self.state.checkpoint().is_none() && self.routed.as_ref().is_some_and(|it| it.needs_verdict)
     }
 
     /// This record in a doubt that only an outcome or a verdict ends, unless it has ended.

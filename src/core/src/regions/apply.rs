@@ -147,7 +147,9 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
     };
     // A lapsed claim that has left the gap's doubt can only get into one of its own.
     ancestry.suspect.take_if(|it| !it.is_placeholder && !matches!(record.state, State::InDoubt(_)));
-    ancestry.needs_verdict &= matches!(record.state, State::InDoubt(_));
+    let has_ended = |record: &Record| record.state.checkpoint().is_none();
+    let is_still_ended = !is_new_token && has_ended(record) && before.is_some_and(has_ended);
+    ancestry.needs_verdict &= is_still_ended || matches!(record.state, State::InDoubt(_));
     ancestry.unchanged = None;
     if let Some(before) = before.map(Record::ancestry) {
         ancestry.vector = ancestry.vector.join(before.vector);

@@ -91,13 +91,22 @@ pub(super) fn check(
         return decided;
     };
     let now = site.at.time;
+    let by_lapse =
+        if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
+
+    // The end of a gap does not answer this doubt, so a refusal would never end.
+    if found.is_some_and(Record::doubts_next_revision) {
+        return match by_lapse {
+            OnGap::Grant => take_over(granted, record),
+            _ => unless_observed(claim, doubt((claim, record), found, 0, now)),
+        };
+    }
+
     let Some((route, _)) =
         site.table.gaps(address).find(|(_, gap)| is_suspect(claim, found, *gap, now, site.format))
     else {
         return decided;
     };
-    let by_lapse =
-        if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
     match claim.on_gap.unwrap_or(by_lapse) {
         OnGap::Grant => take_over(granted, record),
         OnGap::Refuse => unless_observed(claim, held_back(FIELD, REFUSAL)),

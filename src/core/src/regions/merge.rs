@@ -251,7 +251,17 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
     ancestry.conflicts = (!conflicts.losers.is_empty()).then(|| Box::new(conflicts));
     ancestry.drop_forgotten();
 
-    ancestry.needs_verdict &= matches!(record.state, State::InDoubt(_));
+    // The acknowledged run of an entity may be of a revision that has not arrived yet.
+    let last = |record: &Record| record.revisions().map(|it| it.last);
+    let doubts_next = |it: &Version<'_>| {
+        it.record.doubts_next_revision()
+            || (it.ancestry.needs_verdict && it.is_placeholder() && last(it.record) > last(&record))
+    };
+    ancestry.needs_verdict = match record.state {
+        State::InDoubt(_) => ancestry.needs_verdict,
+        State::Completed(_) | State::Spent(_) => doubts_next(winner) || doubts_next(loser),
+        State::Claimed(_) | State::Open(_) => false,
+    };
     if loser.ancestry.needs_verdict && !has_yielded && record.state.checkpoint().is_some() {
         record.routed = Some(Box::new(ancestry));
         record = record.needing_verdict(site.at.time);
