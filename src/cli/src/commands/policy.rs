@@ -98,7 +98,10 @@ async fn differing_regions(session: &Session) -> Vec<String> {
     let status = super::copies::status_for_remark(session, &hapax_core::regions::Prefix::ALL).await;
     let warning = |it: &RouteStatus| {
         let other = if status.region.as_ref() == Some(&it.home) { &it.standby } else { &it.home };
-        format!("route {}: the region {other} has other policies; set the same ones there", it.route)
+        format!(
+            "route {}: the region {other} has other policies, as of its last vote; set the same ones there, unless you just have",
+            it.route
+        )
     };
     status.routes.iter().filter(|route| route.policies_differ).map(warning).collect()
 }

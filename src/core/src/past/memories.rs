@@ -218,7 +218,7 @@ impl Remembered {
         }
     }
 
-    /// What another region is told. `present` are the memories in force here.
+    /// What another region gets of it. `present` are the memories in force here.
     #[must_use]
     pub fn under(&self, prefix: &Prefix, present: &Memories) -> Self {
         let earlier = self.earlier.0.iter().map(|(memories, until)| (memories.under(prefix), *until));

@@ -1,7 +1,7 @@
 //! Keeps this node's [past](crate::base::past) up to date with its policies, on disk, and known to its peers.
 //!
-//! A peer is told when it connects and when there is news. One with other memories is asked again and again, since it grants under
-//! them for as long as it runs.
+//! It sends the past to a peer that connects, and to all when there is news. It asks a peer with other memories again and again,
+//! since that grants under them for as long as it runs.
 
 use crate::base::past::KnownPast;
 use crate::shard::context::Context;
@@ -29,7 +29,7 @@ const ASK_BYTES: usize = 4096;
 /// Runs until `stop`.
 pub async fn run(context: Arc<Context>, mut stop: Stopping) {
     tokio::select! {
-        _never = join(keep(&context), tell_peers(&context)) => {}
+        _never = join(keep(&context), send_to_peers(&context)) => {}
         () = stop.wait() => {}
     }
 }
@@ -54,19 +54,19 @@ async fn keep(context: &Context) {
     }
 }
 
-async fn tell_peers(context: &Context) {
+async fn send_to_peers(context: &Context) {
     let mut news = context.past.subscribe();
-    let mut told: BTreeMap<NodeId, Arc<KnownPast>> = BTreeMap::new();
+    let mut sent: BTreeMap<NodeId, Arc<KnownPast>> = BTreeMap::new();
     loop {
         let known = Arc::clone(&news.borrow_and_update());
-        told.retain(|peer, last| context.links.is_up(*peer) && last.past == known.past);
+        sent.retain(|peer, last| context.links.is_up(*peer) && last.past == known.past);
 
         let mut due = connected(context);
-        due.retain(|link| !told.contains_key(&link.peer()));
+        due.retain(|link| !sent.contains_key(&link.peer()));
         let replies = join_all(due.iter().map(|link| exchange(context, link, &known.past))).await;
         for (link, theirs) in due.iter().zip(replies) {
             if theirs.is_some_and(|theirs| theirs.remembered.in_force == known.past.remembered.in_force) {
-                told.insert(link.peer(), Arc::clone(&known));
+                sent.insert(link.peer(), Arc::clone(&known));
             }
         }
 
@@ -80,8 +80,8 @@ async fn tell_peers(context: &Context) {
 /// Returns once what this node knows is on its disk, and each connected peer has heard it or had its time.
 pub(crate) async fn spread(context: &Context) -> io::Result<()> {
     let (known, links) = (context.past.now(), connected(context));
-    let told = join_all(links.iter().map(|link| exchange(context, link, &known.past)));
-    join(context.past.save(), told).await.0
+    let exchanges = join_all(links.iter().map(|link| exchange(context, link, &known.past)));
+    join(context.past.save(), exchanges).await.0
 }
 
 fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
