@@ -36,6 +36,8 @@ pub const VERSION_OF_HTTP_HINTS: u16 = 4;
 pub const VERSION_OF_REGIONS: u16 = 4;
 /// The first version in which a region describes itself.
 pub const VERSION_OF_DESCRIPTIONS: u16 = 5;
+/// The first version whose nodes ask, after a start, whether their region was set back to a copy.
+pub const VERSION_OF_START_CHECKS: u16 = 5;
 /// The first version whose nodes tell each other of their past.
 pub const VERSION_OF_PASTS: u16 = 5;
 /// The last version whose nodes may be unable to read windows in their own data directory.

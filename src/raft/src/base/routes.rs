@@ -59,6 +59,37 @@ impl AppliedRoutes {
     }
 }
 
+/// The routes that a node does not serve yet: it has started, and its region may have been set back to a copy. These are all
+/// routes at first, and only become fewer.
+#[derive(Debug, Default)]
+pub struct UncheckedRoutes {
+    is_empty: AtomicBool,
+    /// `None` stands for all.
+    ids: Mutex<Option<Vec<u64>>>,
+}
+
+impl UncheckedRoutes {
+    /// Whether the route with this id is among them.
+    #[must_use]
+    pub fn contains(&self, id: u64) -> bool {
+        !self.is_empty() && self.ids.lock().as_ref().is_none_or(|ids| ids.contains(&id))
+    }
+
+    /// Whether all routes are checked.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.is_empty.load(Ordering::Acquire)
+    }
+
+    /// Keeps only these.
+    pub fn narrow_to(&self, mut left: Vec<u64>) {
+        let mut ids = self.ids.lock();
+        left.retain(|id| ids.as_ref().is_none_or(|ids| ids.contains(id)));
+        self.is_empty.store(left.is_empty(), Ordering::Release);
+        *ids = Some(left);
+    }
+}
+
 /// What a node counts for a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RouteCount {
@@ -79,6 +110,8 @@ pub enum RouteCount {
 pub struct NodeRoutes {
     /// The newest table of its replicas.
     pub applied: AppliedRoutes,
+    /// Those that it does not serve yet.
+    pub unchecked: UncheckedRoutes,
     counts: Mutex<BTreeMap<Prefix, BTreeMap<RouteCount, u64>>>,
 }
 

@@ -33,6 +33,7 @@ pub(super) async fn carry_out(
             RoutesReply::Region(Box::pin(voter::answer(&supervisor.coordinator()?, &from, request)).await?)
         }
         Task::Status => RoutesReply::Status(status::of(&*supervisor.coordinator()?)),
+        Task::Unchecked => RoutesReply::Unchecked(supervisor.coordinator()?.unchecked()),
         Task::RoutesOf(name) => RoutesReply::Region(RegionReply::Routes(
             founding::routes_of(&*supervisor.coordinator()?, &name).await?,
         )),

@@ -3,13 +3,13 @@
 //! Contract: a change of the ledger is committed before any task sees it (rule 4). If a commit fails, or its outcome is unknown, the
 //! coordinator ends with all its tasks, and the next one reads the ledger again.
 
-use super::local::{LocalRegion, SCANS_MAX};
+use super::local::{LocalRegion, SCANS_MAX, millis};
 use super::refusals::unavailable;
 use super::register::Register;
-use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
+use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger, Phase};
 use super::spawn::StopOnDrop;
 use crate::base::policies::ActivePolicies;
-use hapax_core::regions::RouteTable;
+use hapax_core::regions::{Duty, RouteTable};
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
 use hapax_wire::peer::routes::ShardFacts;
@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep};
 
-/// How long a new coordinator listens before it deposes a home.
+/// How long a new coordinator listens before it deposes a home, and after a start before it does without a member.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a vote or a batch waits for the seals.
 pub(super) const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,14 +55,14 @@ pub(super) struct Compared {
 }
 
 impl Live {
-    /// What the members have reported; whether the policies are weaker is left out.
+    /// What the members have reported; what this region finds by itself is left out.
     fn reported(&self, entry: &Entry) -> KnownRoute {
         let (route, heard) = (entry.route(), |name: &str| self.members.get(name)?.heard);
         KnownRoute {
             peer: entry.side().and_then(|side| heard(route.region(side.other()))),
             witness: route.witness.as_deref().and_then(heard),
             fed: self.fed,
-            is_weaker: false,
+            ..KnownRoute::default()
         }
     }
 
@@ -249,14 +249,36 @@ impl Coordinator {
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
         let ours = self.region.context().map.policies();
+        let began = || LogTime(self.region.now().0.saturating_sub(millis(self.began.elapsed())));
+        let unchecked_since = self.region.context().routes.unchecked.contains(entry.route().id).then(began);
+
         let live = self.live.lock();
         let Some(live) = live.get(&entry.route().id).filter(|_| entry.side().is_some()) else {
-            return KnownRoute::default();
+            return KnownRoute { unchecked_since, ..KnownRoute::default() };
         };
         KnownRoute {
             is_weaker: live.weaker(&ours, entry).is_none_or(|it| !it.is_empty()),
+            unchecked_since,
             ..live.reported(entry)
         }
+    }
+
+    /// Rule 20: the routes that a node which has just started must not serve, whatever the tables of its shards say.
+    pub(super) fn unchecked(&self) -> Vec<u64> {
+        let ledger = self.committed();
+        let known = self.known(&ledger);
+        let facts = self.facts.borrow();
+        let may_be_served = |id| {
+            let serves =
+                |it: &ShardFacts| it.table.by_id(id).is_some_and(|it| matches!(it.duty, Duty::Home(_)));
+            !self.has_all_facts(&facts) || facts.values().any(serves)
+        };
+
+        let is_unchecked = |entry: &&Entry| match entry.phase() {
+            Phase::Home(_) | Phase::Candidate { .. } => !known.is_checked(entry),
+            _ => may_be_served(entry.route().id),
+        };
+        ledger.entries().iter().filter(is_unchecked).map(|entry| entry.route().id).collect()
     }
 
     /// The settings in which this region protects less than the other data region; `None` until their present policies are compared.

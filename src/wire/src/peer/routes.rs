@@ -44,11 +44,13 @@ pub enum Task {
     SetBack(u64),
     /// The leader of the meta shard, for the routes that name this region: `Region`. From version 5.
     RoutesOf(String),
+    /// The leader of the meta shard, for the routes that a node which has just started must not serve: `Unchecked`. From version 5.
+    Unchecked,
 }
 tagged!(Task {
     1 => Commit(Vec<Command>), 2 => Publish(Option<Arc<RouteTable>>), 3 => Pull(FeedPull), 4 => Sweep(Sweep),
     5 => Conflicts(ConflictsAsk), 6 => Region((String, RouteRequest)), 7 => Status, 8 => Change((Prefix, RouteChange)),
-    9 => SetBack(u64), 10 => RoutesOf(String),
+    9 => SetBack(u64), 10 => RoutesOf(String), 11 => Unchecked,
 });
 
 /// The result of a [`Task`].
@@ -70,10 +72,13 @@ pub enum RoutesReply {
     Status(RegionStatus),
     /// The leader refuses, or the node does not lead.
     Refused(Refusal),
+    /// The ids of routes.
+    Unchecked(Vec<u64>),
 }
 tagged!(RoutesReply {
     1 => Replies(Vec<Reply>), 2 => Facts(ShardFacts), 3 => Batch(FeedBatch), 4 => Swept((bool, Option<Address>)),
     5 => Conflicts(Vec<Conflict>), 6 => Region(RegionReply), 7 => Status(RegionStatus), 8 => Refused(Refusal),
+    9 => Unchecked(Vec<u64>),
 });
 body!(RoutesReply, ROUTES_REPLY);
 

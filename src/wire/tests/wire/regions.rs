@@ -139,6 +139,7 @@ fn tasks() -> Vec<(&'static str, Task)> {
         ("publish_set_back", Task::Publish(Some(table_of_format_4()))),
         ("set_back", Task::SetBack(9)),
         ("routes_of", Task::RoutesOf("us".into())),
+        ("unchecked", Task::Unchecked),
     ]
 }
 
@@ -148,6 +149,7 @@ fn results() -> Vec<(&'static str, RoutesReply)> {
     vec![
         ("replies", RoutesReply::Replies(vec![Reply::Ignored, Reply::Imported(StateKind::Open)])),
         ("facts", RoutesReply::Facts(facts)),
+        ("unchecked", RoutesReply::Unchecked(vec![9])),
         ("batch", RoutesReply::Batch(batch(Vec::new()))),
         ("swept", RoutesReply::Swept((true, Some(address())))),
         ("conflicts", RoutesReply::Conflicts(vec![conflict])),

@@ -107,6 +107,8 @@ pub struct Plan {
     pub upheaval: Option<Upheaval>,
     /// Whether a home that loses its disks has not shipped its last orders.
     pub has_lag: bool,
+    /// Whether a home is set back before the horizon of the copy has passed.
+    pub is_copy_young: bool,
 }
 
 impl Plan {
@@ -143,6 +145,7 @@ impl Plan {
             blows: blows(&mut random, changes, faults_ms, settings.horizon_ms + settings.max_skew_ms),
             upheaval: operator.permille(500).then(|| upheaval(&mut operator)),
             has_lag: operator.permille(600),
+            is_copy_young: operator.permille(500),
         }
     }
 

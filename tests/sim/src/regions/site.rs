@@ -261,8 +261,14 @@ impl Site {
     }
 
     /// Kills a region, and starts it again on other disks, or on empty ones. Its first machine restores the backup, if there is one.
-    pub fn replace_disks(&mut self, region: usize, mut disks: Vec<Storage>, mut backup: Option<Taken>) {
-        let until_ms = self.now_ms() + self.random.between(100, 4_000);
+    pub fn replace_disks(
+        &mut self,
+        region: usize,
+        mut disks: Vec<Storage>,
+        mut backup: Option<Taken>,
+        down_ms_max: u64,
+    ) {
+        let until_ms = self.now_ms() + self.random.between(100, down_ms_max);
         disks.resize_with(self.plan.nodes[region], Storage::default);
         for (i, storage) in self.of_region(region).into_iter().zip(disks) {
             self.kill(i, until_ms);

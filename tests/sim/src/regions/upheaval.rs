@@ -41,16 +41,19 @@ impl Run {
     /// Returns the data region that has the records, without the route.
     fn lose_disks(&mut self, upheaval: Upheaval, victim: usize) -> Result<usize> {
         let home = self.watch.home();
-        let (disks, backup) = self.copy(upheaval, victim)?;
-        // The copy must not be allowed to serve any more: nobody would be asked.
-        self.pause(self.plan.end_ms() + 1_000)?;
-        self.rest()?;
-        if victim == home && self.plan.has_lag {
-            self.make_doomed_orders()?;
+        if matches!(upheaval, Upheaval::SetBack(_)) && victim == home && self.plan.is_copy_young {
+            self.set_back_briefly(home)?;
+        } else {
+            let (disks, backup) = self.copy(upheaval, victim)?;
+            self.pause(self.plan.end_ms() + 1_000)?;
+            self.rest()?;
+            if victim == home && self.plan.has_lag {
+                self.make_doomed_orders()?;
+            }
+            self.site.heal();
+            self.site.replace_disks(victim, disks, backup, 4_000);
         }
 
-        self.site.heal();
-        self.site.replace_disks(victim, disks, backup);
         self.watch.forget(victim);
         self.shop.replaced.set([0, 1].map(|region| region == victim));
         self.shop.regions.set(2);
@@ -74,6 +77,24 @@ impl Run {
         }
         self.remove_route(survivor)?;
         Ok(survivor)
+    }
+
+    /// Sets the home back to a copy whose horizon has not passed. With a lag, only the witness knows better.
+    fn set_back_briefly(&mut self, home: usize) -> Result<()> {
+        self.rest()?;
+        if self.plan.has_lag && self.plan.nodes[WITNESS] > 0 {
+            self.strike(Blow::Cut(Who::Home, Who::Standby));
+        }
+        let disks = self.site.machines(home).map(|it| it.copy_storage()).collect();
+        self.shop.is_doomed.set(true);
+        self.shop.regions.set(2);
+        self.pause(2 * self.plan.settings.extension_interval_ms())?;
+
+        self.site.heal();
+        self.site.replace_disks(home, disks, None, 200);
+        self.shop.is_doomed.set(false);
+        self.site.counts.add("young copies", 1);
+        Ok(())
     }
 
     /// What a region gets in place of its disks.

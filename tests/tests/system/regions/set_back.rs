@@ -3,6 +3,7 @@
 use super::{exports_agree, is_unavailable, keep_many, manual, outlives_its_horizon, short, start};
 use crate::charges::kept;
 use anyhow::{Result, ensure};
+use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::RegionStatus;
 use hapax_server::telemetry::report::RegionQuestion;
 use hapax_tests::TestCluster;
@@ -72,6 +73,29 @@ async fn it_stops_when_the_standby_returns_with_a_cursor_on_another_history() ->
     keep_many(&client, "other", 100).await?;
     outlives_its_horizon(&client, "later").await?;
     world.heal();
+    world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_grants_nothing_under_the_horizon_of_a_young_copy() -> Result<()> {
+    let world = start(3).await?;
+    let eu = world.cluster(EU);
+    world.add(RouteSettings { horizon_ms: 3_600_000, ..manual() }).await?;
+    exports_agree(&world).await?;
+
+    // No extension is due meanwhile: only the standby's cursors show what is lost.
+    take_copy(eu).await?;
+    world.launch_all().await?;
+    keep_many(&world.client(EU, WITHIN)?, "lost", 3).await?;
+    exports_agree(&world).await?;
+    world.isolate(EU);
+    put_copy_back(eu).await?;
+
+    world.launch_all().await?;
+    is_unavailable(&world, EU, "asks the others first").await?;
+    world.heal();
+    is_unavailable(&world, EU, "its home is the region").await?;
     world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
     world.finish()
 }

@@ -3,8 +3,9 @@
 //! A `check_` function decides on what the other members have just reported. The ledger may have moved on when the change is
 //! stored, so each change looks at the phase again.
 
+use super::entry::{Cause, Entry, Phase};
 use super::known::Known;
-use super::ledger::{Cause, Entry, Ledger, Phase};
+use super::ledger::Ledger;
 use super::plan::assumed_extension;
 use super::votes::check_room;
 use crate::regions::refusals::{invalid, unavailable};

@@ -1,6 +1,7 @@
 //! What the ledger notes about the records of a route: a sweep has ended, or the other region has lost some.
 
-use super::ledger::{Entry, Ledger, Phase};
+use super::entry::{Entry, Phase};
+use super::ledger::Ledger;
 use hapax_core::regions::Extension;
 use hapax_core::{LogTime, Token};
 use hapax_wire::peer::routes::Chore;

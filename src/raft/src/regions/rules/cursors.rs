@@ -5,8 +5,8 @@
 //! once the cursors after it are saved, so that no record of a drained generation comes again, when its tombstone may have ended
 //! (rule 14).
 
+use super::entry::WantedFeeds;
 use super::known::FeedProgress;
-use super::ledger::WantedFeeds;
 use bincode::{Decode, Encode};
 use hapax_core::LogTime;
 use hapax_wire::region::{Cursor, FeedEnd};

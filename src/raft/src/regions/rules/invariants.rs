@@ -1,7 +1,8 @@
 //! What no event may do to the ledger. Builds with debug assertions check each change, so the simulator and chaos do.
 
+use super::entry::{Cause, Entry, Phase};
 use super::known::Known;
-use super::ledger::{Cause, Entry, Ledger, Phase};
+use super::ledger::Ledger;
 use super::plan::is_remembered;
 use hapax_core::regions::{Extension, Gap, Prefix, Side};
 

@@ -1,6 +1,6 @@
 //! What a coordinator knows without storing it. The next one learns it again.
 
-use super::ledger::{Entry, Phase};
+use super::entry::{Entry, Phase};
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +37,8 @@ pub(crate) struct KnownRoute {
     pub(crate) fed: Option<FeedProgress>,
     /// Whether this region's policies protect less than those of the other data region, or may.
     pub(crate) is_weaker: bool,
+    /// When this coordinator began, if its node has started since the route was last checked.
+    pub(crate) unchecked_since: Option<LogTime>,
 }
 
 /// A voter's reply to a ballot.
@@ -56,6 +58,29 @@ pub(crate) struct FeedProgress {
     pub(crate) sealed: u64,
     /// They have everything that was acknowledged before this time.
     pub(super) reached: LogTime,
+}
+
+impl Known {
+    /// Rule 20: whether a member has an extension of this region that the ledger lacks. Each is stored before it is sent.
+    pub(super) fn shows_set_back(&self, entry: &Entry) -> bool {
+        let (Some(side), Some(route)) = (entry.side, self.routes.get(&entry.route.id)) else { return false };
+        let own = entry.vote.of(side);
+        let is_unknown = |report: &Report| own.join(report.vote.of(side)) != own;
+        self.format >= 4 && !entry.has_lost_votes && route.reports().any(is_unknown)
+    }
+
+    /// Rule 20: whether the members have had their chance, since a start, to show that this region was set back, and have not.
+    /// Both have voted, and the other data region has come to the end of each log. One vote does once the others have had time.
+    pub(crate) fn is_checked(&self, entry: &Entry) -> bool {
+        let Some(route) = self.routes.get(&entry.route.id) else { return true };
+        let Some(began) = route.unchecked_since else { return true };
+
+        let has_pulled = |it: LastReport| it.report.lag_ms.is_some_and(|lag_ms| began.after(lag_ms) < it.at);
+        let has_heard_all =
+            route.peer.is_some_and(has_pulled) && route.witness.is_some() == entry.route.witness.is_some();
+        let has_heard_one = entry.is_forced || route.reports().next().is_some();
+        (has_heard_all || (has_heard_one && self.has_listened)) && !self.shows_set_back(entry)
+    }
 }
 
 impl KnownRoute {

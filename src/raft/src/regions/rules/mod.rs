@@ -3,13 +3,14 @@
 //! Contract: the ledger changes only by [`apply`], and its result depends on its arguments alone. The caller commits that
 //! result before anything follows from it. "Rule 7" is a safety rule of `docs/internals/regions.md`.
 //!
-//! Reading order: `ledger` (what is stored), `known` (what is not), `cursors` (how far the feeds have come), `plan` (the steps
-//! that a region takes by itself), `votes` (what it does for the other members), `changes` (and for operators), `copies` (the
-//! ends of sweeps, and lost records), `event`, `invariants`.
+//! Reading order: `ledger` and `entry` (what is stored), `known` (what is not), `cursors` (how far the feeds have come), `plan`
+//! (the steps that a region takes by itself), `votes` (what it does for the other members), `changes` (and for operators),
+//! `copies` (the ends of sweeps, and lost records), `event`, `invariants`.
 
 mod changes;
 mod copies;
 mod cursors;
+mod entry;
 mod event;
 mod invariants;
 mod known;
@@ -21,9 +22,10 @@ pub(super) use changes::{
     check_failover, check_handover, check_removal, check_removal_alone, side_that_may_stand,
 };
 pub(super) use cursors::{Feed, FeedCursors, SavedCursors};
+pub(super) use entry::{Entry, Phase, WantedFeeds};
 pub(super) use event::Event;
 pub(super) use known::{FeedProgress, Known, KnownRoute, LastReport};
-pub(super) use ledger::{Entry, Ledger, Phase, WantedFeeds};
+pub(super) use ledger::Ledger;
 pub(super) use votes::Sender;
 
 use hapax_core::Refusal;

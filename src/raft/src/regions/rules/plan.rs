@@ -9,8 +9,9 @@
 //! 3. It has the ceilings of its other routes extended above that extension's ceiling, its floor.
 //! 4. It gets an extension. One table then raises a shard's tokens to the floor, and lets it serve.
 
+use super::entry::{Cause, Entry, Phase};
 use super::known::{Known, KnownRoute, LastReport};
-use super::ledger::{Cause, Entry, Ledger, Phase};
+use super::ledger::Ledger;
 use hapax_core::regions::{Extension, Gap, Side};
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
@@ -96,10 +97,7 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     fn note_progress(&self, entry: &mut Entry) {
-        // Rule 20: an extension is stored before it is sent.
-        let own = entry.vote.of(self.side);
-        let is_unknown = |report: &Report| own.join(report.vote.of(self.side)) != own;
-        if self.known.format >= 4 && !entry.has_lost_votes && self.route.reports().any(is_unknown) {
+        if self.known.shows_set_back(entry) {
             entry.set_back(self.known.now);
         }
 
@@ -126,7 +124,9 @@ impl Turn<'_> {
 
     fn serve(&self, entry: &mut Entry, held: Extension, floors: &Floors) {
         // Rule 11. The extension that goes with this news covers what the shards granted before they had the route.
-        let is_news = !entry.vote.is_enrolled && self.known.enrolled.contains(&entry.route.id);
+        let is_news = !entry.vote.is_enrolled
+            && self.known.enrolled.contains(&entry.route.id)
+            && self.known.is_checked(entry);
         entry.vote.is_enrolled |= is_news;
         let holds = self.extend(entry, floors, is_news);
         entry.phase = Phase::Home(holds.map_or(held, |holds| held.join(holds)));
@@ -139,6 +139,11 @@ impl Turn<'_> {
 
     /// Accepts a new extension of its own if one is due; returns the newest that holds.
     fn extend(&self, entry: &mut Entry, floors: &Floors, is_due: bool) -> Option<Extension> {
+        // Rule 20: a new extension would hide one that this region has lost.
+        if !self.known.is_checked(entry) {
+            return None;
+        }
+
         let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
         let (horizon, highest) = (now.after(settings.horizon_ms), self.known.next_token.max(floors.next));
         let stored = self.route.reports().filter(|report| report.vote.promised == generation);
@@ -151,7 +156,6 @@ impl Turn<'_> {
         let is_fresh = |own: &Extension| {
             own.horizon.after(settings.extension_interval_ms()) > horizon && has_room(*own, highest)
         };
-        // Rule 20: a new extension would hide one that this region has lost.
         let has_heard = entry.is_forced || self.route.reports().next().is_some();
         if is_due || (has_heard && !entry.proposal().is_some_and(|own| is_fresh(&own))) {
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });

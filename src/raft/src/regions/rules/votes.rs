@@ -1,7 +1,8 @@
 //! What a region stores when another member asks it to vote, to join or to leave.
 
+use super::entry::{Entry, Phase};
 use super::known::Known;
-use super::ledger::{Entry, Ledger, Phase};
+use super::ledger::Ledger;
 use crate::regions::refusals::{invalid, unavailable};
 use hapax_core::Refusal;
 use hapax_core::regions::route::ROUTES_MAX;

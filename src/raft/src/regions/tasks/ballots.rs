@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 /// How long another region may take to vote.
 pub(super) const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The pause between two ballots after a failure, and while no home is known.
+/// The pause between two ballots after a failure or a start, and while no home is known.
 const BALLOT_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Runs for one member until the route is removed.
@@ -36,7 +36,9 @@ pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, id: u64, vote
                 sleep(BALLOT_BACKOFF.min(pause)).await;
                 continue;
             }
-            if !matches!(entry.phase(), Phase::Home(_)) {
+            if coordinator.region.context().routes.unchecked.contains(id) {
+                pause = pause.min(BALLOT_BACKOFF);
+            } else if !matches!(entry.phase(), Phase::Home(_)) {
                 let left = Duration::from_millis(entry.theirs().horizon.left_at(coordinator.region.now()));
                 pause = pause.min(left.max(BALLOT_BACKOFF));
             }

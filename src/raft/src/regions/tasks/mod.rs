@@ -8,6 +8,7 @@ pub(super) mod feed_source;
 pub(super) mod founding;
 pub(super) mod publish;
 pub(super) mod removed;
+pub(super) mod start_check;
 pub(super) mod status;
 pub(super) mod sweeps;
 pub(super) mod voter;

@@ -78,7 +78,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         witness: route.witness.clone(),
         settings: route.settings,
         generation: entry.vote().promised,
-        is_serving: role == RouteRole::Home && now < horizon,
+        is_serving: role == RouteRole::Home && now < horizon && known.unchecked_since.is_none(),
         horizon_left_ms: horizon.left_at(now),
         lag_ms,
         gap_end_ms: entry.gap().filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),

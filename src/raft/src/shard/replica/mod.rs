@@ -116,6 +116,7 @@ impl Replica {
                 log: context.log.clone(),
                 hints: Arc::clone(&context.hints),
                 shards: context.shards,
+                routes: Arc::clone(&context.routes),
             },
             raft: raft.clone(),
             scheduler: Scheduler::new(

@@ -4,6 +4,7 @@
 //! reports its end as an event. When the replica stops, calls in entries are still answered once their outcome is
 //! known; all others are refused at once.
 
+use crate::base::routes::NodeRoutes;
 use crate::base::types::{CommittedLeader, Proposal, Responder, Types};
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::state::ReplicaState;
@@ -44,6 +45,8 @@ pub struct LiveReplica {
     pub hints: LeaderHints,
     /// The number of shards that share a quota.
     pub shards: u32,
+    /// The node's view of the routes.
+    pub routes: Arc<NodeRoutes>,
 }
 
 impl ReplicaView for LiveReplica {
@@ -72,7 +75,20 @@ impl ReplicaView for LiveReplica {
 
     fn admission(&self, address: &Address, stamp: LogTime) -> Admission {
         let Some(table) = self.shard.routes.table() else { return Admission::All };
-        table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
+        let admission = table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())));
+        if admission != Admission::All || self.routes.unchecked.is_empty() {
+            return admission;
+        }
+
+        // Rule 20 of the regions: the table may be that of an old copy.
+        match table.find(address).filter(|it| self.routes.unchecked.contains(it.route.id)) {
+            Some(it) => {
+                let text =
+                    format!("route {}: this region has started, and asks the others first", it.route.prefix);
+                Admission::OnlyComplete(Refusal::definite(ErrorCode::Unavailable, text))
+            }
+            None => admission,
+        }
     }
 
     fn must_apply(&self, command: &Command) -> bool {

@@ -1,7 +1,8 @@
 //! Who is home, whatever is cut, lost or late.
 
 use super::world::{ACME, AP, BETA, EU, HORIZON_MS, SKEW_MS, US, World, with_witness};
-use crate::regions::rules::ledger::{Cause, Entry, Ledger, Phase};
+use crate::regions::rules::entry::{Cause, Entry, Phase};
+use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::plan::step;
 use crate::regions::rules::{Event, Known};
 use hapax_core::regions::{Duty, Extension, Prefix, RouteSettings, RouteTable, Side};

@@ -1,8 +1,9 @@
 //! A real change, spoiled in one way, breaks the invariant that is about it.
 
 use super::world::{ACME, EU, US, with_witness};
+use crate::regions::rules::entry::{Cause, Phase};
 use crate::regions::rules::invariants::check;
-use crate::regions::rules::ledger::{Cause, Ledger, Phase};
+use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::{Event, Known, apply};
 use hapax_core::regions::Extension;
 use hapax_core::{LogTime, Token};

@@ -3,12 +3,13 @@
 //!
 //! `add` adds a route whose home is eu, with the witness ap unless `witness=false`. `run MS` prints each change of a region, with
 //! the seconds since the story began. `stall feeds` and `stall saves` stop batches or the saving of cursors, until `heal`. `kill`
-//! replaces a coordinator. `sweep` ends the chore that is due. `handover` and `failover` are an operator's orders to a region.
+//! replaces a coordinator. `restart` starts a region again, and `set_back` does so with the ledger that it had at `copy`.
+//! `sweep` ends the chore that is due. `handover` and `failover` are an operator's orders to a region.
 //! `SERVES` is what its shard does, which takes each table one tick after the ledger has it.
 
 use super::world::{ACME, AP, EU, NAMES, TICK_MS, US, World};
 use crate::regions::refusals::unavailable;
-use crate::regions::rules::{Event, check_failover, check_handover};
+use crate::regions::rules::{Event, Ledger, check_failover, check_handover};
 use goldenscript::{Command as Line, Context, Runner};
 use hapax_core::Refusal;
 use hapax_wire::region::Report;
@@ -21,12 +22,13 @@ struct Story {
     began_ms: u64,
     /// What was last printed of eu and us.
     shown: [String; 2],
+    copy: Option<Ledger>,
 }
 
 impl Story {
     fn new() -> Self {
         let world = World::without_routes([0; 3]);
-        Self { began_ms: world.now_ms, world, shown: Default::default() }
+        Self { began_ms: world.now_ms, world, shown: Default::default(), copy: None }
     }
 
     fn describe(&self, member: usize) -> String {
@@ -40,6 +42,7 @@ impl Story {
             entry.copy.is_partial.then(|| "partial copy".to_owned()),
             entry.gap.map(|gap| format!("gap until {}", seconds(gap.end.0))),
             entry.is_forced.then(|| "forced".to_owned()),
+            entry.was_set_back().then(|| "set back".to_owned()),
             entry.chore().map(|_| "sweeps".to_owned()),
             self.world.serves(member, ACME).then(|| "SERVES".to_owned()),
         ];
@@ -99,6 +102,9 @@ impl Story {
             ("stall", ["saves"]) => self.world.are_saves_stuck = true,
             ("heal", []) => self.world.heal(),
             ("kill", _) => self.world.kill(member(0)?),
+            ("restart", _) => self.world.restart(member(0)?, None),
+            ("copy", _) => self.copy = Some(self.world.members[member(0)?].ledger.clone()),
+            ("set_back", _) => self.world.restart(member(0)?, Some(self.copy.take().ok_or("no copy")?)),
             ("sweep", _) => {
                 let entry = self.world.entry(member(0)?, ACME);
                 let swept =

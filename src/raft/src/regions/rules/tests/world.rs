@@ -3,7 +3,8 @@
 //! At each tick every region that may serve grants, and the grant is checked: no earlier generation grants after a later one,
 //! tokens rise, and whatever the region lacks is within its gap.
 
-use crate::regions::rules::ledger::{Cause, Entry, Ledger};
+use crate::regions::rules::entry::{Cause, Entry};
+use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::{
     Event, FeedCursors, Known, KnownRoute, LastReport, SavedCursors, Sender, WantedFeeds, apply,
 };
@@ -22,6 +23,7 @@ pub(super) const BETA: u64 = 2;
 pub(super) const TICK_MS: u64 = 250;
 pub(super) const SKEW_MS: u64 = 2_000;
 pub(super) const HORIZON_MS: u64 = 10_000;
+const LISTEN_MS: u64 = 3_000;
 
 #[derive(Default)]
 pub(super) struct Member {
@@ -123,9 +125,10 @@ impl World {
 
     pub(super) fn known(&self, member: usize) -> Known {
         let own = &self.members[member];
+        let mut starts = own.heard.values().filter_map(|it| it.unchecked_since);
         Known {
             now: self.clock(member),
-            has_listened: true,
+            has_listened: starts.all(|began| began.after(LISTEN_MS) <= self.clock(member)),
             format: hapax_core::command::FORMAT,
             next_token: Token::from(own.next_token),
             data_seeded: LogTime::ZERO,
@@ -152,6 +155,18 @@ impl World {
     pub(super) fn kill(&mut self, member: usize) {
         self.members[member].heard.clear();
         self.members[member].feeds.clear();
+    }
+
+    /// Starts a region on its disks, or on a copy of its ledger. Its shard serves nothing until the route is checked.
+    pub(super) fn restart(&mut self, member: usize, copy: Option<Ledger>) {
+        self.kill(member);
+        let now = self.clock(member);
+        let own = &mut self.members[member];
+        if let Some(copy) = copy {
+            own.table = copy.table();
+            own.ledger = copy;
+        }
+        own.heard.entry(ACME).or_default().unchecked_since = Some(now);
     }
 
     /// The cursor from which a member's feed would continue after a kill; it counts the other region's grants.
@@ -269,7 +284,11 @@ impl World {
         for member in [EU, US] {
             let is_late = self.is_faulty();
             self.apply(member, Event::Tick).unwrap();
+            let known = self.known(member);
             let own = &mut self.members[member];
+            if own.ledger.entry(ACME).is_some_and(|entry| !is_late && known.is_checked(entry)) {
+                own.heard.entry(ACME).or_default().unchecked_since = None;
+            }
             if !is_late {
                 own.table = own.ledger.table();
                 own.next_token = own.next_token.max(own.table.floor.as_u64());
@@ -303,6 +322,7 @@ impl World {
     pub(super) fn serves(&self, member: usize, id: u64) -> bool {
         let Some(route) = self.in_shard(member, id) else { return false };
         route.admission(self.clock(member)) == Admission::All
+            && self.members[member].heard.get(&id).is_none_or(|it| it.unchecked_since.is_none())
             && matches!(route.duty, Duty::Home(held) if self.members[member].next_token < held.ceiling.as_u64())
     }
 

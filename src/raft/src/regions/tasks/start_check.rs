@@ -1,0 +1,47 @@
+//! Asks the coordinator which routes this node may serve after its start (rule 20).
+//!
+//! A region whose disks were set back to a copy has the tables of that copy, and their horizons may not have passed.
+
+use crate::regions::leaders::TASK_TIMEOUT;
+use crate::regions::local::LocalRegion;
+use hapax_core::META_SHARD;
+use hapax_wire::peer::routes::{RoutesReply, Task};
+use hapax_wire::version::VERSION_OF_START_CHECKS;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The pause between two questions.
+const ASK_BACKOFF: Duration = Duration::from_millis(100);
+/// The pause between two looks at whether the cluster has to do with regions.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until all routes are checked.
+pub(in crate::regions) async fn run(region: Arc<LocalRegion>) {
+    while !region.is_involved() {
+        sleep(LOOK_INTERVAL).await;
+    }
+
+    let unchecked = &region.context().routes.unchecked;
+    while !unchecked.is_empty() {
+        match ask(&region).await {
+            Some(ids) => unchecked.narrow_to(ids),
+            None => tracing::debug!("the leader of the meta shard has not said which routes may be served"),
+        }
+        sleep(ASK_BACKOFF).await;
+    }
+}
+
+async fn ask(region: &Arc<LocalRegion>) -> Option<Vec<u64>> {
+    if !region.router.leads(META_SHARD) {
+        let link = region.context().links.get(region.router.leader_node(META_SHARD)?)?;
+        // A coordinator of an earlier version checks nothing.
+        if !link.speaks(VERSION_OF_START_CHECKS) {
+            return link.format().map(|_| Vec::new());
+        }
+    }
+    match region.ask(META_SHARD, Task::Unchecked, TASK_TIMEOUT).await {
+        Ok(RoutesReply::Unchecked(ids)) => Some(ids),
+        _ => None,
+    }
+}
