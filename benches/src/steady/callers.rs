@@ -147,8 +147,12 @@ impl Load {
         };
 
         let complete = CompleteAsk { address, token, outcome: success(result), retention_ms: None };
+        let (_, whole) = self.plan.pattern.times(n, self.plan.life);
+        let sent = Instant::now();
         match self.send(Ask::Complete(complete)).await? {
             Reply::Completed(_) | Reply::AlreadyCompleted => {}
+            // A kill has taken the first answer, and the key's whole life has passed before the repeat found a leader.
+            Reply::Fenced if sent.elapsed() + CLOCK_ERROR_MAX.min(whole / 2) >= whole => return Some(()),
             other => return self.wrong(format!("the complete of key {n} got {other:?}")),
         }
         *self.completed.lock().get_mut(usize::try_from(n).ok()?)? = true;
