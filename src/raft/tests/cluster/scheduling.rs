@@ -12,6 +12,7 @@ use goldenscript::{Command as Line, Context, Runner};
 use hapax_core::command::FORMAT;
 use hapax_core::policy::Policies;
 use hapax_core::quota::QuotaLimits;
+use hapax_core::regions::Admission;
 use hapax_core::request::RenewAsk;
 use hapax_core::{
     Address, Answer, Ask, Command, ErrorCode, LeaderHint, LogTime, Prepared, Principal, ReadRights, Record,
@@ -57,6 +58,8 @@ struct Fake {
     term: Option<u64>,
     has_own_vote: bool,
     is_full: bool,
+    /// By the wall clock.
+    has_horizon_passed: bool,
 }
 
 struct Map<'a>(&'a mut BTreeMap<Address, Arc<Record>>);
@@ -95,6 +98,11 @@ impl ReplicaView for Fake {
 
     fn applied(&self) -> (u64, LogTime) {
         (self.state.index, self.state.time)
+    }
+
+    fn admission(&self, _: &Address, _: LogTime) -> Admission {
+        let refusal = Refusal::definite(ErrorCode::Unavailable, "the horizon has passed");
+        if self.has_horizon_passed { Admission::OnlyComplete(refusal) } else { Admission::All }
     }
 
     fn refuse_by_quota(&self, _: &Command, _: Option<&Record>, _: QuotaLimits) -> Option<Reply> {
@@ -155,6 +163,7 @@ impl Story {
                 term: Some(1),
                 has_own_vote: true,
                 is_full: false,
+                has_horizon_passed: false,
             },
             policies: Policies::new(&hapax_core::PolicyTable::default()).unwrap(),
             names: Vec::new(),
@@ -403,6 +412,10 @@ impl Runner for Story {
             }
             "timed" => {
                 self.is_timed = true;
+                String::new()
+            }
+            "past_horizon" => {
+                self.replica.has_horizon_passed = true;
                 String::new()
             }
             "full" => {

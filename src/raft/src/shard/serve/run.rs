@@ -16,7 +16,7 @@ use crate::shard::serve::queue::CallQueue;
 use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::{Action, AppliedEntry, EntryError, Event, Now, ReplicaView, Scheduler};
 use hapax_core::quota::QuotaLimits;
-use hapax_core::regions::{Admission, Gap};
+use hapax_core::regions::{Admission, Duty, Gap};
 use hapax_core::{Address, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
 use hapax_host::stop::Stopping;
 use hapax_store::log::{Log, Purpose};
@@ -75,20 +75,18 @@ impl ReplicaView for LiveReplica {
 
     fn admission(&self, address: &Address, stamp: LogTime) -> Admission {
         let Some(table) = self.shard.routes.table() else { return Admission::All };
-        let admission = table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())));
-        if admission != Admission::All || self.routes.unchecked.is_empty() {
-            return admission;
-        }
 
-        // Rule 20 of the regions: the table may be that of an old copy.
-        match table.find(address).filter(|it| self.routes.unchecked.contains(it.route.id)) {
-            Some(it) => {
-                let text =
-                    format!("route {}: this region has started, and asks the others first", it.route.prefix);
-                Admission::OnlyComplete(Refusal::definite(ErrorCode::Unavailable, text))
-            }
-            None => admission,
+        // Rule 20 of the regions: the table may be that of an old copy, and so may the records.
+        let unchecked = &self.routes.unchecked;
+        if !unchecked.is_empty()
+            && let Some(it) = table.find(address).filter(|it| matches!(it.duty, Duty::Home(_)))
+            && unchecked.contains(it.route.id)
+        {
+            let text =
+                format!("route {}: this region has started, and asks the others first", it.route.prefix);
+            return Admission::Nothing(Refusal::definite(ErrorCode::Unavailable, text));
         }
+        table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
     }
 
     fn must_apply(&self, command: &Command) -> bool {

@@ -283,6 +283,14 @@ impl Scheduler {
                     self.calls.set_stage(id, Stage::New);
                     waiters.push(id);
                 }
+                // Log time may be behind the wall clock, by which a later home may have granted this token.
+                Some(Reply::Fenced | Reply::Conflict)
+                    if waiting.call.is_complete()
+                        && let Admission::OnlyComplete(refusal) | Admission::Nothing(refusal) =
+                            now.admission(&waiting.call) =>
+                {
+                    self.refuse(id, refusal);
+                }
                 Some(mut reply) => {
                     now.date_doubt(&waiting.call, &mut reply);
                     self.notes.add(&waiting.call, &reply, &facts);
