@@ -91,7 +91,7 @@ pub(super) async fn list(
             let command = |verb| command(verb, (row, run), &globals.to_reach());
             screen.err(&format!(
                 "\nnext: find out what each other run did, undo it if need be, and acknowledge it in the home:\n  {}\n  {}\n\
-                 With --keep, callers get that run instead of the kept one.\n",
+                 With --keep, callers get the other run from then on.\n",
                 command(("result", "")),
                 command(("ack", "--reason TEXT"))
             ))?;
