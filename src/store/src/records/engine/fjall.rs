@@ -425,9 +425,18 @@ impl EngineSpace for FjallSpace {
         if is_in_use || !self.merges.take_replaced() {
             return Ok(());
         }
+
+        let snapshots = &self.database.supervisor.snapshot_tracker;
+        let after_merges = snapshots.get();
         guarded("release replaced tables", || {
             self.flush().map_err(|error| failed("release replaced tables", error))
-        })
+        })?;
+
+        // A view that was opened meanwhile has kept them.
+        if snapshots.get_seqno_safe_to_gc() < after_merges {
+            self.merges.keep_replaced();
+        }
+        Ok(())
     }
 
     fn limit_memtable(&self, bytes_max: usize) -> Result<(), StoreError> {

@@ -66,6 +66,8 @@ struct State {
     waiting: BTreeSet<u64>,
     begun: u64,
     has_replaced: bool,
+    /// Whether replaced tables were waiting to be deleted at the last [`Merges::expect`].
+    were_left: bool,
     /// The spaces whose merges did not finish.
     failed: BTreeSet<String>,
     /// Whether the store's own thread takes a step. That lasts until the new tables have taken effect.
@@ -95,10 +97,16 @@ impl Merges {
         Self { free_bytes, least_bytes, needed, state: Mutex::default(), closed: Condvar::new() }
     }
 
-    /// Sets the maximum size of the next merge.
+    /// Sets the maximum size of the next merge. The caller then tries to have replaced tables deleted.
     pub(in crate::records) fn expect(&self, next_bytes: u64) {
         let mut state = self.state.lock();
         state.next_bytes = next_bytes;
+
+        // Tables that have outlasted one try may go unnoticed, or stay until the next merge. It needs all its room either way.
+        let are_left = state.has_replaced && state.running.is_empty();
+        if std::mem::replace(&mut state.were_left, are_left) && are_left {
+            state.written_bytes = 0;
+        }
         self.report(&state);
     }
 
@@ -160,6 +168,11 @@ impl Merges {
             self.report(&state);
         }
         can_go
+    }
+
+    /// Notes that the tables of the last [`Merges::take_replaced`] are still there.
+    pub(super) fn keep_replaced(&self) {
+        self.state.lock().has_replaced = true;
     }
 
     /// Ends the merges that wait for space.
@@ -362,6 +375,18 @@ mod tests {
         let (mut merge, _other) = (merges.begin("s"), merges.begin("t"));
         (0..30).for_each(|_| merge.write(|_| ((), 1 << 20)).expect("there is room"));
         merge.finish();
+        assert_eq!(needed.bytes(), 100 * MIB);
+    }
+
+    #[test]
+    fn what_a_merge_has_written_is_needed_again_if_its_old_tables_outlast_a_try() {
+        let (merges, needed) = on_disk(&Free::new(1000 * MIB));
+        let mut merge = merges.begin("s");
+        (0..30).for_each(|_| merge.write(|_| ((), 1 << 20)).expect("there is room"));
+        merge.finish();
+        merges.expect(100 * MIB);
+        assert_eq!(needed.bytes(), 70 * MIB);
+        merges.expect(100 * MIB);
         assert_eq!(needed.bytes(), 100 * MIB);
     }
 
