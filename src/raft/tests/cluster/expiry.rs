@@ -36,26 +36,27 @@ async fn a_shard_that_nobody_calls_gives_back_what_has_ended_and_one_without_rec
     let key = key_in(0, 2, "idle");
     let token = token_of(&cluster.ask(0, claim(&key, 1, 0)).await);
     let reply = cluster.ask(0, complete(&key, token, &"x".repeat(RESULT))).await.reply;
-    assert!(matches!(reply, Reply::Completed(_)), "{reply:?}");
-    let completed = cluster.replica(0, 0).unwrap().time;
+    let Reply::Completed(completed) = reply else { panic!("{reply:?}") };
     let holds = |cluster: &Cluster, i: usize| {
         let Storage::Simulated(_, engine) = &cluster.homes[i].storage else { panic!("a simulated disk") };
         engine.size_bytes() > RESULT as u64
     };
     cluster.wait("every replica has stored the result", |it| (0..3).all(|i| holds(it, i))).await;
     cluster.wait("the result is given back", |it| (0..3).all(|i| !holds(it, i))).await;
-    // Retention and memory together.
-    let is_over = |replica: ShardStatus| replica.time.0 > completed.0 + 2_000;
+    let is_over = |replica: ShardStatus| replica.time >= completed.expires_at.after(1_000);
     cluster.wait("the record is forgotten", |it| (0..3).all(|i| it.replica(i, 0).is_some_and(is_over))).await;
+    // The first period may still see an entry that was on its way: the last tick, or that of a new leader.
+    let mut periods_with_entries = 0;
     loop {
         let (terms, indexes) = progress(&cluster);
         // Thrice what lies between two entries that move log time alone.
         sleep(Duration::from_secs(3)).await;
         let now = progress(&cluster);
-        if now.0 == terms {
-            assert_eq!(now.1, indexes, "where nothing is due nothing is written");
+        if now == (terms, indexes) {
             break;
         }
+        periods_with_entries = if now.0 == terms { periods_with_entries + 1 } else { 0 };
+        assert!(periods_with_entries < 2, "nothing is due, and yet {indexes:?} became {:?}", now.1);
     }
     let granted = cluster.ask(0, claim(&key, 2, 0)).await.reply;
     assert!(matches!(granted, Reply::Granted(_)), "{granted:?}");
