@@ -163,6 +163,10 @@ impl Record {
             let since = record.state.since();
             record = Cow::Owned(record.into_owned().standing_for(run, since));
         }
+        if let Some(doubt) = record.doubt_of_next_revision(now) {
+            return Some(doubt);
+        }
+
         let request = match record.imported {
             None | Some(Matching::Fingerprint) => PortableRequest::Known(record.forms()),
             Some(Matching::Unknown) => PortableRequest::Unknown,
@@ -170,6 +174,20 @@ impl Record {
         };
         let (revisions, label, value) = (record.revisions(), record.label.clone(), record.value);
         Some(Portable { state: record.portable_state()?, request, revisions, label, value })
+    }
+
+    /// What an export has of an entity that stands for a run of an unknown revision: the doubt that its next claim would get.
+    fn doubt_of_next_revision(&self, now: LogTime) -> Option<Portable> {
+        let own = self.revisions().filter(|_| self.doubts_next_revision())?;
+        let highest = own.last.max(own.current.unwrap_or(0));
+        let next = (highest + 1).max(own.floor.unwrap_or(0)).min(Revision::MAX);
+        Some(Portable {
+            state: PortableState::InDoubt(PortableDoubt { since: now, checkpoint: Blob::default() }),
+            request: PortableRequest::Unknown,
+            revisions: Some(self.history_of_next_request(next, now)?.revisions),
+            label: Label::new("this or a later revision may have run in another region").ok(),
+            value: None,
+        })
     }
 
     fn portable_state(&self) -> Option<PortableState> {

@@ -46,7 +46,7 @@ impl Record {
         let is_unfinished = self.state.checkpoint().is_some();
         if run.detail.is_early && self.history.is_some() && !is_unfinished {
             self.routed.iter_mut().for_each(|ancestry| ancestry.needs_verdict = true);
-            return self;
+            return self.remembered_from(now);
         }
 
         let other = run
@@ -56,14 +56,19 @@ impl Record {
         let Some(((revision, _), _)) = other else { return self.needing_verdict(now) };
 
         // A revision that is open, or was not marked, is void.
+        if run.state == StateKind::Open || run.detail.is_unmarked {
+            return self;
+        }
+        self.history.iter_mut().for_each(|history| history.raise_floor(revision + 1, now));
+        self.remembered_from(now)
+    }
+
+    /// This entity, kept at least as long as a success at `now` would be.
+    fn remembered_from(mut self, now: LogTime) -> Self {
         let until = self.remembered_until(now);
-        if let Some(history) =
-            self.history.as_mut().filter(|_| run.state != StateKind::Open && !run.detail.is_unmarked)
-        {
-            history.raise_floor(revision + 1, until);
-            if let State::Spent(spent) = &mut self.state {
-                spent.forgotten_at = spent.forgotten_at.max(until);
-            }
+        self.history.iter_mut().for_each(|history| history.keep_until(until));
+        if let State::Spent(spent) = &mut self.state {
+            spent.forgotten_at = spent.forgotten_at.max(until);
         }
         self
     }

@@ -101,6 +101,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             }
             (decided, _) => gap::check(decided, (claim, &command.address), found, site),
         },
+        Verb::Import(_) => conflict::keep_doubt(decided(), found, now),
         Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
@@ -148,7 +149,8 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
     // A lapsed claim that has left the gap's doubt can only get into one of its own.
     ancestry.suspect.take_if(|it| !it.is_placeholder && !matches!(record.state, State::InDoubt(_)));
     let has_ended = |record: &Record| record.state.checkpoint().is_none();
-    let is_still_ended = !is_new_token && has_ended(record) && before.is_some_and(has_ended);
+    let is_same_entity = |before: &Record| !is_new_token || before.settle(site.at.time).is_some();
+    let is_still_ended = has_ended(record) && before.is_some_and(|it| has_ended(it) && is_same_entity(it));
     ancestry.needs_verdict &= is_still_ended || matches!(record.state, State::InDoubt(_));
     ancestry.unchanged = None;
     if let Some(before) = before.map(Record::ancestry) {

@@ -14,7 +14,7 @@ use crate::record::{Matching, OpenCause, Record, State};
 use crate::reply::{CompletedReply, Reply};
 use crate::time::LogTime;
 use crate::token::Token;
-use crate::transition::Transition;
+use crate::transition::{Change, Transition};
 use crate::verbs::complete::compare;
 use crate::view::StateKind;
 
@@ -32,6 +32,18 @@ pub(super) fn hold_first_mark(decided: Transition, found: Option<&Record>, site:
             if record.routed.is_some() && record.revisions().is_some_and(|it| it.supersede(it.last)) =>
         {
             Transition::keep(Reply::Fenced)
+        }
+        _ => decided,
+    }
+}
+
+/// An import is no verdict. If the next revision of an entity is in doubt, so is an open one that an import brings.
+pub(super) fn keep_doubt(decided: Transition, found: Option<&Record>, now: LogTime) -> Transition {
+    match &decided.change {
+        Change::Put(record)
+            if matches!(record.state, State::Open(_)) && found.is_some_and(Record::doubts_next_revision) =>
+        {
+            Transition::put(Reply::Imported(StateKind::InDoubt), Record::clone(record).needing_verdict(now))
         }
         _ => decided,
     }

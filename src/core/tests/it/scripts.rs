@@ -13,7 +13,9 @@ use hapax_core::command::{
     Verdict, VerdictComplete,
 };
 use hapax_core::policy::{Mode, OnGap, OnLapse};
-use hapax_core::portable::{PortableCompleted, PortableDoubt, PortableRequest, PortableSpent, PortableState};
+use hapax_core::portable::{
+    PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
+};
 use hapax_core::request::ImportAsk;
 use hapax_core::{
     Blob, Forms, Label, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt, ReadRights,
@@ -175,6 +177,13 @@ impl Script {
             Some("in_doubt") => {
                 PortableState::InDoubt(PortableDoubt { since: at, checkpoint: Blob::default() })
             }
+            Some("open") => PortableState::Open(PortableOpen {
+                since: at,
+                until: at.after(self.policy.terms().abandoned_ms),
+                is_void: true,
+                is_marked: false,
+                checkpoint: Blob::default(),
+            }),
             Some("spent") => PortableState::Spent(PortableSpent {
                 class: Some(OutcomeClass::Success),
                 at,

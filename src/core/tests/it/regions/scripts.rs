@@ -103,7 +103,10 @@ impl Regions {
             "keep" => RegionVerb::Keep(self.language.token(args.next_pos().ok_or("whose?")?)?).on(address),
             "export" => {
                 let exported = region.record(&address).and_then(|record| record.portable(region.now));
-                return Ok(exported.map_or("nothing", |it| it.state.kind().name()).to_owned());
+                let Some(exported) = exported else { return Ok("nothing".to_owned()) };
+                let numbers =
+                    exported.revisions.map(|it| format!(" revision={} current={:?}", it.last, it.current));
+                return Ok(format!("{}{}", exported.state.kind().name(), numbers.unwrap_or_default()));
             }
             verb => Command { address, ..command(self.language.verb(verb, args)?) },
         };
