@@ -48,6 +48,8 @@ pub(super) struct Added {
     pub(super) was_retired: bool,
     /// In the witness: the checksum of the policies that came with the last extension.
     pub(super) home_policies: Option<u32>,
+    /// The newest extension of this region that the witness can have, while later ones are withheld from it (rule 25).
+    pub(super) witness_limit: Option<Extension>,
 }
 
 impl Encode for Entry {
@@ -300,6 +302,12 @@ impl Entry {
         let own = self.vote.of(self.side?);
         let is_wanted = matches!(self.phase, Phase::Home(_) | Phase::Candidate { .. });
         (is_wanted && own.generation == self.vote.promised).then_some(own)
+    }
+
+    /// The extension that a ballot to this member carries. Rule 25: the witness first reports what it has.
+    pub(crate) fn proposal_to(&self, voter: &str) -> Option<Extension> {
+        let is_withheld = self.added.witness_limit.is_some() && self.route.side_of(voter).is_none();
+        self.proposal().filter(|_| !is_withheld)
     }
 
     /// Whether it has every change that the other region has made as home.

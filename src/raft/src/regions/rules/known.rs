@@ -1,6 +1,7 @@
 //! What a coordinator knows without storing it. The next one learns it again.
 
 use super::entry::{Entry, Phase};
+use hapax_core::regions::Extension;
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,12 +62,17 @@ pub(crate) struct FeedProgress {
 }
 
 impl Known {
-    /// Rule 20: whether a member has an extension of this region that the ledger lacks. Each is stored before it is sent.
+    /// Rules 20 and 25: whether a member has an extension of this region that it cannot have got from this ledger. Each is stored
+    /// before it is sent.
     pub(super) fn shows_set_back(&self, entry: &Entry) -> bool {
         let (Some(side), Some(route)) = (entry.side, self.routes.get(&entry.route.id)) else { return false };
         let own = entry.vote.of(side);
-        let is_unknown = |report: &Report| own.join(report.vote.of(side)) != own;
-        self.format >= 4 && !entry.has_lost_votes && route.reports().any(is_unknown)
+        let exceeds = |heard: Option<LastReport>, limit: Extension| {
+            heard.is_some_and(|it| limit.join(it.report.vote.of(side)) != limit)
+        };
+        let is_unknown =
+            exceeds(route.peer, own) || exceeds(route.witness, entry.added.witness_limit.unwrap_or(own));
+        self.format >= 4 && !entry.has_lost_votes && is_unknown
     }
 
     /// Rule 20: whether the members have had their chance, since a start, to show that this region was set back, and have not.

@@ -100,6 +100,9 @@ impl Turn<'_> {
         if self.known.shows_set_back(entry) {
             entry.set_back(self.known.now);
         }
+        if self.route.witness.is_some() {
+            entry.added.witness_limit = None;
+        }
 
         if let Some(LastReport { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
@@ -158,6 +161,10 @@ impl Turn<'_> {
         };
         let has_heard = entry.is_forced || self.route.reports().next().is_some();
         if is_due || (has_heard && !entry.proposal().is_some_and(|own| is_fresh(&own))) {
+            // Rule 25: a silent witness may have an extension that this one would hide.
+            if entry.route.witness.is_some() && self.route.witness.is_none() && self.known.format >= 4 {
+                entry.added.witness_limit.get_or_insert(entry.vote.of(self.side));
+            }
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
         }
 

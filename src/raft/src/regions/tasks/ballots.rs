@@ -21,7 +21,8 @@ const BALLOT_BACKOFF: Duration = Duration::from_millis(250);
 /// Runs for one member until the route is removed.
 pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, id: u64, voter: String) {
     let content = |entry: &Entry| {
-        (entry.vote().promised, entry.proposal(), entry.drained(), entry.phase().name(), entry.is_removing())
+        let proposal = entry.proposal_to(&voter);
+        (entry.vote().promised, proposal, entry.drained(), entry.phase().name(), entry.is_removing())
     };
     while let Some(entry) = coordinator.entry(id) {
         let mut pause = Duration::from_millis(entry.route().settings.extension_interval_ms());
@@ -70,7 +71,7 @@ pub(super) async fn ask(
 /// Sends one ballot, and keeps the reply.
 pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
     let (id, began) = (entry.route().id, Instant::now());
-    let ballot = Ballot { extension: entry.proposal(), report: coordinator.report(entry) };
+    let ballot = Ballot { extension: entry.proposal_to(voter), report: coordinator.report(entry) };
     let report = match ask(coordinator, entry, voter, RegionAsk::Vote(ballot), VOTE_TIMEOUT).await {
         Ok(RegionReply::Voted(report)) => Ok(report),
         other => Err(other.err().unwrap_or_else(unexpected_reply)),

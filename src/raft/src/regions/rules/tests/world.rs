@@ -298,7 +298,7 @@ impl World {
                 for voter in [1 - member, AP] {
                     let ballot = Message::Ballot {
                         generation,
-                        ballot: Ballot { extension: entry.proposal(), report },
+                        ballot: Ballot { extension: entry.proposal_to(NAMES[voter]), report },
                     };
                     self.send((member, voter), entry.route.id, ballot);
                 }
