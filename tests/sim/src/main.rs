@@ -40,7 +40,12 @@ use runner::Work;
 use std::fs::OpenOptions;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
+
+/// As in a node.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Runs clusters under simulated faults.
 #[derive(Debug, Parser)]
@@ -160,12 +165,10 @@ fn main() -> anyhow::Result<ExitCode> {
 #[expect(clippy::print_stdout, reason = "the verdict is for the process that started this one")]
 fn one(seed: u64, setup: Setup, exact: bool, events: Option<PathBuf>) -> anyhow::Result<ExitCode> {
     tracing::subscriber::set_global_default(trace::Watch { exact })?;
-    // A task that spins stops the simulation's time, so only real time can end the seed.
     let (done, verdict) = std::sync::mpsc::channel();
     std::thread::spawn(move || done.send(run::seed(seed, setup, exact)).is_ok());
     let limit = Duration::from_secs(60 + setup.seconds * if exact { 10 } else { 1 });
-    let verdict =
-        verdict.recv_timeout(limit).with_context(|| format!("seed {seed} did not end within {limit:?}"))?;
+    let verdict = wait(&verdict, limit).with_context(|| format!("seed {seed} did not end"))?;
     if let Some(path) = events {
         let lines: Vec<String> =
             verdict.events.iter().map(|(hash, text)| format!("{hash:x} {text}")).collect();
@@ -173,4 +176,20 @@ fn one(seed: u64, setup: Setup, exact: bool, events: Option<PathBuf>) -> anyhow:
     }
     println!("{}", serde_json::to_string(&verdict)?);
     Ok(ExitCode::SUCCESS)
+}
+
+/// Waits for the thread of a seed. A task that spins or blocks stops the simulation's time, so only a real clock can end it. That
+/// is the processor's: on a busy machine a seed is slow, but not wrong.
+fn wait<T>(result: &Receiver<T>, limit: Duration) -> anyhow::Result<T> {
+    loop {
+        let before_ms = judge::cpu_ms();
+        match result.recv_timeout(limit) {
+            Err(RecvTimeoutError::Timeout) => {}
+            ended => return Ok(ended?),
+        }
+
+        let used_ms = judge::cpu_ms();
+        anyhow::ensure!(used_ms > before_ms, "it has been blocked for {limit:?}");
+        anyhow::ensure!(Duration::from_millis(used_ms) < limit, "it has computed for over {limit:?}");
+    }
 }
