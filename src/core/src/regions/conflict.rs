@@ -106,6 +106,14 @@ fn without(token: Token, found: Option<&Record>) -> Option<(Record, Vec<Run>)> {
 
 pub(super) fn acknowledge(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
     let Some((mut record, runs)) = without(token, found) else { return Transition::keep(Reply::NotInDoubt) };
+
+    // An early outcome alone shows no second run. An entity cannot keep it, so it gets a doubt instead.
+    let is_only_result = record.history.is_none() && record.ending().is_none();
+    if is_only_result && runs.iter().any(|run| run.detail.is_early) {
+        let why = "this run has the key's only result: do not undo it, but use --keep, or wait while the gap is open";
+        return Transition::keep(Reply::Error(Invalid::new("token", why).into()));
+    }
+
     if site.format >= 4 {
         record = runs.iter().fold(record, |record, run| record.standing_for(run, site.at.time));
     }

@@ -191,10 +191,19 @@ impl Run {
                     continue;
                 };
                 for run in &conflict.others.losers {
-                    settled.lock().insert((key, run.token.as_u64()));
+                    let settle = || settled.lock().insert((key, run.token.as_u64()));
+                    // The home must not drop a key's only result, so the judge asks for it unless the home says that it has.
+                    let kept = &conflict.kept;
+                    if kept.ending.is_some() || kept.revisions.is_some() || run.ending.is_none() {
+                        settle();
+                    }
+
                     let done =
                         Box::pin(node.regions().acknowledge(conflict.address.clone(), run.token)).await;
-                    counts.add("orders: ack", u64::from(done == Ok(true)));
+                    if done == Ok(true) {
+                        settle();
+                        counts.add("orders: ack", 1);
+                    }
                 }
             }
         });

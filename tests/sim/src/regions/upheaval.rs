@@ -4,12 +4,17 @@
 //! Before a loss the regions agree on all but the doomed orders, so every promise holds for all other keys.
 
 use super::backup::{Exports, Taken};
+use super::callers::key_of;
+use super::history::Kind;
 use super::plan::{Blow, NAMES, Planned, Policies, Upheaval, WITNESS, Who};
+use super::site::prefix;
 use super::{LOOK_MS, Run};
 use crate::machine::Storage;
 use anyhow::{Context as _, Result, ensure};
 use hapax_core::regions::Duty;
 use hapax_core::regions::orders::RouteChange;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A fault that lasts until the next heal, ms.
 const FOR_EVER_MS: u64 = 3_600_000;
@@ -32,6 +37,7 @@ impl Run {
 
         self.pause(2_000)?;
         self.add_route(survivor)?;
+        self.keep_results_of_lost_claims(survivor)?;
         self.equalize(Policies::Long)?;
         let handover = RouteChange::Handover { to: NAMES[1 - survivor].to_owned() };
         self.insist(survivor, &handover, |run| run.watch.serves(1 - survivor, run.site.now_ms()))?;
@@ -77,6 +83,34 @@ impl Run {
         }
         self.remove_route(survivor)?;
         Ok(survivor)
+    }
+
+    /// Holders have completed claims that were lost with the disks. The guide has an operator keep these results.
+    fn keep_results_of_lost_claims(&mut self, home: usize) -> Result<()> {
+        let is_done = Arc::new(AtomicBool::new(false));
+        let are_kept = self.wait(|run| {
+            let counts = run.site.counts.clone();
+            let none_left = Arc::clone(&is_done);
+            run.site.spawn(home, |node| async move {
+                let Ok(mut all) = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await else {
+                    return;
+                };
+                all.retain(|it| {
+                    matches!(key_of(&it.address), Some((Kind::Doomed, _))) && it.kept.ending.is_none()
+                });
+                all.retain(|it| matches!(&it.others.losers[..], [run] if run.ending.is_some()));
+                none_left.fetch_or(all.is_empty(), Ordering::Relaxed);
+
+                for conflict in all {
+                    let token = conflict.others.losers[0].token;
+                    let kept = Box::pin(node.regions().keep(conflict.address, token)).await;
+                    counts.add("orders: keep", u64::from(kept == Ok(true)));
+                }
+            });
+            Ok(is_done.load(Ordering::Relaxed))
+        })?;
+        ensure!(are_kept, "the result of a lost claim cannot be kept");
+        Ok(())
     }
 
     /// Sets the home back to a copy whose horizon has not passed. With a lag, only the witness knows better.

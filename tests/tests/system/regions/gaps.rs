@@ -26,6 +26,12 @@ async fn a_result_is_kept_before_its_claim_arrives_and_a_doubt_is_as_young_as_th
     let reply = us.claim(claim(&address)).await?.reply;
     ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
 
+    let listed = hapax(&world, US, "region conflicts acme").await?;
+    ensure!(listed.stderr.contains("may be the only run"), "{listed:?}");
+    let words = format!("region ack acme payments.charge in-the-gap --token {token} --reason test");
+    let refused = hapax(&world, US, &words).await?;
+    ensure!(refused.status != 0 && refused.stderr.contains("the key's only result"), "{refused:?}");
+
     let end_ms = world.route(US).await?.gap_end_ms.context("no gap")?;
     let listing =
         hapax(&world, US, "list payments.charge --tenant acme --state in_doubt --json").await?.text();

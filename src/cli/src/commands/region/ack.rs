@@ -2,7 +2,7 @@
 //!
 //! Contract: a file is read and checked whole before the first run is acknowledged. The command can be repeated with it.
 
-use super::conflicts::{NO_SUCH_RUN, RunArgs};
+use super::conflicts::{NO_SUCH_RUN, RunArgs, may_be_only_run};
 use super::order;
 use crate::args::{self, Globals};
 use crate::exit::Exit;
@@ -158,6 +158,13 @@ fn others_in(listing: &str) -> anyhow::Result<Vec<Other>> {
                  with or without --keep, and remove it from the file",
                 run.token.escape_debug()
             );
+            ensure!(
+                !may_be_only_run(&run, &row.kept),
+                "conflict {number}: the run {} may have the only result of its request. Wait for the gap to close, or settle it \
+                 with `hapax region ack`, and remove it from the file",
+                run.token.escape_debug()
+            );
+
             let token =
                 run.token.parse().with_context(|| format!("conflict {number}: a token is no number"))?;
             all.push(Other { pair: pair.clone(), key_hex: row.key_hex.clone(), token });
@@ -188,5 +195,19 @@ mod tests {
         let row = json!({"tenant": "acme", "operation": "pay", "key_hex": "6b", "kept": verdict, "others": [real], "unlisted": 0});
         let refused = others_in(&json!({ "conflicts": [row] }).to_string()).err().unwrap();
         assert!(refused.to_string().contains("the run 7 has the real result"));
+    }
+
+    #[test]
+    fn a_listing_with_the_only_result_of_a_request_is_refused() {
+        let run = |outcome: Option<&str>, revision: Option<&str>| json!({"token": "7", "state": "", "outcome": outcome, "revision": revision, "is_verdict": false, "since_ms": 1});
+        let is_refused = |kept, other| {
+            let row = json!({"tenant": "acme", "operation": "pay", "key_hex": "6b", "kept": kept, "others": [other], "unlisted": 0});
+            others_in(&json!({ "conflicts": [row] }).to_string()).is_err()
+        };
+        let paid = Some("success");
+        assert!(is_refused(run(None, None), run(paid, None)));
+        assert!(is_refused(run(paid, Some("1")), run(paid, None)));
+        assert!(!is_refused(run(paid, None), run(paid, None)));
+        assert!(!is_refused(run(None, Some("2")), run(paid, Some("1"))));
     }
 }

@@ -21,6 +21,7 @@ use serde_json::json;
 
 pub(super) const NO_SUCH_RUN: &str =
     "no conflict of this key has such a run; `hapax region conflicts` lists them";
+const ONLY_RUN_WARNING: &str = "a result whose claim has not arrived is listed too, and may be the only run: undo none before your own records show two";
 
 /// One run of a conflict.
 #[derive(Args, Clone, Debug)]
@@ -81,6 +82,10 @@ pub(super) async fn list(
         }
     }
     screen.warn(open_gap(session, under).await.as_slice())?;
+    if rows.iter().any(|row| row.others.iter().any(|run| may_be_only_run(run, &row.kept))) {
+        screen.warn(&[ONLY_RUN_WARNING.to_owned()])?;
+    }
+
     if screen.json {
         screen.json(&json!({ "conflicts": rows }))?;
         return Ok(Exit::Ok);
@@ -100,6 +105,11 @@ pub(super) async fn list(
         None => {}
     }
     Ok(Exit::Ok)
+}
+
+/// Whether a run has a result, and the kept run has none of the same request. A result without its claim names no revision.
+pub(super) fn may_be_only_run(run: &RunRow, kept: &RunRow) -> bool {
+    run.outcome.is_some() && run.revision.is_none() && (kept.outcome.is_none() || kept.revision.is_some())
 }
 
 pub(super) fn sheet(rows: &[ConflictRow], now_ms: u64) -> Sheet {

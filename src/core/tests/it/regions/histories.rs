@@ -262,7 +262,12 @@ impl History {
             self.forgotten.extend(results(&record).into_iter().map(|it| (home, address.clone(), it)));
         }
         let is_held_back = matches!(&reply, Reply::Error(refusal) if refusal.field.as_deref() == Some("gap"));
-        assert!(is_held_back || matches!(reply, Reply::Resolved | Reply::Forgotten), "{reply:?}");
+        let is_only_result = record.run().ending.is_none()
+            && matches!(&reply, Reply::Error(refusal) if refusal.text.contains("only result"));
+        assert!(
+            is_held_back || is_only_result || matches!(reply, Reply::Resolved | Reply::Forgotten),
+            "{reply:?}"
+        );
     }
 
     fn happen(&mut self, event: Event) {
