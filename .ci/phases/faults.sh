@@ -109,18 +109,28 @@ phase_fuzz() {
     tests/fuzz/run "$(length FUZZ_SECONDS)"
 }
 
+# Runs seeds with regions, two at a time, until the judge rejects one.
+first_broken_promise() {
+    local first found
+    for first in {100..138..2}; do
+        found=$(cargo run -q -- run --regions --seconds 40 --seeds "$first..$((first + 2))") || true
+        grep -m 1 '^FAILED seed .*: R[1-6]' <<<"$found" && return
+    done
+    return 1
+}
+
 # Each deliberate bug must be caught by its test, which must pass without it.
 phase_deliberate_bugs() {
     build_debug
     target/debug/deliberate-bugs
 
     # These need the simulator, built from the same patched copy.
-    local bug found
+    local bug status=0
     export CARGO_TARGET_DIR=$PWD/target
     cd target/bugs/tests/sim || return
     cargo build -q
     for bug in region-sim-{no-wait,early-cursor,wiped-serves,grown-memory,false-conflict}; do
-        found=$(DELIBERATE_BUG=$bug cargo run -q -- run --regions --seconds 40 --seeds 100..140) || true
-        grep -m 1 '^FAILED seed .*: R[1-6]' <<<"$found" || { echo "not caught: $bug"; return 1; }
+        DELIBERATE_BUG=$bug first_broken_promise || { echo "not caught: $bug"; status=1; }
     done
+    return "$status"
 }
