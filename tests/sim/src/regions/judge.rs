@@ -37,6 +37,12 @@ pub fn judge(history: &History) -> Vec<String> {
     found
 }
 
+/// The first broken promise of a run that has not come to its end. R6 cannot be judged without the last records.
+#[must_use]
+pub fn first_without_records(history: &History) -> Option<String> {
+    judge(history).into_iter().find(|text| !text.starts_with("R6"))
+}
+
 /// R1, by what the shards would have done, and by what callers heard.
 fn one_home(history: &History) -> Vec<String> {
     let grants = || history.events.iter().filter_map(|event| Some((token(event)?, event.span)));

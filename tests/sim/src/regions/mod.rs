@@ -59,7 +59,12 @@ pub fn run(seed: u64, seconds: u64) -> Verdict {
     let mut run = Run { plan, shop, site, watch, settled: Arc::default(), verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
-        Err(error) => run.verdict.failures.push(format!("{error:#}")),
+        Err(error) => {
+            // A repair may be stuck because a key has run twice, which is the worse news.
+            let broken = judge::first_without_records(&run.history(Default::default()));
+            run.verdict.failures.extend(broken);
+            run.verdict.failures.push(format!("{error:#}"));
+        }
     }
     let Run { site, mut verdict, .. } = run;
     verdict.failures.truncate(FAILURES_MAX);
@@ -152,17 +157,21 @@ impl Run {
         for (region, ending) in endings.iter_mut().enumerate() {
             ending.listed = self.listed(region)?;
         }
+        let history = self.history(endings);
+        self.verdict.failures.extend(judge::judge(&history));
+        Ok(history)
+    }
+
+    fn history(&self, endings: [Ending; 2]) -> History {
         let settings = self.plan.settings;
-        let history = History {
+        History {
             events: self.shop.events.borrow().clone(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
             settled: self.settled.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
             endings,
-        };
-        self.verdict.failures.extend(judge::judge(&history));
-        Ok(history)
+        }
     }
 
     /// The conflicts that a region lists.
