@@ -130,8 +130,11 @@ mod long {
 
         let file = us.path("policies.toml");
         fs::write(&file, "[policies.default]\nmode = 'observe'\n")?;
-        us.command().succeeds(&["policy", "set", &file.display().to_string(), "--replaces", "0"]).await?;
+        let set = ["policy", "set", &file.display().to_string(), "--replaces", "0"];
+        us.command().succeeds(&set).await?;
         prometheus.firing(&ALERTS[8..]).await?;
+        eu.command().succeeds(&set).await?;
+        prometheus.silent(&ALERTS[8..]).await?;
         prometheus.finish("regions").await?;
         regions.clusters.into_iter().try_for_each(TestCluster::finish)
     }
