@@ -58,7 +58,7 @@ phase_packages() {
     need_from_conda helm kubernetes-helm
 
     # The other tests run without these.
-    for tool in podman runc iptables zsh fish /usr/lib/podman/{netavark,aardvark-dns}; do
+    for tool in podman runc iptables /usr/bin/prometheus zsh fish /usr/lib/podman/{netavark,aardvark-dns}; do
         (need "$tool" "${tool##*/}")
     done
     (need man man-db)
