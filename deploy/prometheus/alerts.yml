@@ -414,8 +414,8 @@ groups:
         expr: max by (job, route) (last_over_time(hapax_region_gap_open[1m])) == 1
         labels: {severity: page}
         annotations:
-          summary: "the route {{ $labels.route }} has failed over to {{ $labels.job }}, which may lack records of the last home"
-          action: "Bring the last home back with its data. Until then, claims that may have run there are suspect."
+          summary: "{{ $labels.job }} is home of the route {{ $labels.route }}, and may lack records from before a failover or a restart"
+          action: "Bring all members back with their data. Until then, claims that may have run before are suspect."
           runbook: docs/runbooks/region-gap.md
 
       # Both data regions store a conflict; one page is enough.

@@ -1020,8 +1020,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: us, route: acme}
             exp_annotations:
-              summary: "the route acme has failed over to us, which may lack records of the last home"
-              action: "Bring the last home back with its data. Until then, claims that may have run there are suspect."
+              summary: "us is home of the route acme, and may lack records from before a failover or a restart"
+              action: "Bring all members back with their data. Until then, claims that may have run before are suspect."
               runbook: docs/runbooks/region-gap.md
       - alertname: HapaxRegionConflicts
         eval_time: 6m30s

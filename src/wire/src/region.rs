@@ -173,7 +173,7 @@ pub struct Report {
     pub time: LogTime,
     /// Whether it is home in the generation that it has promised.
     pub is_home: bool,
-    /// Whether it is a candidate that serves at the end, drained or not.
+    /// Whether it is a candidate that serves at the end, drained or not; or a home that cannot be drained at present.
     pub is_failing_over: bool,
     /// The number of its data shards.
     pub shards: u32,

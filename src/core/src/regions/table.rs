@@ -27,6 +27,14 @@ pub struct Gap {
     pub floor: Token,
 }
 
+impl Gap {
+    /// The smallest gap that includes both.
+    #[must_use]
+    pub fn join(self, other: Self) -> Self {
+        Self { end: self.end.max(other.end), floor: self.floor.max(other.floor) }
+    }
+}
+
 /// What a region does for a route. The tags are frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Duty {
@@ -66,20 +74,23 @@ pub struct ShardRoute {
     pub format: u8,
     /// When this region found that its disks were set back to a copy, if ever. Its logs are another history since.
     pub set_back_at: Option<LogTime>,
+    /// Whether this region has started, and a member that it has not heard since may show that its disks were set back.
+    pub is_unconfirmed: bool,
 }
 
 impl Encode for ShardRoute {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
-        let Self { route, side, generation, duty, gap, ceiling, format, set_back_at } = self;
-        route
-            .encode_with(&(Some(*format).filter(|format| *format != super::FORMAT), *set_back_at), encoder)?;
+        let Self { route, side, generation, duty, gap, ceiling, format, set_back_at, is_unconfirmed } = self;
+        let format = Some(*format).filter(|format| *format != super::FORMAT);
+        route.encode_with(&(format, *set_back_at, *is_unconfirmed), encoder)?;
         (side, generation, duty, gap, ceiling).encode(encoder)
     }
 }
 
 impl<C> Decode<C> for ShardRoute {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
-        let (route, (format, set_back_at)): (Route, (Option<u8>, _)) = Route::decode_with(decoder)?;
+        let (route, (format, set_back_at, is_unconfirmed)): (Route, (Option<u8>, _, _)) =
+            Route::decode_with(decoder)?;
         if format.is_some_and(|format| format <= super::FORMAT) {
             return Err(DecodeError::Other("format"));
         }
@@ -93,6 +104,7 @@ impl<C> Decode<C> for ShardRoute {
             ceiling,
             format: format.unwrap_or(super::FORMAT),
             set_back_at,
+            is_unconfirmed,
         })
     }
 }
@@ -104,6 +116,12 @@ impl ShardRoute {
     #[must_use]
     pub fn sealed(&self) -> u64 {
         self.generation.saturating_sub(u64::from(self.merges()))
+    }
+
+    /// The seal that its feed reports. That also says that no change is missing, which a copy of a disk cannot know.
+    #[must_use]
+    pub fn reported_seal(&self) -> u64 {
+        if self.is_unconfirmed { 0 } else { self.sealed() }
     }
 
     /// Whether it merges concurrent records.

@@ -75,7 +75,11 @@ impl RegionVerb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
-            Self::SetRoutes(table) if table.routes.iter().any(|it| it.set_back_at.is_some()) => 4,
+            Self::SetRoutes(table)
+                if table.routes.iter().any(|it| it.set_back_at.is_some() || it.is_unconfirmed) =>
+            {
+                4
+            }
             Self::SetRoutes(table) => table.routes.iter().map(|it| it.format).fold(super::FORMAT, u8::max),
             Self::Merge(merge) if merge.record.needs_format_4() => 4,
             Self::Keep(_) => 4,

@@ -6,10 +6,10 @@
 use super::local::{LocalRegion, SCANS_MAX, millis};
 use super::refusals::unavailable;
 use super::register::Register;
-use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger, Phase};
+use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
 use super::spawn::StopOnDrop;
 use crate::base::policies::ActivePolicies;
-use hapax_core::regions::{Duty, RouteTable};
+use hapax_core::regions::RouteTable;
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
 use hapax_wire::peer::routes::ShardFacts;
@@ -193,6 +193,14 @@ impl Coordinator {
             );
         }
 
+        let was_open = |entry: &Entry| before.entry(entry.route().id).is_none_or(Entry::has_gap_of_start);
+        for entry in after.entries().iter().filter(|entry| entry.has_gap_of_start() && !was_open(entry)) {
+            tracing::warn!(
+                route = %entry.route().prefix,
+                "a member has not voted since this region started: earlier requests are in a gap until it does"
+            );
+        }
+
         let name = |entry: &Entry| if entry.side().is_some() { entry.phase().name() } else { "witness" };
         let removed = before.entries().iter().filter(|entry| after.entry(entry.route().id).is_none());
         let changed = after
@@ -268,16 +276,9 @@ impl Coordinator {
         let ledger = self.committed();
         let known = self.known(&ledger);
         let facts = self.facts.borrow();
-        let may_be_served = |id| {
-            let serves =
-                |it: &ShardFacts| it.table.by_id(id).is_some_and(|it| matches!(it.duty, Duty::Home(_)));
-            !self.has_all_facts(&facts) || facts.values().any(serves)
-        };
-
-        let is_unchecked = |entry: &&Entry| match entry.phase() {
-            Phase::Home(_) | Phase::Candidate { .. } => !known.is_checked(entry),
-            _ => may_be_served(entry.route().id),
-        };
+        let tables: Vec<&RouteTable> = facts.values().map(|it| &*it.table).collect();
+        let tables = self.has_all_facts(&facts).then_some(tables.as_slice());
+        let is_unchecked = |entry: &&Entry| known.must_hold_back(entry, tables);
         ledger.entries().iter().filter(is_unchecked).map(|entry| entry.route().id).collect()
     }
 

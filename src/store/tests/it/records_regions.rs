@@ -47,6 +47,7 @@ fn routes(version: u64, side: Side, duty: Duty) -> Command {
         ceiling: Token::NONE,
         format: 3,
         set_back_at: None,
+        is_unconfirmed: false,
     };
     let floor = Token::from(if side == Side::First { 0 } else { 1 << 36 });
     let table = RouteTable { origin: 5, version, floor, routes: vec![route], ..RouteTable::default() };

@@ -203,6 +203,7 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
         ceiling: token(9),
         format: 3,
         set_back_at: None,
+        is_unconfirmed: false,
     };
     let (routes, lasting_gaps) = (duties.iter().map(route).collect(), vec![(Prefix::ALL, gap())]);
     Arc::new(RouteTable { origin: 5, version: 6, floor: token(7), routes, lasting_gaps, is_unknown: false })
@@ -211,6 +212,7 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
 fn table_of_format_4() -> Arc<RouteTable> {
     let mut table = RouteTable::clone(&table(&[Duty::Candidate]));
     (table.routes[0].format, table.routes[0].set_back_at) = (4, Some(TIME));
+    table.routes[0].is_unconfirmed = true;
     Arc::new(table)
 }
 

@@ -109,6 +109,8 @@ pub struct Plan {
     pub has_lag: bool,
     /// Whether a home is set back before the horizon of the copy has passed.
     pub is_copy_young: bool,
+    /// The only member that sees what such a copy lacks, if that is silent when the copy starts.
+    pub silent: Option<Who>,
 }
 
 impl Plan {
@@ -146,6 +148,7 @@ impl Plan {
             upheaval: operator.permille(500).then(|| upheaval(&mut operator)),
             has_lag: operator.permille(600),
             is_copy_young: operator.permille(500),
+            silent: [None, Some(Who::Standby), Some(Who::Witness)][Random::of(seed, "silent").index(3)],
         }
     }
 

@@ -47,7 +47,8 @@ impl Run {
     /// Returns the data region that has the records, without the route.
     fn lose_disks(&mut self, upheaval: Upheaval, victim: usize) -> Result<usize> {
         let home = self.watch.home();
-        if matches!(upheaval, Upheaval::SetBack(_)) && victim == home && self.plan.is_copy_young {
+        let is_brief = matches!(upheaval, Upheaval::SetBack(_)) && victim == home && self.plan.is_copy_young;
+        if is_brief {
             self.set_back_briefly(home)?;
         } else {
             let (disks, backup) = self.copy(upheaval, victim)?;
@@ -67,6 +68,14 @@ impl Run {
             run.site.machines(victim).all(|it| it.node().is_some())
         })?;
         self.pause(4_000)?;
+        if is_brief && self.silent().is_some() {
+            self.pause(6_000)?;
+            self.site.heal();
+            self.site.counts.add("copies beside a silent member", 1);
+            self.require("the copy is not found out", |run| {
+                run.watch.routes_in(victim).any(|it| it.set_back_at.is_some())
+            })?;
+        }
 
         // Without a failover, the forced removal makes the survivor an heir.
         let survivor = if victim == home { 1 - home } else { home };
@@ -116,7 +125,9 @@ impl Run {
     /// Sets the home back to a copy whose horizon has not passed. With a lag, only the witness knows better.
     fn set_back_briefly(&mut self, home: usize) -> Result<()> {
         self.rest()?;
-        if self.plan.has_lag && self.plan.nodes[WITNESS] > 0 {
+        if self.silent() == Some(Who::Standby) {
+            self.strike(Blow::Cut(Who::Home, Who::Witness));
+        } else if self.silent().is_some() || (self.plan.has_lag && self.plan.nodes[WITNESS] > 0) {
             self.strike(Blow::Cut(Who::Home, Who::Standby));
         }
         let disks = self.site.machines(home).map(|it| it.copy_storage()).collect();
@@ -126,9 +137,16 @@ impl Run {
 
         self.site.heal();
         self.site.replace_disks(home, disks, None, 200);
+        if let Some(silent) = self.silent() {
+            self.strike(Blow::Cut(Who::Home, silent));
+        }
         self.shop.is_doomed.set(false);
         self.site.counts.add("young copies", 1);
         Ok(())
+    }
+
+    fn silent(&self) -> Option<Who> {
+        self.plan.silent.filter(|_| self.plan.nodes[WITNESS] > 0)
     }
 
     /// What a region gets in place of its disks.

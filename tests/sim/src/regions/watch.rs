@@ -5,7 +5,7 @@ use super::history::{Ending, Span, Stored, Turn};
 use super::plan::{NAMES, Plan};
 use super::site::{Site, prefix};
 use crate::clock::EPOCH_MS;
-use hapax_core::regions::{Duty, RouteTable, ShardRoute};
+use hapax_core::regions::{Duty, Gap, RouteTable, ShardRoute};
 use hapax_core::{LogTime, Record, State};
 use hapax_store::records::{PageSize, ShardRecords};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ const GENERATIONS: u64 = 1_000;
 pub struct Watch {
     /// By route and generation.
     pub turns: BTreeMap<u64, Turn>,
-    /// When a shard would have granted with an open gap.
+    /// When a shard would have granted with the open gap of a failover.
     pub gaps: Vec<Span>,
     /// The generations that have served with one.
     pub with_gap: BTreeSet<u64>,
@@ -33,6 +33,8 @@ pub struct Watch {
     tables: BTreeMap<(usize, u32), Arc<RouteTable>>,
     /// By region, shard and generation, the positions of its log that it has applied as a standby.
     followed: BTreeMap<((usize, u32), u64), Range<u64>>,
+    /// By region, shard and generation, the gap with which it began to serve, until that has closed.
+    first_gaps: BTreeMap<((usize, u32), u64), Option<Gap>>,
     /// The ids of the routes, in their order.
     routes: Vec<u64>,
     /// By data region, how far its slowest wall clock is off, ms.
@@ -122,7 +124,7 @@ impl Watch {
             GENERATIONS * self.routes.iter().take_while(|id| **id != it.route.id).count() as u64
                 + it.generation
         };
-        for ((region, _), table) in &self.tables {
+        for (shard @ (region, _), table) in &self.tables {
             let Some(route @ ShardRoute { duty: Duty::Home(held), gap, .. }) = table.routes.first() else {
                 continue;
             };
@@ -132,7 +134,12 @@ impl Watch {
             let turn = Turn { region: *region, floor: table.floor.as_u64(), open: moment, gap: None };
             let turn = self.turns.entry(number(route)).or_insert(turn);
             turn.open.to_ms = now;
-            if let Some(gap) = gap {
+            // The gap of a restart opens later in a turn, and excuses no second run.
+            let first = *self.first_gaps.entry((*shard, number(route))).or_insert(*gap);
+            if gap.is_none() {
+                self.first_gaps.insert((*shard, number(route)), None);
+            }
+            if let Some(gap) = gap.and(first) {
                 turn.gap.get_or_insert((moment, gap.end.0));
                 self.with_gap.insert(number(route));
                 extend(&mut self.gaps, now, self.tick_ms);
@@ -144,8 +151,11 @@ impl Watch {
             let mut own = self.tables.iter().filter(|((region, _), _)| *region == turn.region);
             let has_gap = |route: &ShardRoute| number(route) == *generation && route.gap.is_some();
             let has_shards = own.clone().next().is_some();
-            if let Some((open, _)) =
-                turn.gap.as_mut().filter(|_| has_shards && own.all(|(_, it)| it.routes.iter().any(has_gap)))
+            let has_closed = self.first_gaps.iter().any(|((_, of), gap)| of == generation && gap.is_none());
+            if let Some((open, _)) = turn
+                .gap
+                .as_mut()
+                .filter(|_| has_shards && !has_closed && own.all(|(_, it)| it.routes.iter().any(has_gap)))
             {
                 open.to_ms = now;
             }

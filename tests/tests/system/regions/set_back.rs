@@ -1,8 +1,9 @@
 //! A home whose disk is set back to a copy.
 
-use super::{exports_agree, is_unavailable, keep_many, manual, outlives_its_horizon, short, start};
-use crate::charges::kept;
+use super::{exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon, short, start};
+use crate::charges::{charge, claim, kept};
 use anyhow::{Result, ensure};
+use hapax_client::{ClaimReply, Client, LogTime};
 use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::RegionStatus;
 use hapax_server::telemetry::report::RegionQuestion;
@@ -22,6 +23,37 @@ async fn put_copy_back(cluster: &TestCluster) -> Result<()> {
     cluster.stop(0).await?;
     std::fs::remove_dir_all(cluster.data_dir(0))?;
     Ok(std::fs::rename(cluster.path("copy"), cluster.data_dir(0))?)
+}
+
+async fn claim_dated(client: &Client, key: &str, first_sent: LogTime) -> Result<ClaimReply> {
+    Ok(client.claim(claim(&charge(key)?).first_sent(first_sent)).await?.reply)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_beside_a_silent_member_leaves_doubts_only_until_that_returns() -> Result<()> {
+    let world = start(3).await?;
+    let client = world.client(EU, WITHIN)?;
+    world.add(manual()).await?;
+    keep_many(&client, "before", 1).await?;
+    world.kill(AP)?;
+    world.kill(EU)?;
+    let sent = LogTime(client.env().wall_ms());
+
+    world.cluster(EU).launch_all()?;
+    let reply = claim_dated(&client, "meanwhile", sent).await?;
+    ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
+    let reply = claim_dated(&client, "new", LogTime(client.env().wall_ms())).await?;
+    ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+    kept(&client, "before-0").await?;
+    world.sees(EU, "the doubt", |route| route.gap_end_ms.is_some() && route.in_doubt == Some(1)).await?;
+    world.refuses(US, handover(US), "has not heard all members").await?;
+
+    world.launch_all().await?;
+    world.sees(EU, "no doubt", |route| route.gap_end_ms.is_none() && route.in_doubt == Some(0)).await?;
+    let reply = claim_dated(&client, "meanwhile", sent).await?;
+    ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+    world.insist(US, handover(US)).await?;
+    world.finish()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,6 +94,7 @@ async fn it_stops_when_the_standby_returns_with_a_cursor_on_another_history() ->
     world.kill(AP)?;
     take_copy(eu).await?;
     eu.launch_all()?;
+    let sent = LogTime(client.env().wall_ms());
     keep_many(&client, "lost", 3).await?;
     exports_agree(&world).await?;
     world.isolate(US);
@@ -70,10 +103,18 @@ async fn it_stops_when_the_standby_returns_with_a_cursor_on_another_history() ->
     // And it returns when the logs are longer, and the horizon is later, than any that it has seen.
     world.cluster(AP).launch_all()?;
     eu.launch_all()?;
+    let reply = claim_dated(&client, "lost-0", sent).await?;
+    ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
     keep_many(&client, "other", 100).await?;
     outlives_its_horizon(&client, "later").await?;
     world.heal();
     world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
+
+    // The doubt has not replaced the result.
+    world.sees(US, "itself serve", |route| route.is_serving && route.gap_end_ms.is_none()).await?;
+    for key in ["lost-0", "other-99"] {
+        kept(&world.client(US, WITHIN)?, key).await?;
+    }
     world.finish()
 }
 

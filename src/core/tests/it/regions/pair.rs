@@ -90,6 +90,7 @@ impl Region {
                 ceiling: Token::NONE,
                 format: FORMAT,
                 set_back_at: None,
+                is_unconfirmed: false,
             },
             floor: Token::NONE,
             version: 0,

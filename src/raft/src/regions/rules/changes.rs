@@ -170,6 +170,12 @@ pub(crate) fn check_handover(standby: &Report, home: &Report) -> Result<(), Refu
     if !home.is_home || !home.vote.is_enrolled {
         return Err(unavailable("the other region is not home at the moment"));
     }
+    // Rule 27.
+    if home.is_failing_over {
+        return Err(unavailable(
+            "the home has not heard all members since it started, so its gap is open: bring them back, or fail over",
+        ));
+    }
     if standby.policies != home.policies {
         return Err(invalid(
             "the policies under the route differ between the regions: compare `hapax policy show`, or the configuration files",

@@ -2,6 +2,7 @@
 //!
 //! Contract: the encoding is frozen. Outside `rules`, an entry can only be read.
 
+use super::start::Start;
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
@@ -50,6 +51,8 @@ pub(super) struct Added {
     pub(super) home_policies: Option<u32>,
     /// The newest extension of this region that the witness can have, while later ones are withheld from it (rule 25).
     pub(super) witness_limit: Option<Extension>,
+    /// The last start of this region, until its members have confirmed it (rule 26).
+    pub(super) start: Option<Start>,
 }
 
 impl Encode for Entry {
@@ -240,7 +243,7 @@ impl Entry {
     pub(crate) fn chore(&self) -> Option<Chore> {
         match self.phase {
             Phase::Emptying | Phase::Retired { is_empty: false } => Some(Chore::Drop(self.route.id)),
-            Phase::Home(_) if self.must_clear && self.is_drained() => Some(Chore::Clear(self.route.id)),
+            Phase::Home(_) if self.must_clear && self.lacks_nothing() => Some(Chore::Clear(self.route.id)),
             _ => None,
         }
     }
@@ -304,15 +307,50 @@ impl Entry {
         (is_wanted && own.generation == self.vote.promised).then_some(own)
     }
 
-    /// The extension that a ballot to this member carries. Rule 25: the witness first reports what it has.
+    /// The extension that a ballot to this member carries. Rule 25: a silent one first reports what it has.
     pub(crate) fn proposal_to(&self, voter: &str) -> Option<Extension> {
-        let is_withheld = self.added.witness_limit.is_some() && self.route.side_of(voter).is_none();
+        let is_withheld = match self.route.side_of(voter) {
+            Some(_) => self.added.start.is_some_and(|start| start.withheld.is_some()),
+            None => self.added.witness_limit.is_some(),
+        };
         self.proposal().filter(|_| !is_withheld)
     }
 
     /// Whether it has every change that the other region has made as home.
     pub(crate) fn is_drained(&self) -> bool {
         self.copy.drained >= self.theirs().generation
+    }
+
+    /// Rules 9 and 26: whether its gap may close.
+    pub(super) fn lacks_nothing(&self) -> bool {
+        self.is_drained() && self.added.start.is_none()
+    }
+
+    /// Opens a gap, or widens the open one.
+    pub(super) fn open_gap(&mut self, gap: Gap) {
+        self.gap = Some(self.gap.map_or(gap, |open| open.join(gap)));
+        self.must_clear = true;
+    }
+
+    /// Rule 26: its region has started, perhaps on a copy of its disks.
+    pub(super) fn note_start(&mut self, now: LogTime) {
+        let gap = Gap { end: now.after(self.route.settings.max_skew_ms), floor: self.ceiling() };
+        self.added.start = Some(match self.added.start {
+            Some(earlier) => Start { at: now, gap: earlier.gap.join(gap), ..earlier },
+            None => Start { at: now, gap, is_open: false, withheld: None },
+        });
+    }
+
+    /// Rule 26: the gap without which no shard may serve, while a table from before the start can still have its horizon ahead.
+    pub(super) fn required_gap(&self, now: LogTime) -> Option<Gap> {
+        let gap = self.added.start?.gap;
+        let settings = self.route.settings;
+        (!gap.end.after(settings.horizon_ms + settings.max_skew_ms).has_passed_at(now)).then_some(gap)
+    }
+
+    /// Whether it has done without a member since its start.
+    pub(crate) fn has_gap_of_start(&self) -> bool {
+        self.added.start.is_some_and(|start| start.is_open)
     }
 
     /// Whether the other region has every change of this one.
@@ -393,6 +431,7 @@ impl Entry {
             self.phase = Phase::Standby;
         }
         self.step_down();
+        self.added.start = None;
         (self.has_lost_votes, self.stood) = (true, self.stood.max(1));
         self.lose_records(now);
     }
@@ -427,6 +466,7 @@ impl Entry {
             ceiling,
             format: self.format(),
             set_back_at: self.added.set_back_at,
+            is_unconfirmed: self.added.start.is_some(),
         })
     }
 }

@@ -79,8 +79,12 @@ fn check_change(old: &Entry, new: &Entry, known: &Known) -> Result<(), &'static 
     require(new.vote.is_enrolled || !old.vote.is_enrolled, "rule 11: a route stays enrolled")?;
     require(new.copy.number >= old.copy.number, "the number of a copy does not fall")?;
 
+    if let (Some(start), Phase::Home(_)) = (new.added.start, new.phase) {
+        let has_gap = new.gap.is_some_and(|gap| includes(gap, start.gap));
+        require(has_gap || new.phase == old.phase, "rule 26: an unconfirmed home extends only under a gap")?;
+    }
     if let Some(gap) = old.gap.filter(|gap| !new.gap.is_some_and(|new| includes(new, *gap))) {
-        let may_close = new.is_drained() || old.phase == Phase::Emptying || !is_remembered(gap, known);
+        let may_close = new.lacks_nothing() || old.phase == Phase::Emptying || !is_remembered(gap, known);
         require(may_close, "rule 9: only a drained gap closes")?;
     }
     Ok(())
@@ -100,7 +104,10 @@ fn check_new_home(old: &Entry, new: &Entry, after: &Ledger, known: &Known) -> Re
     if !new.is_drained() {
         require(cause != Cause::Handover, "rule 6: a handover serves only drained")?;
         require(gap.end.has_passed_at(known.now), "rule 6: a failover waits for the end")?;
-        require(new.gap == Some(gap) || !is_remembered(gap, known), "rule 9: a failover opens a gap")?;
+        require(
+            new.gap.is_some_and(|open| includes(open, gap)) || !is_remembered(gap, known),
+            "rule 9: a failover opens a gap",
+        )?;
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! What a coordinator knows without storing it. The next one learns it again.
 
 use super::entry::{Entry, Phase};
-use hapax_core::regions::Extension;
+use hapax_core::regions::{Duty, Extension, Gap, RouteTable};
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,26 +70,80 @@ impl Known {
         let exceeds = |heard: Option<LastReport>, limit: Extension| {
             heard.is_some_and(|it| limit.join(it.report.vote.of(side)) != limit)
         };
-        let is_unknown =
-            exceeds(route.peer, own) || exceeds(route.witness, entry.added.witness_limit.unwrap_or(own));
+        let withheld = entry.added.start.and_then(|start| start.withheld);
+        let is_contradicted = withheld.zip(route.peer).is_some_and(|(withheld, peer)| {
+            withheld.is_contradicted_by(peer.report.vote, side, entry.route.witness.is_some())
+        });
+        let is_unknown = is_contradicted
+            || exceeds(route.peer, own)
+            || exceeds(route.witness, entry.added.witness_limit.unwrap_or(own));
         self.format >= 4 && !entry.has_lost_votes && is_unknown
     }
 
     /// Rule 20: whether the members have had their chance, since a start, to show that this region was set back, and have not.
     /// Both have voted, and the other data region has come to the end of each log. One vote does once the others have had time.
-    pub(crate) fn is_checked(&self, entry: &Entry) -> bool {
+    pub(super) fn is_checked(&self, entry: &Entry) -> bool {
         let Some(route) = self.routes.get(&entry.route.id) else { return true };
         let Some(began) = route.unchecked_since else { return true };
 
-        let has_pulled = |it: LastReport| it.report.lag_ms.is_some_and(|lag_ms| began.after(lag_ms) < it.at);
-        let has_heard_all =
-            route.peer.is_some_and(has_pulled) && route.witness.is_some() == entry.route.witness.is_some();
+        let has_heard_all = route.have_all_voted(entry) && route.has_pulled_since(began);
         let has_heard_one = entry.is_forced || route.reports().next().is_some();
         (has_heard_all || (has_heard_one && self.has_listened)) && !self.shows_set_back(entry)
+    }
+
+    /// Rules 20 and 26: whether a node that has just started must not serve a route yet, given the tables of all shards if they
+    /// are known.
+    pub(crate) fn must_hold_back(&self, entry: &Entry, tables: Option<&[&RouteTable]>) -> bool {
+        let may_serve = |is_wrong: &dyn Fn(Option<Gap>) -> bool| {
+            tables.is_none_or(|tables| {
+                let mut routes = tables.iter().filter_map(|table| table.by_id(entry.route.id));
+                routes.any(|it| matches!(it.duty, Duty::Home(_)) && is_wrong(it.gap))
+            })
+        };
+        if !matches!(entry.phase, Phase::Home(_) | Phase::Candidate { .. }) {
+            return may_serve(&|_| true);
+        }
+
+        let is_missing = |gap: Gap| may_serve(&|open| open.is_none_or(|open| open.join(gap) != open));
+        !self.is_checked(entry) || entry.required_gap(self.now).is_some_and(is_missing)
+    }
+
+    /// Whether a data region with its votes has started since the route was last checked, and can store that.
+    pub(super) fn has_started(&self, entry: &Entry) -> bool {
+        let is_unchecked = self.routes.get(&entry.route.id).is_some_and(|it| it.unchecked_since.is_some());
+        let has_votes = entry.side.is_some() && entry.phase.is_voting() && !entry.has_lost_votes;
+        is_unchecked && has_votes && self.format >= 4
+    }
+
+    /// Rule 26: whether no member is left that could show a start to have been on a copy.
+    pub(super) fn confirms_start(&self, entry: &Entry) -> bool {
+        let Some(start) = entry.added.start else { return true };
+        let Some(route) = self.routes.get(&entry.route.id) else { return false };
+
+        let has_heard = if start.is_open {
+            route.have_all_voted(entry) && route.has_pulled_since(start.at)
+        } else {
+            // A later home knows the last extension that held, by rule 2.
+            let is_later_home = |peer: LastReport| {
+                let last = peer.report.vote.last_home();
+                Some(last) != entry.side && peer.report.vote.of(last).generation > entry.stood
+            };
+            route.have_all_voted(entry) || route.peer.is_some_and(is_later_home)
+        };
+        has_heard && !self.shows_set_back(entry)
     }
 }
 
 impl KnownRoute {
+    fn have_all_voted(&self, entry: &Entry) -> bool {
+        self.peer.is_some() && self.witness.is_some() == entry.route.witness.is_some()
+    }
+
+    /// Whether the other data region has come to the end of each log after this time.
+    fn has_pulled_since(&self, time: LogTime) -> bool {
+        self.peer.is_some_and(|it| it.report.lag_ms.is_some_and(|lag_ms| time.after(lag_ms) < it.at))
+    }
+
     pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
         self.peer.iter().chain(&self.witness).map(|heard| &heard.report)
     }
@@ -122,11 +176,12 @@ impl KnownRoute {
         let passed_on =
             entry.added.home_policies.map(|it| (entry.vote.of(entry.vote.last_home()).generation, it));
         let (drained, policies) = passed_on.unwrap_or((entry.copy.drained, policies));
+        let is_home = matches!(entry.phase, Phase::Home(_));
         Report {
             vote: entry.vote,
             time: now,
-            is_home: matches!(entry.phase, Phase::Home(_)),
-            is_failing_over: entry.is_failing_over(),
+            is_home,
+            is_failing_over: entry.is_failing_over() || (is_home && entry.added.start.is_some()),
             shards,
             drained,
             lag_ms: self.lag_ms(entry, now),

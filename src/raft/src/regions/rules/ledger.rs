@@ -76,7 +76,12 @@ impl Ledger {
     pub(super) fn remove(&mut self, id: u64) {
         let removed: Vec<Entry> = self.entries.extract_if(.., |entry| entry.route.id == id).collect();
         for entry in removed.into_iter().filter(|entry| !matches!(entry.phase, Phase::Retired { .. })) {
-            if let Some(gap) = entry.gap {
+            // Rule 26: no member can confirm its start any more.
+            let start =
+                entry.added.start.filter(|_| matches!(entry.phase, Phase::Home(_)) && !entry.is_removing);
+            for gap in entry.gap.into_iter().chain(start.map(|start| start.gap)) {
+                self.floor = self.floor.max(gap.floor);
+                self.next_floor = self.next_floor.max(gap.floor);
                 self.add_lasting_gap(&entry.route.prefix, gap);
             }
         }
@@ -97,7 +102,7 @@ impl Ledger {
 
     pub(super) fn add_lasting_gap(&mut self, prefix: &Prefix, gap: Gap) {
         match self.lasting_gaps.iter_mut().find(|(own, _)| own == prefix) {
-            Some((_, own)) => *own = Gap { end: own.end.max(gap.end), floor: own.floor.max(gap.floor) },
+            Some((_, own)) => *own = own.join(gap),
             None => self.lasting_gaps.push((prefix.clone(), gap)),
         }
     }

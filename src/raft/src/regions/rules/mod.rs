@@ -3,7 +3,7 @@
 //! Contract: the ledger changes only by [`apply`], and its result depends on its arguments alone. The caller commits that
 //! result before anything follows from it. "Rule 7" is a safety rule of `docs/internals/regions.md`.
 //!
-//! Reading order: `ledger` and `entry` (what is stored), `known` (what is not), `cursors` (how far the feeds have come), `plan`
+//! Reading order: `ledger`, `entry` and `start` (what is stored), `known` (what is not), `cursors` (how far the feeds have come), `plan`
 //! (the steps that a region takes by itself), `votes` (what it does for the other members), `changes` (and for operators),
 //! `copies` (the ends of sweeps, and lost records), `event`, `invariants`.
 
@@ -16,6 +16,7 @@ mod invariants;
 mod known;
 mod ledger;
 mod plan;
+mod start;
 mod votes;
 
 pub(super) use changes::{
@@ -49,7 +50,10 @@ pub(super) fn apply(before: &Ledger, event: Event, known: &Known) -> Result<Opti
 fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusal> {
     let now = known.now;
     match event {
-        Event::Started { origin, meta_seeded } => ledger.start(origin, meta_seeded, now),
+        Event::Started { origin, meta_seeded } => {
+            ledger.start(origin, meta_seeded, now);
+            ledger.entries.iter_mut().filter(|it| known.has_started(it)).for_each(|it| it.note_start(now));
+        }
         Event::Tick => plan::step(ledger, known),
         Event::FoundTable(table) => ledger.adopt(&table, now),
 

@@ -12,6 +12,7 @@
 use super::entry::{Cause, Entry, Phase};
 use super::known::{Known, KnownRoute, LastReport};
 use super::ledger::Ledger;
+use super::start::Withheld;
 use hapax_core::regions::{Extension, Gap, Side};
 use hapax_core::{LogTime, Token};
 use hapax_wire::region::Report;
@@ -43,7 +44,7 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
         let turn = Turn { side, known, route: known.routes.get(&entry.route.id).unwrap_or(&nothing) };
         turn.note_progress(entry);
         match entry.phase {
-            Phase::Home(held) => turn.serve(entry, held, &floors),
+            Phase::Home(held) => turn.serve(entry, held, &mut floors),
             Phase::Candidate { cause, has_promise } => turn.campaign(entry, cause, has_promise, &mut floors),
             Phase::Standby | Phase::Emptying => turn.follow(entry),
             Phase::Inheriting(gap) if gap.end.has_passed_at(known.now) => {
@@ -53,6 +54,7 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
             Phase::Inheriting(_) | Phase::Adding | Phase::Retired { .. } => {}
         }
         entry.gap.take_if(|gap| !is_remembered(*gap, known));
+        entry.added.start.take_if(|start| !is_remembered(start.gap, known));
     }
 
     ledger.floor = floors.now;
@@ -103,6 +105,12 @@ impl Turn<'_> {
         if self.route.witness.is_some() {
             entry.added.witness_limit = None;
         }
+        if self.known.confirms_start(entry) {
+            entry.added.start = None;
+        }
+        if let Some(start) = entry.added.start.as_mut().filter(|_| self.route.peer.is_some()) {
+            start.withheld = None;
+        }
 
         if let Some(LastReport { report, .. }) = self.route.peer {
             (entry.peer_shards, entry.shipped) = (report.shards, report.drained);
@@ -125,26 +133,39 @@ impl Turn<'_> {
         }
     }
 
-    fn serve(&self, entry: &mut Entry, held: Extension, floors: &Floors) {
+    fn serve(&self, entry: &mut Entry, held: Extension, floors: &mut Floors) {
         // Rule 11. The extension that goes with this news covers what the shards granted before they had the route.
         let is_news = !entry.vote.is_enrolled
             && self.known.enrolled.contains(&entry.route.id)
-            && self.known.is_checked(entry);
+            && self.may_extend(entry);
         entry.vote.is_enrolled |= is_news;
         let holds = self.extend(entry, floors, is_news);
         entry.phase = Phase::Home(holds.map_or(held, |holds| held.join(holds)));
 
-        // Rule 9.
-        if entry.is_drained() {
+        if entry.lacks_nothing() {
             entry.gap = None;
         }
     }
 
+    /// Rule 20: a new extension would hide one that this region has lost. Rule 26: as after a failover, it waits for the end.
+    fn may_extend(&self, entry: &Entry) -> bool {
+        self.known.is_checked(entry)
+            && entry.added.start.is_none_or(|start| start.gap.end.has_passed_at(self.known.now))
+    }
+
     /// Accepts a new extension of its own if one is due; returns the newest that holds.
-    fn extend(&self, entry: &mut Entry, floors: &Floors, is_due: bool) -> Option<Extension> {
-        // Rule 20: a new extension would hide one that this region has lost.
-        if !self.known.is_checked(entry) {
+    fn extend(&self, entry: &mut Entry, floors: &mut Floors, is_due: bool) -> Option<Extension> {
+        if !self.may_extend(entry) {
             return None;
+        }
+
+        // Rule 26: it does without a member.
+        if let Some(start) = &mut entry.added.start {
+            start.is_open = true;
+            let gap = start.gap;
+            entry.open_gap(gap);
+            floors.now = floors.now.max(gap.floor);
+            floors.next = floors.next.max(gap.floor);
         }
 
         let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
@@ -161,9 +182,13 @@ impl Turn<'_> {
         };
         let has_heard = entry.is_forced || self.route.reports().next().is_some();
         if is_due || (has_heard && !entry.proposal().is_some_and(|own| is_fresh(&own))) {
-            // Rule 25: a silent witness may have an extension that this one would hide.
+            // Rule 25: a silent member may have an extension that this one would hide.
+            let limit = entry.vote.of(self.side);
             if entry.route.witness.is_some() && self.route.witness.is_none() && self.known.format >= 4 {
-                entry.added.witness_limit.get_or_insert(entry.vote.of(self.side));
+                entry.added.witness_limit.get_or_insert(limit);
+            }
+            if let Some(start) = entry.added.start.as_mut().filter(|_| self.route.peer.is_none()) {
+                start.withheld.get_or_insert(Withheld { limit, first_horizon: horizon });
             }
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
         }
@@ -216,7 +241,11 @@ impl Turn<'_> {
 
         // Rule 7: the table that lets a shard serve also lifts its tokens.
         floors.now = floors.now.max(gap.floor);
-        entry.gap = (!entry.is_drained()).then_some(gap);
+        if entry.lacks_nothing() {
+            entry.gap = None;
+        } else if !entry.is_drained() {
+            entry.open_gap(gap);
+        }
         (entry.phase, entry.must_clear, entry.copy.must_empty) = (Phase::Home(held), true, false);
     }
 

@@ -42,6 +42,15 @@ pub(super) fn vote(
         return Err(unavailable("it is adding or removing the route"));
     }
 
+    // Rule 27: a candidate takes the end of its gap from this vote.
+    let is_candidate =
+        sender.owns(sender.generation) && ballot.report.vote.of(sender.side).generation < sender.generation;
+    let own_horizon = entry.vote.of(sender.side.other()).horizon;
+    let is_covered = entry.added.start.is_some_and(|start| start.is_open && own_horizon >= start.at);
+    if is_candidate && !is_covered && !known.confirms_start(entry) {
+        return Err(unavailable("it has started, and asks the other members first"));
+    }
+
     // Rules 3 and 8.
     entry.observe(sender.generation, known.now);
     let is_allowed = |it: &Extension| sender.owns(it.generation) && it.generation >= entry.vote.promised;

@@ -57,7 +57,7 @@ pub(in crate::regions) async fn batch(
         let is_due = waiting > COLLECT_ENTRIES_MAX
             || pull.cursor.skip > 0
             || (waiting > 0 && began.elapsed() >= COLLECT_INTERVAL);
-        if route_in(&meta, &ask).is_ok_and(|route| is_due || route.sealed() > pull.sealed) {
+        if route_in(&meta, &ask).is_ok_and(|route| is_due || route.reported_seal() > pull.sealed) {
             break;
         }
         sleep(COLLECT_INTERVAL).await;
@@ -68,7 +68,7 @@ pub(in crate::regions) async fn batch(
     let route = route_in(&meta, &ask)?.clone();
     let seeded = region.seeded(state.shard).max(route.set_back_at.unwrap_or_default());
 
-    let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.sealed() });
+    let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.reported_seal() });
     let log = region.context().log.group(replica.placement().log_group());
     let source = Source { state: Arc::clone(&state), log, meta, route, seeded };
     let is_fresh = pull.cursor.index == 0 || pull.cursor.seeded != seeded;
@@ -185,6 +185,14 @@ impl Source {
     fn changed_since(&self, record: &Record, position: Token) -> Option<Record> {
         let is_changed = record.ancestry().vector.of(self.side()) >= position;
         let record = is_changed.then(|| record.retained(self.meta.time)).flatten()?.into_owned();
+
+        // Rule 26: the doubt of a copy would replace the result that the copy lacks. The lasting gap raises it again if need be.
+        let is_bare = record.revisions().is_none() && record.conflicts().is_none();
+        let is_of_gap = record.gap_doubt().is_some_and(|it| it.route == self.route.route.id);
+        if self.route.set_back_at.is_some() && is_bare && is_of_gap {
+            return None;
+        }
+
         // Rule 19.
         Some(if self.route.format < 4 { record.in_format_3() } else { record })
     }

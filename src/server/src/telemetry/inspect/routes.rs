@@ -144,7 +144,11 @@ fn of_route(route: &RouteStatus) -> Vec<Trouble> {
         Some(many) => note(TroubleKind::Conflicts, format!("{many} conflicts"), None),
     }
     if route.gap_end_ms.is_some() {
-        note(TroubleKind::Gap, format!("the gap is open until {} has sent its records", route.standby), None);
+        let mut text = format!("the gap is open until {} has sent its records", route.standby);
+        if route.voters.iter().any(|it| !it.is_up && it.region != route.standby) {
+            text.push_str(" and, if a data region has restarted, until the witness votes");
+        }
+        note(TroubleKind::Gap, text, None);
     }
     if route.has_lost_votes {
         note(TroubleKind::LostVotes, "this region has lost its votes".to_owned(), None);

@@ -3,5 +3,6 @@
 mod cursors;
 mod homes;
 mod invariants;
+mod starts;
 mod stories;
 mod world;

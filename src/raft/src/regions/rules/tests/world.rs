@@ -75,6 +75,12 @@ pub(super) struct World {
     pub(super) random: u64,
     letters: Vec<Letter>,
     pub(super) grants: BTreeMap<u64, Vec<Grant>>,
+    /// The last grant of acme that was lost when a region was set back.
+    lost: Option<Grant>,
+    /// The other region had the grants below this token by then.
+    copied_at_loss: u64,
+    /// Whether its cursor is on the lost history.
+    pub(super) is_cursor_lost: bool,
 }
 
 impl World {
@@ -96,6 +102,9 @@ impl World {
             random: 0,
             letters: Vec::new(),
             grants: BTreeMap::new(),
+            lost: None,
+            copied_at_loss: 0,
+            is_cursor_lost: false,
         };
         world.members[EU].next_token = 1 << 40;
         world
@@ -153,20 +162,30 @@ impl World {
 
     /// Replaces a coordinator: the next one has only what was stored.
     pub(super) fn kill(&mut self, member: usize) {
-        self.members[member].heard.clear();
-        self.members[member].feeds.clear();
+        let now = self.clock(member);
+        let own = &mut self.members[member];
+        let is_unchecked = own.heard.get(&ACME).is_some_and(|it| it.unchecked_since.is_some());
+        own.heard.clear();
+        own.feeds.clear();
+        own.heard.entry(ACME).or_default().unchecked_since = is_unchecked.then_some(now);
     }
 
     /// Starts a region on its disks, or on a copy of its ledger. Its shard serves nothing until the route is checked.
     pub(super) fn restart(&mut self, member: usize, copy: Option<Ledger>) {
         self.kill(member);
         let now = self.clock(member);
+        let copied = self.members[1 - member].copied.get(&ACME).copied().unwrap_or_default();
         let own = &mut self.members[member];
         if let Some(copy) = copy {
+            self.copied_at_loss = copied;
             own.table = copy.table();
             own.ledger = copy;
+            own.saved.clear();
+            self.lost = self.grants[&ACME].iter().rfind(|it| it.region == member).copied();
         }
         own.heard.entry(ACME).or_default().unchecked_since = Some(now);
+        self.letters.retain(|it| it.to != member || matches!(it.message, Message::Ballot { .. }));
+        self.apply(member, Event::Started { origin: 0, meta_seeded: LogTime::ZERO }).unwrap();
     }
 
     /// The cursor from which a member's feed would continue after a kill; it counts the other region's grants.
@@ -260,6 +279,11 @@ impl World {
         let Some(source) = self.members[from].table.by_id(id).cloned() else { return };
         self.apply(from, Event::SawGeneration { id, generation: entry.vote.promised }).unwrap();
         self.apply(to, Event::SawGeneration { id, generation: source.generation }).unwrap();
+        if let Some(at) = source.set_back_at {
+            self.apply(to, Event::SourceSeeded { id, at, position: Token::NONE }).unwrap();
+        } else if self.lost.is_some_and(|lost| lost.region == from) && self.is_cursor_lost {
+            return self.apply(from, Event::SetBack { id }).unwrap();
+        }
 
         let now = self.clock(to);
         let next = Cursor { index: self.grants_of(from, id), ..Cursor::default() };
@@ -269,7 +293,7 @@ impl World {
         own.feeds.retain(|route, (running, _)| *route != id || *running == wanted);
         let resume = || (wanted, FeedCursors::resume(wanted, own.saved.get(&id).cloned()));
         let (_, cursors) = own.feeds.entry(id).or_insert_with(resume);
-        cursors.commit(0, next, Some(FeedEnd { held_ms: 0, sealed: source.sealed() }), now);
+        cursors.commit(0, next, Some(FeedEnd { held_ms: 0, sealed: source.reported_seal() }), now);
 
         if !self.are_saves_stuck {
             let save = cursors.begin_save();
@@ -286,12 +310,12 @@ impl World {
             self.apply(member, Event::Tick).unwrap();
             let known = self.known(member);
             let own = &mut self.members[member];
-            if own.ledger.entry(ACME).is_some_and(|entry| !is_late && known.is_checked(entry)) {
-                own.heard.entry(ACME).or_default().unchecked_since = None;
-            }
             if !is_late {
                 own.table = own.ledger.table();
                 own.next_token = own.next_token.max(own.table.floor.as_u64());
+            }
+            if own.ledger.entry(ACME).is_some_and(|entry| !known.must_hold_back(entry, Some(&[&own.table]))) {
+                own.heard.entry(ACME).or_default().unchecked_since = None;
             }
             for entry in own.ledger.entries.clone() {
                 let (generation, report) = (entry.vote.promised, self.report(member, entry.route.id));
@@ -346,6 +370,13 @@ impl World {
                 .gap
                 .is_some_and(|gap| missing.at.after(SKEW_MS) < gap.end && missing.token < gap.floor.as_u64());
             assert!(is_within, "R4: {missing:?} is outside of the gap {:?}", route.gap);
+        }
+        if let Some(lost) =
+            self.lost.filter(|lost| lost.region == region || lost.token >= self.copied_at_loss)
+        {
+            let lasting = self.members[region].table.lasting_gaps.iter().map(|(_, gap)| *gap);
+            let end = lasting.chain(route.gap).map(|gap| gap.end).max();
+            assert!(end >= Some(lost.at.after(SKEW_MS)), "R4: {lost:?} is lost, and the gaps end at {end:?}");
         }
         grants.push(Grant { region, generation: route.generation, token, at });
         self.members[region].next_token += 1 << 28;
