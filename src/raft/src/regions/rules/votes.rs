@@ -42,9 +42,10 @@ pub(super) fn vote(
         return Err(unavailable("it is adding or removing the route"));
     }
 
-    // Rule 27: a candidate takes the end of its gap from this vote.
-    let is_candidate =
-        sender.owns(sender.generation) && ballot.report.vote.of(sender.side).generation < sender.generation;
+    // Rule 27: a candidate takes the end of its gap from any reply with its generation, also one to an earlier ballot.
+    let promised = entry.vote.promised.max(sender.generation);
+    let is_candidate = Side::of_generation(promised) == sender.side
+        && ballot.report.vote.of(sender.side).generation < promised;
     let own_horizon = entry.vote.of(sender.side.other()).horizon;
     let is_covered = entry.added.start.is_some_and(|start| start.is_open && own_horizon >= start.at);
     if is_candidate && !is_covered && !known.confirms_start(entry) {

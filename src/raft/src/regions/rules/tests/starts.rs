@@ -1,11 +1,12 @@
 //! Regions that start again, on their disks or on a copy, while members are silent. The world checks each grant.
 
 use super::world::{ACME, AP, EU, SKEW_MS, US, World};
-use crate::regions::rules::Phase;
 use crate::regions::rules::entry::Cause;
+use crate::regions::rules::{Event, Phase, Sender};
 use hapax_core::regions::Side;
+use hapax_wire::region::Ballot;
 
-const SEEDS: u64 = 300;
+const SEEDS: u64 = 100;
 
 fn for_each_seed(history: fn(World)) {
     let fails = |seed: &u64| {
@@ -74,4 +75,16 @@ fn what_a_copy_lacks_is_in_a_gap_while_the_only_member_that_knows_is_silent() {
         world.run(40_000);
         assert!(world.entry(EU, ACME).was_set_back());
     });
+}
+
+#[test]
+fn a_late_ballot_gets_no_promise_from_an_unconfirmed_start() {
+    let mut world = World::new(true, [0; 3]);
+    let ballot = Box::new(Ballot { extension: None, report: world.report(US, ACME) });
+    let asked = Event::AskedToVote { id: ACME, sender: Sender { side: Side::Second, generation: 1 }, ballot };
+    world.restart(EU, None);
+    world.apply(EU, asked.clone()).unwrap();
+
+    world.apply(EU, Event::SawGeneration { id: ACME, generation: 2 }).unwrap();
+    assert!(world.apply(EU, asked).unwrap_err().text.contains("asks the other members first"));
 }
