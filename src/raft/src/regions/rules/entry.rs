@@ -205,9 +205,10 @@ impl Entry {
         self.gap
     }
 
-    /// Whether doubts of a gap may be left.
-    pub(crate) fn must_clear(&self) -> bool {
-        self.must_clear
+    /// Whether a removal must wait for the check of a start, or for a sweep. The open gap of a start outlasts the route instead,
+    /// since its member may never vote again.
+    pub(crate) fn delays_removal(&self) -> bool {
+        self.added.start.map_or(self.must_clear, |start| !start.is_open)
     }
 
     pub(crate) fn is_forced(&self) -> bool {

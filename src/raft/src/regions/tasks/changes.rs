@@ -157,8 +157,9 @@ async fn remove(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
 
     // Any reply will do: a member that has lost its votes refuses to vote, but can leave.
     reach_members(coordinator, entry.route(), entry.side().unwrap_or(Side::First)).await?;
-    let is_cleared = |ledger: &Ledger| ledger.entry(id).is_none_or(|it| !it.must_clear()).then_some(());
-    let clears = || unavailable("the doubts of the last gap are still being ended");
+    let is_cleared = |ledger: &Ledger| ledger.entry(id).is_none_or(|it| !it.delays_removal()).then_some(());
+    let clears =
+        || unavailable("the doubts of the last gap are still being ended, or this region has just started");
     coordinator.wait_for(VOTE_TIMEOUT, is_cleared).await.ok_or_else(clears)?;
 
     removed::remember_members(&coordinator.region, entry.route()).await?;
