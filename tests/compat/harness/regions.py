@@ -118,11 +118,14 @@ def observe(program: Path, archive: Path) -> tuple[dict[str, Json], set[str]]:
             file.unlink()
 
         observer = Observer((directory / "first-sent-ms").read_text())
-        with linked(program, directory, env) as regions, regions.serving("ap"), regions.serving("eu") as eu:
-            observer.note(eu, "open", conflicts=1)
-            with regions.serving("us") as us:
-                observer.close_gap(eu)
-                observer.hand_back(eu, us)
+        with linked(program, directory, env) as regions, regions.serving("eu") as eu:
+            until("the stored route", lambda: bool(eu.ask("region", "status").get("routes")))
+            observer.answers["alone: end of the gap"] = route(eu)["gap_end_ms"]
+            with regions.serving("ap"):
+                observer.note(eu, "open", conflicts=1)
+                with regions.serving("us") as us:
+                    observer.close_gap(eu)
+                    observer.hand_back(eu, us)
 
         # A restored home refuses the tenant until the route is removed, since the other region may be serving it.
         with restored_from(program, directory / "backup", "fjall", env) as copy, serving(program, copy, env) as cluster:
