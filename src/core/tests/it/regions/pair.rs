@@ -148,6 +148,14 @@ impl Region {
         self.publish();
     }
 
+    /// Starts on a copy of its disks, and serves under the gap of that start.
+    pub(super) fn start_on(&mut self, copy: Self) {
+        *self = Self { now: self.now, floor: copy.extension.ceiling, ..copy };
+        self.route.gap = Some(Extension { horizon: self.now, ..self.extension }.gap(0));
+        self.extension.ceiling = Extension::ceiling_above(self.floor);
+        self.serve();
+    }
+
     /// Seals its generation if this one is higher.
     pub(super) fn observe(&mut self, generation: u64) {
         if generation > self.route.generation {
@@ -230,6 +238,8 @@ impl Pair {
         records.retain(|(address, record)| {
             source.route.route.prefix.covers(address) && record.ancestry().vector.of(from) >= cursor
         });
+        let outgoing = |(address, record)| Some((address, source.route.outgoing(record)?));
+        let records = records.into_iter().filter_map(outgoing).collect();
         let (generation, sealed) = (source.route.generation, source.route.sealed());
         Shipment { from, generation, sealed, next: source.next_token(), records }
     }

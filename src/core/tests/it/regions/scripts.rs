@@ -11,10 +11,11 @@
 //! | `failover` | the horizon passes now, and the standby serves 2 s later, with a gap |
 //! | `seal`, `close`, `us: clear` | the old home learns of the new one; a drained gap closes; its doubts end |
 //! | `heal` | all three, with the feeds of both regions; then the regions must agree |
+//! | `eu: copy`, `eu: start_on_copy`, `eu: find_out` | its disks are copied; it serves from that copy; it learns so |
 //! | `us: show` | the record, and what only regions see of it |
 //! | `us: ack t1`, `us: keep t1`, `us: export` | settles a run of a conflict; the state that an export has |
 
-use super::pair::{EU, Pair, ROUTE_ID, Shipment, US};
+use super::pair::{EU, Pair, ROUTE_ID, Region, Shipment, US};
 use crate::scripts::{Failure, Script, duration};
 use crate::tell;
 use crate::world::{address_of, command};
@@ -29,6 +30,7 @@ struct Regions {
     language: Script,
     pair: Pair,
     held: BTreeMap<String, Shipment>,
+    copy: Option<Region>,
     /// The positions of the changes of each record, by region.
     changes: BTreeMap<Address, [BTreeSet<Token>; 2]>,
 }
@@ -71,6 +73,18 @@ impl Regions {
             "show" => return Ok(self.show(side, &address)),
             "hold" => {
                 self.held.insert(args.next_pos().ok_or("as what?")?.to_owned(), self.pair.pull(side));
+                return Ok(String::new());
+            }
+            "copy" => {
+                self.copy = Some(region.clone());
+                return Ok(String::new());
+            }
+            "start_on_copy" => {
+                region.start_on(self.copy.take().ok_or("there is no copy")?);
+                return Ok(String::new());
+            }
+            "find_out" => {
+                region.route.set_back_at = Some(region.now);
                 return Ok(String::new());
             }
             "horizon" => {
@@ -216,8 +230,13 @@ fn every_script_of_regions() {
         let text = std::fs::read_to_string(&path).unwrap();
         assert!(text.starts_with("# "), "{} does not say what it shows", path.display());
         let pair = Pair::new(RouteSettings::default());
-        let mut regions =
-            Regions { language: Script::new(), pair, held: BTreeMap::new(), changes: BTreeMap::new() };
+        let mut regions = Regions {
+            language: Script::new(),
+            pair,
+            held: BTreeMap::new(),
+            copy: None,
+            changes: BTreeMap::new(),
+        };
         goldenscript::run(&mut regions, &path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
 }

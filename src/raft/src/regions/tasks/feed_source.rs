@@ -185,16 +185,7 @@ impl Source {
     fn changed_since(&self, record: &Record, position: Token) -> Option<Record> {
         let is_changed = record.ancestry().vector.of(self.side()) >= position;
         let record = is_changed.then(|| record.retained(self.meta.time)).flatten()?.into_owned();
-
-        // Rule 26: the doubt of a copy would replace the result that the copy lacks. The lasting gap raises it again if need be.
-        let is_bare = record.revisions().is_none() && record.conflicts().is_none();
-        let is_of_gap = record.gap_doubt().is_some_and(|it| it.route == self.route.route.id);
-        if self.route.set_back_at.is_some() && is_bare && is_of_gap {
-            return None;
-        }
-
-        // Rule 19.
-        Some(if self.route.format < 4 { record.in_format_3() } else { record })
+        self.route.outgoing(record)
     }
 
     fn scan(&self, cursor: Cursor) -> Result<Part, String> {
