@@ -189,7 +189,7 @@ impl Coordinator {
         for entry in after.entries().iter().filter(|entry| entry.was_set_back() && !was_known(entry)) {
             tracing::error!(
                 route = %entry.route().prefix,
-                "another region knows votes or records of this one that it lacks: its disks were set back to a copy, and it stops serving"
+                "this region stops serving: its disks were set back to a copy, or it was recovered or restored before the others had ruled that out"
             );
         }
 

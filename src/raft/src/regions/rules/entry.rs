@@ -396,8 +396,8 @@ impl Entry {
         self.vote.of(Side::First).ceiling.max(self.vote.of(Side::Second).ceiling)
     }
 
-    /// Rule 20: another member knows of this region what it does not know itself. It has lost its votes, and its feeds begin
-    /// again, as after a restore.
+    /// Rule 20: another member knows of this region what it does not know itself, or none can rule that out any more. It has
+    /// lost its votes, and its feeds begin again, as after a restore.
     pub(super) fn set_back(&mut self, now: LogTime) {
         if self.added.set_back_at.is_none() && self.phase.is_voting() {
             self.added.set_back_at = Some(now);

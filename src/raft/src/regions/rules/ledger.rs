@@ -111,7 +111,13 @@ impl Ledger {
     pub(super) fn start(&mut self, origin: u64, meta_seeded: LogTime, now: LogTime) {
         if std::mem::replace(&mut self.meta_seeded, meta_seeded) != meta_seeded {
             self.origin = origin;
-            self.entries.iter_mut().for_each(|entry| entry.lose_votes(now));
+            for entry in &mut self.entries {
+                // Rule 26: no member can confirm its start any more.
+                if entry.added.start.is_some() {
+                    entry.set_back(now);
+                }
+                entry.lose_votes(now);
+            }
         }
     }
 
@@ -155,6 +161,9 @@ impl Ledger {
                 entry.observe(found.generation, now);
                 entry.raise_format(found.format);
                 entry.added.set_back_at = entry.added.set_back_at.max(found.set_back_at);
+                if found.is_unconfirmed {
+                    entry.set_back(now);
+                }
                 entry.vote.learn(Extension {
                     generation: found.generation,
                     horizon: LogTime::ZERO,

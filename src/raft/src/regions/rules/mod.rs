@@ -51,8 +51,8 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
     let now = known.now;
     match event {
         Event::Started { origin, meta_seeded } => {
-            ledger.start(origin, meta_seeded, now);
             ledger.entries.iter_mut().filter(|it| known.has_started(it)).for_each(|it| it.note_start(now));
+            ledger.start(origin, meta_seeded, now);
         }
         Event::Tick => plan::step(ledger, known),
         Event::FoundTable(table) => ledger.adopt(&table, now),

@@ -3,6 +3,7 @@
 use super::world::{ACME, AP, EU, SKEW_MS, US, World};
 use crate::regions::rules::entry::Cause;
 use crate::regions::rules::{Event, Phase, Sender};
+use hapax_core::LogTime;
 use hapax_core::regions::Side;
 use hapax_wire::region::Ballot;
 
@@ -75,6 +76,38 @@ fn what_a_copy_lacks_is_in_a_gap_while_the_only_member_that_knows_is_silent() {
         world.run(40_000);
         assert!(world.entry(EU, ACME).was_set_back());
     });
+}
+
+#[test]
+fn a_copy_that_is_recovered_before_it_is_found_out_leaves_a_lasting_gap() {
+    let recovered = Event::Started { origin: 7, meta_seeded: LogTime(1) };
+    for trace in ["the ledger", "a shard", "the start itself"] {
+        let mut world = World::new(true, [0; 3]);
+        world.members[EU].ledger.origin = 5;
+        let copy = world.members[EU].ledger.clone();
+        world.cut(EU, US);
+        world.run(5_000);
+
+        world.heal();
+        world.isolate(AP);
+        world.restart(EU, Some(copy.clone()));
+        if trace != "the start itself" {
+            world.until(|world| world.serves(EU, ACME));
+        }
+        if trace != "the ledger" {
+            world.members[EU].ledger = copy;
+        }
+        world.kill(EU);
+        world.apply(EU, recovered.clone()).unwrap();
+        if trace == "a shard" {
+            world.apply(EU, Event::FoundTable(world.members[EU].table.clone().into())).unwrap();
+        }
+
+        world.heal();
+        world.cut(EU, AP);
+        world.until(|world| world.serves(US, ACME) && !world.has_gap(US));
+        assert_eq!(world.members[US].table.lasting_gaps.len(), 1, "from {trace}");
+    }
 }
 
 #[test]
