@@ -118,8 +118,10 @@ impl Ancestry {
 /// What a home has done to an entity while it lacked the last records of the old home.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GapOrder {
-    /// The end of the gap.
+    /// The end of the gap, before any restart has widened it.
     pub end: LogTime,
+    /// The home's generation at its last change.
+    pub generation: u64,
     /// The last change of this region before that.
     pub before: Dot,
     /// No revision below this one has run here since. 0 if that is unknown, or if a grant has relied on `expect`.

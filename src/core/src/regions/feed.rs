@@ -15,18 +15,16 @@ impl ShardRoute {
 
     /// Rule 26: the doubt of a copy must not replace the result that the copy lacks. The lasting gap raises it again if need be.
     fn of_copy(&self, mut record: Record) -> Option<Record> {
-        let doubt = record.gap_doubt().filter(|it| it.route == self.route.id && record.conflicts().is_none());
-        let Some(doubt) = doubt else { return Some(record) };
-        record.revisions()?;
-
-        // The other region may lack an entity's earlier revisions. If none has run under the gap, it goes as of its last change
-        // before that.
-        if let Some(ancestry) = &mut record.routed
-            && let Some(order) = ancestry.order.as_ref().filter(|order| order.before.side == self.side)
-            && (!doubt.is_placeholder || order.lowest == u64::MAX)
-        {
-            ancestry.vector.0[self.side.index()] = order.before.at;
+        let is_of_gap = record.gap_doubt().is_some_and(|it| it.route == self.route.id);
+        if !is_of_gap || record.conflicts().is_some() {
+            return Some(record);
         }
+
+        // The other region may lack an entity's last success, so the record goes as of that change.
+        record.revisions()?.current?;
+        let ancestry = record.routed.as_mut()?;
+        let success = ancestry.current.filter(|dot| dot.side == self.side)?;
+        ancestry.vector.0[self.side.index()] = success.at;
         Some(record)
     }
 }

@@ -25,15 +25,21 @@ fn after(record: &Record, before: Option<&Record>, verb: &Verb, site: Site<'_>) 
     let mut order = before.and_then(|before| of_gap(before, site)).cloned().unwrap_or_else(|| {
         let at = before.map(|before| before.ancestry().vector.of(route.side)).unwrap_or_default();
         let lowest = if before.is_some() && old.is_none() { 0 } else { u64::MAX };
-        GapOrder { end: gap.end, before: Dot { side: route.side, at }, lowest, replaced: None }
+        let before = Dot { side: route.side, at };
+        GapOrder { end: gap.end, generation: route.generation, before, lowest, replaced: None }
     });
+    order.generation = route.generation;
 
-    if !record.is_placeholder() {
+    // Settling a conflict runs nothing.
+    if !record.is_placeholder() && !matches!(verb, Verb::Region(_)) {
         let expects =
             matches!(verb, Verb::Claim(claim) if claim.revision.is_some_and(|it| it.expect().is_some()));
         order.lowest = order.lowest.min(if expects { 0 } else { last });
     }
-    if let Some(old) = old.filter(|old| old.token != record.token) {
+
+    // The floor of a widened gap is also above tokens that were made here under it.
+    let is_made_since = |dot: Dot| dot.side == route.side && dot.at > order.before.at;
+    if let Some(old) = old.filter(|old| old.token != record.token && !is_made_since(old.ancestry().granted)) {
         order.replaced = old.ending().map(|(_, digest)| (old.token, digest));
     }
     Some(order)
@@ -43,7 +49,8 @@ fn after(record: &Record, before: Option<&Record>, verb: &Verb, site: Site<'_>) 
 fn of_gap<'a>(record: &'a Record, site: Site<'_>) -> Option<&'a GapOrder> {
     let route = site.route?;
     let order = record.routed.as_ref()?.order.as_deref()?;
-    (order.before.side == route.side && order.end == route.gap?.end).then_some(order)
+    let is_same_gap = order.end == route.gap?.end || order.generation == route.generation;
+    (order.before.side == route.side && is_same_gap).then_some(order)
 }
 
 /// Whether all that the old home has run comes before all that the `local` record has. `may_have_run` is said of the last request

@@ -12,6 +12,7 @@
 //! | `seal`, `close`, `us: clear` | the old home learns of the new one; a drained gap closes; its doubts end |
 //! | `heal` | all three, with the feeds of both regions; then the regions must agree |
 //! | `eu: copy`, `eu: start_on_copy`, `eu: find_out` | its disks are copied; it serves from that copy; it learns so |
+//! | `us: restart` | it starts on its own disks beside a silent member, which widens its gap |
 //! | `us: show` | the record, and what only regions see of it |
 //! | `us: ack t1`, `us: keep t1`, `us: export` | settles a run of a conflict; the state that an export has |
 
@@ -81,6 +82,10 @@ impl Regions {
             }
             "start_on_copy" => {
                 region.start_on(self.copy.take().ok_or("there is no copy")?);
+                return Ok(String::new());
+            }
+            "restart" => {
+                region.start_on(region.clone());
                 return Ok(String::new());
             }
             "find_out" => {
