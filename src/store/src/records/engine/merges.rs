@@ -77,6 +77,12 @@ struct State {
     is_closed: bool,
 }
 
+impl State {
+    fn left_bytes(&self) -> u64 {
+        self.next_bytes.saturating_sub(self.written_bytes)
+    }
+}
+
 impl fmt::Debug for Merges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Merges").field("least_bytes", &self.least_bytes).finish_non_exhaustive()
@@ -112,7 +118,7 @@ impl Merges {
 
     /// Reports the space still needed, without what running merges have already written.
     fn report(&self, state: &State) {
-        self.needed.set_merge(state.next_bytes.saturating_sub(state.written_bytes));
+        self.needed.set_merge(state.left_bytes());
     }
 
     /// Starts a merge. Never waits, because the engine holds its locks here.
@@ -210,6 +216,13 @@ impl Merges {
     /// Whether a merge of this space is running.
     pub(super) fn is_merging(&self, space: &str) -> bool {
         self.state.lock().running.values().any(|name| name == space)
+    }
+
+    /// Whether a merge of this space is running, and the disk may lack room for the rest of it.
+    pub(super) fn may_stall(&self, space: &str) -> bool {
+        // What is written between these two looks counts twice.
+        let left_bytes = self.state.lock().left_bytes();
+        self.is_merging(space) && self.free_bytes() < self.least_bytes.saturating_add(left_bytes)
     }
 
     pub(super) fn free_bytes(&self) -> u64 {

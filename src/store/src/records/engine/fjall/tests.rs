@@ -2,6 +2,7 @@ use super::*;
 use crate::codec::record::encode_record;
 use crate::disk::SpaceNeeded;
 use crate::records::overlay::tests::{address, record};
+use hapax_core::{Address, Key, Operation, Tenant};
 use std::time::Duration;
 
 const MIB: u64 = 1 << 20;
@@ -59,6 +60,33 @@ fn a_merge_without_room_does_not_hold_up_the_writer() {
         done.send(()).expect("somebody waits");
     });
     ended.recv_timeout(Duration::from_secs(60)).expect("the writer goes on");
+}
+
+/// The merge would wait for the removal of the sealed rows, which waits for the merge.
+#[test]
+fn a_seal_does_not_keep_the_room_of_a_running_merge() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let merges = Arc::new(Merges::new(Box::new(|| 20 * MIB), MIB, SpaceNeeded::default()));
+    let config = EngineConfig { windows: Some(WindowConfig::default()), ..EngineConfig::default() };
+    let engine =
+        FjallEngine::open(dir.path(), &config, Arc::clone(&merges), &[], Budget::new(0)).expect("opens");
+    let space = engine.space("records").expect("opens");
+    let tenant = Tenant::new("acme").expect("valid");
+    let operation = Operation::new("pay").expect("valid");
+    let row = |n: u32| {
+        let address = Address::new(&tenant, &operation, &Key::new(format!("{n:0200}")).expect("valid"));
+        (Bytes::copy_from_slice(address.canonical()), Some(Bytes::from(encode_record(&address, &record(1)))))
+    };
+    space.write(&(0..8_000).map(row).collect::<Vec<_>>()).expect("written");
+
+    let _running = merges.begin("records");
+    merges.expect(20 * MIB);
+    assert!(matches!(space.compact(), Err(StoreError::NoRoom)));
+    assert_eq!(space.window_stats().windows, 0);
+
+    merges.expect(19 * MIB);
+    space.compact().expect("both fit");
+    assert_eq!(space.window_stats().windows, 1);
 }
 
 /// If the journal is damaged, its changes are replayed, on records that must be unchanged.

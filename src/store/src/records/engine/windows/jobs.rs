@@ -471,6 +471,12 @@ impl Run<'_> {
         rewrite.parts.finish()?;
         drop(rewrite);
         space.room()?;
+
+        // Rows from the head are on the disk twice until its merge has ended, so they must not take that merge's room.
+        let is_large_copy = place.kind != Kind::Windows && progress.written_bytes > SMALL_JOB_BYTES;
+        if is_large_copy && space.head.merges().may_stall(&space.name) {
+            return Err(StoreError::NoRoom);
+        }
         Ok((draft, unlisted.for_list(), stopped_at))
     }
 
