@@ -23,7 +23,9 @@ fn after(record: &Record, before: Option<&Record>, verb: &Verb, site: Site<'_>) 
     let old = before.filter(|before| before.token < gap.floor);
 
     let mut order = before.and_then(|before| of_gap(before, site)).cloned().unwrap_or_else(|| {
-        let at = before.map(|before| before.ancestry().vector.of(route.side)).unwrap_or_default();
+        // An early outcome is no run of this region.
+        let vector = before.map(Record::ancestry).map(|it| it.unchanged.unwrap_or(it.vector));
+        let at = vector.unwrap_or_default().of(route.side);
         let lowest = if before.is_some() && old.is_none() { 0 } else { u64::MAX };
         let before = Dot { side: route.side, at };
         GapOrder { end: gap.end, generation: route.generation, before, lowest, replaced: None }
@@ -70,9 +72,16 @@ pub(super) fn is_kept(local: &Record, incoming: &Record, may_have_run: bool, sit
         return true;
     }
 
+    if !incoming.ancestry().vector.has_seen(order.before) {
+        return false;
+    }
+
+    // Only conflicts were settled here, so the old home knows the local revision.
+    if order.lowest == u64::MAX && !local.is_placeholder() {
+        return local.revisions().is_some_and(|ours| ours.last < theirs.last);
+    }
+
     let ended_at = incoming.state.since().after(route.route.settings.max_skew_ms);
     let has_ended = !may_have_run || (ending.is_some() && ended_at <= order.end);
-    has_ended
-        && incoming.ancestry().vector.has_seen(order.before)
-        && theirs.last.max(theirs.current.unwrap_or(0)) < order.lowest
+    has_ended && theirs.last.max(theirs.current.unwrap_or(0)) < order.lowest
 }
