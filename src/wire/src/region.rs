@@ -88,7 +88,7 @@ pub enum RegionAsk {
     Join(Join),
     /// To leave the route, which its home removes: `Done`.
     Leave,
-    /// To promise the generation, and to accept the extension if there is one: `Voted`.
+    /// To promise the generation, and to accept the extension if there is one: `Voted` or `VotedAfterStart`.
     Vote(Ballot),
     /// To become home by a handover: `Done` once it is.
     TakeOver,
@@ -118,10 +118,12 @@ pub enum RegionReply {
     Described(Box<Description>),
     /// The routes that name the sender.
     Routes(Memberships),
+    /// As `Voted`, from a member that may have forgotten votes at a start at this time. From version 5.
+    VotedAfterStart((Report, LogTime)),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
-    6 => Described(Box<Description>), 7 => Routes(Memberships),
+    6 => Described(Box<Description>), 7 => Routes(Memberships), 8 => VotedAfterStart((Report, LogTime)),
 });
 
 /// The routes of a region that name another one as a member.
@@ -173,7 +175,7 @@ pub struct Report {
     pub time: LogTime,
     /// Whether it is home in the generation that it has promised.
     pub is_home: bool,
-    /// Whether it is a candidate that serves at the end, drained or not; or a home that cannot be drained at present.
+    /// Whether it is a candidate that serves at the end, drained or not; or a home that may lack something unknown to it.
     pub is_failing_over: bool,
     /// The number of its data shards.
     pub shards: u32,

@@ -201,6 +201,14 @@ impl Coordinator {
             );
         }
 
+        let was_assumed = |entry: &Entry| before.entry(entry.route().id).is_none_or(Entry::has_assumed_gap);
+        for entry in after.entries().iter().filter(|entry| entry.has_assumed_gap() && !was_assumed(entry)) {
+            tracing::warn!(
+                route = %entry.route().prefix,
+                "one member has restarted and another is silent, so the other region may have served: earlier requests are in a gap until all have voted"
+            );
+        }
+
         let name = |entry: &Entry| if entry.side().is_some() { entry.phase().name() } else { "witness" };
         let removed = before.entries().iter().filter(|entry| after.entry(entry.route().id).is_none());
         let changed = after

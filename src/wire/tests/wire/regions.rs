@@ -88,6 +88,7 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("refused", RegionReply::Refused(refusal())),
         ("described", RegionReply::Described(Box::new(description()))),
         ("routes", RegionReply::Routes(Memberships { present: vec![prefix()], former: vec![Prefix::ALL] })),
+        ("voted_after_start", RegionReply::VotedAfterStart((report(), TIME))),
     ]
 }
 

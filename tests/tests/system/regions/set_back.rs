@@ -1,14 +1,17 @@
-//! A home whose disk is set back to a copy.
+//! A member whose disk is set back to a copy.
 
-use super::{exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon, short, start};
+use super::{
+    FAILOVER, bring_all_back, exports_agree, handover, is_unavailable, keep_many, manual,
+    outlives_its_horizon, short, start,
+};
 use crate::charges::{charge, claim, kept};
 use anyhow::{Result, ensure};
 use hapax_client::{ClaimReply, Client, LogTime};
 use hapax_core::regions::RouteSettings;
-use hapax_core::regions::orders::RegionStatus;
+use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_server::telemetry::report::RegionQuestion;
 use hapax_tests::TestCluster;
-use hapax_tests::regions::{AP, EU, US, WITHIN};
+use hapax_tests::regions::{AP, EU, US, WITHIN, World};
 use std::process::Command;
 
 async fn take_copy(cluster: &TestCluster) -> Result<()> {
@@ -138,5 +141,57 @@ async fn it_grants_nothing_under_the_horizon_of_a_young_copy() -> Result<()> {
     world.heal();
     is_unavailable(&world, EU, "its home is the region").await?;
     world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
+    world.finish()
+}
+
+/// While eu is cut off, us takes over and charges. Then one of its voters forgets that, and eu reaches only this one.
+async fn forget_a_failover(voter: usize, silent: usize) -> Result<(World, LogTime)> {
+    let world = start(3).await?;
+    let eu = world.client(EU, WITHIN)?;
+    world.add(short()).await?;
+    take_copy(world.cluster(voter)).await?;
+    ensure!(bring_all_back(&world).await? == EU);
+
+    world.isolate(EU);
+    world.insist(US, FAILOVER).await?;
+    let sent = LogTime(eu.env().wall_ms());
+    keep_many(&world.client(US, WITHIN)?, "forgotten", 2).await?;
+
+    world.kill(silent)?;
+    put_copy_back(world.cluster(voter)).await?;
+    world.heal();
+    world.cluster(voter).launch_all()?;
+    let reply = claim_dated(&eu, "forgotten-0", sent).await?;
+    ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
+    keep_many(&eu, "new", 1).await?;
+    Ok((world, sent))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failover_that_the_witness_has_forgotten_is_in_a_gap_until_its_results_arrive() -> Result<()> {
+    let (world, _) = forget_a_failover(AP, US).await?;
+
+    let home = bring_all_back(&world).await?;
+    ensure!(exports_agree(&world).await? == 3);
+    for key in ["forgotten-0", "forgotten-1", "new-0"] {
+        kept(&world.client(home, WITHIN)?, key).await?;
+    }
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failover_that_the_standby_has_forgotten_stays_in_a_gap() -> Result<()> {
+    let (world, sent) = forget_a_failover(US, AP).await?;
+    let eu = world.client(EU, WITHIN)?;
+
+    world.launch_all().await?;
+    world.sees(US, "that it has lost its votes", |route| route.has_lost_votes).await?;
+    world.sees(EU, "itself serve again", |route| route.is_serving && route.generation > 2).await?;
+    world.insist(EU, RouteChange::Remove { force: false }).await?;
+    for key in ["forgotten-0", "forgotten-1"] {
+        let reply = claim_dated(&eu, key, sent).await?;
+        ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{key}: {reply:?}");
+    }
+    kept(&eu, "new-0").await?;
     world.finish()
 }

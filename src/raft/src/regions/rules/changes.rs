@@ -173,7 +173,7 @@ pub(crate) fn check_handover(standby: &Report, home: &Report) -> Result<(), Refu
     // Rule 27.
     if home.is_failing_over {
         return Err(unavailable(
-            "the home has not heard all members since it started, so its gap is open: bring them back, or fail over",
+            "the home has not heard all members since one of them started, or has no second vote: bring them back, or fail over",
         ));
     }
     if standby.policies != home.policies {

@@ -27,12 +27,18 @@ pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTim
 /// Rule 17: a source shard was recovered or restored at `seeded`. What it had not shipped by then may be lost for ever, although
 /// its feed will end with a seal.
 pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position: Token) {
-    let Some(entry) = ledger.entry(id).filter(|entry| !entry.is_drained()) else { return };
+    let Some(entry) = ledger.entry(id) else { return };
     let theirs = entry.theirs();
 
-    // If this region is home, the other one has stopped at its horizon.
-    let horizon = if entry.gap.is_some() { theirs.horizon.min(seeded) } else { seeded };
-    let mut gap = Extension { horizon, ..theirs }.gap(entry.route.settings.max_skew_ms);
+    // Only a home that cannot have been deposed knows the other region's last extension.
+    let is_only_voter = entry.route.witness.is_none() && matches!(entry.phase, Phase::Home(_));
+    let knows_last = (is_only_voter || entry.holds_at(seeded)) && !entry.has_assumed_gap();
+    let lost = match knows_last {
+        true if entry.is_drained() => return,
+        true => Extension { horizon: theirs.horizon.min(seeded), ..theirs },
+        false => Extension { horizon: seeded, ceiling: entry.ceiling(), ..theirs },
+    };
+    let mut gap = lost.gap(entry.route.settings.max_skew_ms);
     let prefix = entry.route.prefix.clone();
 
     // Each new copy meets the same loss again, under a higher ceiling.
@@ -42,6 +48,12 @@ pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position:
     // A loss from before the route: all that was granted since has the epoch of today's tokens.
     if entry.copy.number == 0 && gap.end < entry.copy.began {
         gap.floor = Token::of_grant(position.epoch(), 0, 0).unwrap_or(gap.floor);
+    }
+
+    // Rule 7 lifts its tokens only above the other region's ceiling.
+    if gap.floor > theirs.ceiling {
+        ledger.floor = ledger.floor.max(gap.floor);
+        ledger.next_floor = ledger.next_floor.max(gap.floor);
     }
     ledger.add_lasting_gap(&prefix, gap);
 }

@@ -2,6 +2,7 @@
 //!
 //! Contract: the encoding is frozen. Outside `rules`, an entry can only be read.
 
+use super::quorum::Restarts;
 use super::start::Start;
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
@@ -53,6 +54,8 @@ pub(super) struct Added {
     pub(super) witness_limit: Option<Extension>,
     /// The last start of this region, until its members have confirmed it (rule 26).
     pub(super) start: Option<Start>,
+    /// The starts at which votes may have been forgotten (rule 28).
+    pub(super) restarts: Restarts,
 }
 
 impl Encode for Entry {
@@ -208,7 +211,7 @@ impl Entry {
     /// Whether a removal must wait for the check of a start, or for a sweep. The open gap of a start outlasts the route instead,
     /// since its member may never vote again.
     pub(crate) fn delays_removal(&self) -> bool {
-        self.added.start.map_or(self.must_clear, |start| !start.is_open)
+        self.added.start.map_or(self.must_clear && !self.has_assumed_gap(), |start| !start.is_open)
     }
 
     pub(crate) fn is_forced(&self) -> bool {
@@ -322,9 +325,24 @@ impl Entry {
         self.copy.drained >= self.theirs().generation
     }
 
-    /// Rules 9 and 26: whether its gap may close.
+    /// Rules 9, 26 and 28: whether its gap may close.
     pub(super) fn lacks_nothing(&self) -> bool {
-        self.is_drained() && self.added.start.is_none()
+        self.is_drained() && self.added.start.is_none() && !self.has_assumed_gap()
+    }
+
+    /// Rule 28: whether it has counted a vote that may hide a turn of the other region.
+    pub(crate) fn has_assumed_gap(&self) -> bool {
+        self.added.restarts.assumed_end.is_some()
+    }
+
+    /// Whether it is home with a horizon after this time. The other region has not served since it became home, until then.
+    pub(super) fn holds_at(&self, time: LogTime) -> bool {
+        matches!(self.phase, Phase::Home(held) if time < held.horizon)
+    }
+
+    /// Rule 28: the start that goes with its votes. The witness asks no one, so it can never confirm its own.
+    pub(crate) fn reported_start(&self) -> Option<LogTime> {
+        if self.side.is_some() { self.added.start.map(|start| start.at) } else { self.added.restarts.own }
     }
 
     /// Opens a gap, or widens the open one.
@@ -333,8 +351,13 @@ impl Entry {
         self.must_clear = true;
     }
 
-    /// Rule 26: its region has started, perhaps on a copy of its disks.
+    /// Rules 26 and 28: its region has started, perhaps on a copy of its disks.
     pub(super) fn note_start(&mut self, now: LogTime) {
+        self.added.restarts.own = Some(now);
+        if self.side.is_none() {
+            return;
+        }
+
         let gap = Gap { end: now.after(self.route.settings.max_skew_ms), floor: self.ceiling() };
         self.added.start = Some(match self.added.start {
             Some(earlier) => Start { at: now, gap: earlier.gap.join(gap), ..earlier },

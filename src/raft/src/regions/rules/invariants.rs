@@ -83,6 +83,12 @@ fn check_change(old: &Entry, new: &Entry, known: &Known) -> Result<(), &'static 
         let has_gap = new.gap.is_some_and(|gap| includes(gap, start.gap));
         require(has_gap || new.phase == old.phase, "rule 26: an unconfirmed home extends only under a gap")?;
     }
+    if let Some(end) =
+        new.added.restarts.assumed_end.filter(|end| Some(*end) != old.added.restarts.assumed_end)
+    {
+        let has_gap = new.gap.is_some_and(|gap| gap.end >= end);
+        require(has_gap && end.has_passed_at(known.now), "rule 28: an assumed gap opens after its end")?;
+    }
     if let Some(gap) = old.gap.filter(|gap| !new.gap.is_some_and(|new| includes(new, *gap))) {
         let may_close = new.lacks_nothing() || old.phase == Phase::Emptying || !is_remembered(gap, known);
         require(may_close, "rule 9: only a drained gap closes")?;

@@ -46,6 +46,8 @@ pub(crate) struct KnownRoute {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastReport {
     pub(crate) report: Report,
+    /// The voter's last start, unless that is confirmed.
+    pub(crate) started_at: Option<LogTime>,
     /// When it arrived.
     pub(crate) at: LogTime,
 }
@@ -91,7 +93,7 @@ impl Known {
         (has_heard_all || (has_heard_one && self.has_listened)) && !self.shows_set_back(entry)
     }
 
-    /// Rules 20 and 26: whether a node that has just started must not serve a route yet, given the tables of all shards if they
+    /// Rules 20, 26 and 28: whether a node that has just started must not serve a route yet, given the tables of all shards if they
     /// are known.
     pub(crate) fn must_hold_back(&self, entry: &Entry, tables: Option<&[&RouteTable]>) -> bool {
         let may_serve = |is_wrong: &dyn Fn(Option<Gap>) -> bool| {
@@ -105,13 +107,15 @@ impl Known {
         }
 
         let is_missing = |gap: Gap| may_serve(&|open| open.is_none_or(|open| open.join(gap) != open));
-        !self.is_checked(entry) || entry.required_gap(self.now).is_some_and(is_missing)
+        !self.is_checked(entry)
+            || entry.added.restarts.own.is_some()
+            || entry.required_gap(self.now).is_some_and(is_missing)
     }
 
-    /// Whether a data region with its votes has started since the route was last checked, and can store that.
+    /// Whether a member with its votes has started since the route was last checked, and can store that.
     pub(super) fn has_started(&self, entry: &Entry) -> bool {
         let is_unchecked = self.routes.get(&entry.route.id).is_some_and(|it| it.unchecked_since.is_some());
-        let has_votes = entry.side.is_some() && entry.phase.is_voting() && !entry.has_lost_votes;
+        let has_votes = entry.phase.is_voting() && !entry.has_lost_votes;
         is_unchecked && has_votes && self.format >= 4
     }
 
@@ -123,10 +127,11 @@ impl Known {
         let has_heard = if start.is_open {
             route.have_all_voted(entry) && route.has_pulled_since(start.at)
         } else {
-            // A later home knows the last extension that held, by rule 2.
+            // A later home knows the last extension that held, by rule 2, unless it has relied on this region's vote.
             let is_later_home = |peer: LastReport| {
                 let last = peer.report.vote.last_home();
-                Some(last) != entry.side && peer.report.vote.of(last).generation > entry.stood
+                let is_sure = peer.report.is_home && !peer.report.is_failing_over;
+                is_sure && Some(last) != entry.side && peer.report.vote.of(last).generation > entry.stood
             };
             route.have_all_voted(entry) || route.peer.is_some_and(is_later_home)
         };
@@ -177,11 +182,13 @@ impl KnownRoute {
             entry.added.home_policies.map(|it| (entry.vote.of(entry.vote.last_home()).generation, it));
         let (drained, policies) = passed_on.unwrap_or((entry.copy.drained, policies));
         let is_home = matches!(entry.phase, Phase::Home(_));
+        let may_be_deposed = entry.route.witness.is_some() && !entry.holds_at(now);
+        let is_unsure = entry.added.start.is_some() || entry.has_assumed_gap() || may_be_deposed;
         Report {
             vote: entry.vote,
             time: now,
             is_home,
-            is_failing_over: entry.is_failing_over() || (is_home && entry.added.start.is_some()),
+            is_failing_over: entry.is_failing_over() || (is_home && is_unsure),
             shards,
             drained,
             lag_ms: self.lag_ms(entry, now),

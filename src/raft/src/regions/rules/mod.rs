@@ -4,8 +4,8 @@
 //! result before anything follows from it. "Rule 7" is a safety rule of `docs/internals/regions.md`.
 //!
 //! Reading order: `ledger`, `entry` and `start` (what is stored), `known` (what is not), `cursors` (how far the feeds have come), `plan`
-//! (the steps that a region takes by itself), `votes` (what it does for the other members), `changes` (and for operators),
-//! `copies` (the ends of sweeps, and lost records), `event`, `invariants`.
+//! (the steps that a region takes by itself), `quorum` (which votes it counts), `votes` (what it does for the other members),
+//! `changes` (and for operators), `copies` (the ends of sweeps, and lost records), `event`, `invariants`.
 
 mod changes;
 mod copies;
@@ -16,6 +16,7 @@ mod invariants;
 mod known;
 mod ledger;
 mod plan;
+mod quorum;
 mod start;
 mod votes;
 

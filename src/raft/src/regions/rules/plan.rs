@@ -12,6 +12,7 @@
 use super::entry::{Cause, Entry, Phase};
 use super::known::{Known, KnownRoute, LastReport};
 use super::ledger::Ledger;
+use super::quorum::Quorum;
 use super::start::Withheld;
 use hapax_core::regions::{Extension, Gap, Side};
 use hapax_core::{LogTime, Token};
@@ -40,9 +41,15 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
     let nothing = KnownRoute::default();
     let mut inherited = Vec::new();
     for entry in &mut ledger.entries {
+        // A clock that was far ahead at a start must not put off a failover once it is right again.
+        if entry.added.restarts.own > Some(known.now.after(entry.route.settings.max_skew_ms)) {
+            entry.added.restarts.own = Some(known.now);
+        }
+
         let Some(side) = entry.side else { continue };
         let turn = Turn { side, known, route: known.routes.get(&entry.route.id).unwrap_or(&nothing) };
         turn.note_progress(entry);
+        turn.quorum().note_progress(entry);
         match entry.phase {
             Phase::Home(held) => turn.serve(entry, held, &mut floors),
             Phase::Candidate { cause, has_promise } => turn.campaign(entry, cause, has_promise, &mut floors),
@@ -55,6 +62,7 @@ pub(super) fn step(ledger: &mut Ledger, known: &Known) {
         }
         entry.gap.take_if(|gap| !is_remembered(*gap, known));
         entry.added.start.take_if(|start| !is_remembered(start.gap, known));
+        entry.added.restarts.assumed_end.take_if(|_| entry.gap.is_none());
     }
 
     ledger.floor = floors.now;
@@ -90,6 +98,13 @@ struct Floors {
     are_ceilings_ready: bool,
 }
 
+impl Floors {
+    fn lift(&mut self, floor: Token) {
+        self.now = self.now.max(floor);
+        self.next = self.next.max(floor);
+    }
+}
+
 /// One step of one route.
 struct Turn<'a> {
     side: Side,
@@ -98,6 +113,10 @@ struct Turn<'a> {
 }
 
 impl Turn<'_> {
+    fn quorum(&self) -> Quorum<'_> {
+        Quorum { side: self.side, known: self.known, route: self.route }
+    }
+
     fn note_progress(&self, entry: &mut Entry) {
         if self.known.shows_set_back(entry) {
             entry.set_back(self.known.now);
@@ -164,8 +183,7 @@ impl Turn<'_> {
             start.is_open = true;
             let gap = start.gap;
             entry.open_gap(gap);
-            floors.now = floors.now.max(gap.floor);
-            floors.next = floors.next.max(gap.floor);
+            floors.lift(gap.floor);
         }
 
         let (now, settings, generation) = (self.known.now, entry.route.settings, entry.vote.promised);
@@ -193,16 +211,12 @@ impl Turn<'_> {
             entry.vote.accept(Extension { generation, horizon, ceiling: Extension::ceiling_above(highest) });
         }
 
-        // Rule 1: only as much holds as a second voter has stored.
-        let own = entry.vote.of(self.side);
-        if entry.is_forced {
-            return Some(own);
+        // Rules 1, 7 and 28.
+        let holds = self.quorum().count(entry);
+        if let Some(gap) = entry.gap.filter(|_| entry.has_assumed_gap()) {
+            floors.lift(gap.floor);
         }
-        stored.map(|it| Extension {
-            generation,
-            horizon: it.horizon.min(own.horizon),
-            ceiling: it.ceiling.min(own.ceiling),
-        })
+        holds
     }
 
     fn campaign(&self, entry: &mut Entry, cause: Cause, has_promise: bool, floors: &mut Floors) {

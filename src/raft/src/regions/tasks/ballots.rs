@@ -37,7 +37,8 @@ pub(in crate::regions) async fn run(coordinator: Arc<Coordinator>, id: u64, vote
                 sleep(BALLOT_BACKOFF.min(pause)).await;
                 continue;
             }
-            if coordinator.region.context().routes.unchecked.contains(id) {
+            let has_lapsed = matches!(entry.phase(), Phase::Home(held) if held.horizon.has_passed_at(coordinator.region.now()));
+            if has_lapsed || coordinator.region.context().routes.unchecked.contains(id) {
                 pause = pause.min(BALLOT_BACKOFF);
             } else if !matches!(entry.phase(), Phase::Home(_)) {
                 let left = Duration::from_millis(entry.theirs().horizon.left_at(coordinator.region.now()));
@@ -72,10 +73,12 @@ pub(super) async fn ask(
 pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) -> Result<Report, Refusal> {
     let (id, began) = (entry.route().id, Instant::now());
     let ballot = Ballot { extension: entry.proposal_to(voter), report: coordinator.report(entry) };
-    let report = match ask(coordinator, entry, voter, RegionAsk::Vote(ballot), VOTE_TIMEOUT).await {
-        Ok(RegionReply::Voted(report)) => Ok(report),
-        other => Err(other.err().unwrap_or_else(unexpected_reply)),
-    };
+    let (report, started_at) =
+        match ask(coordinator, entry, voter, RegionAsk::Vote(ballot), VOTE_TIMEOUT).await {
+            Ok(RegionReply::Voted(report)) => (Ok(report), None),
+            Ok(RegionReply::VotedAfterStart((report, at))) => (Ok(report), Some(at)),
+            other => (Err(other.err().unwrap_or_else(unexpected_reply)), None),
+        };
     let (at, took_ms) = (coordinator.region.now(), millis(began.elapsed()));
     match &report {
         Ok(report) => coordinator.observe(id, report.vote.promised).await?,
@@ -92,7 +95,7 @@ pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
             // Its clock was read at some time during the exchange.
             let skew_ms = report.time.left_at(at).max(at.left_at(report.time.after(took_ms)));
             (member.heard, member.skew_ms, member.error) =
-                (Some(LastReport { report: *report, at }), Some(skew_ms), None);
+                (Some(LastReport { report: *report, started_at, at }), Some(skew_ms), None);
             coordinator.wake.notify_one();
         }
         Err(refusal) => {

@@ -82,7 +82,12 @@ async fn vote(
             return Err(unavailable("not all its shards are sealed yet"));
         }
     }
-    Ok(RegionReply::Voted(coordinator.report(entry)))
+
+    // Rule 28.
+    let report = coordinator.report(entry);
+    Ok(entry
+        .reported_start()
+        .map_or(RegionReply::Voted(report), |at| RegionReply::VotedAfterStart((report, at))))
 }
 
 async fn join(coordinator: &Coordinator, from: &str, join: Join) -> Result<RegionReply, Refusal> {

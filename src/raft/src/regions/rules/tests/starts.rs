@@ -3,19 +3,17 @@
 use super::world::{ACME, AP, EU, SKEW_MS, US, World};
 use crate::regions::rules::entry::Cause;
 use crate::regions::rules::{Event, Phase, Sender};
-use hapax_core::LogTime;
 use hapax_core::regions::Side;
+use hapax_core::{LogTime, Token};
 use hapax_wire::region::Ballot;
 
-const SEEDS: u64 = 100;
-
-fn for_each_seed(history: fn(World)) {
+fn for_each_seed(seeds: u64, history: fn(World)) {
     let fails = |seed: &u64| {
         let mut world = World::new(true, [0, 1, 2].map(|bit| ((seed >> bit) & 1) * SKEW_MS));
         world.random = *seed;
         std::panic::catch_unwind(move || history(world)).is_err()
     };
-    assert_eq!((0..SEEDS).filter(fails).collect::<Vec<_>>(), [0; 0], "these seeds fail");
+    assert_eq!((0..seeds).filter(fails).collect::<Vec<_>>(), [0; 0], "these seeds fail");
 }
 
 /// Cuts, delays, restarts and gives orders at random.
@@ -30,7 +28,8 @@ fn disturb(world: &mut World, steps: usize) {
             2 => world.heal(),
             3 => world.faults = world.draw(80),
             4 => world.kill(member),
-            5 | 6 => world.restart(member, None),
+            5 => world.restart(member, None),
+            6 => world.restart(other, None),
             7 if is_standby => world.stand(member, ACME, Cause::Handover, false),
             8 if is_standby => world.stand(member, ACME, Cause::Failover, false),
             _ => {}
@@ -44,7 +43,7 @@ fn disturb(world: &mut World, steps: usize) {
 
 #[test]
 fn a_restart_is_never_taken_for_a_copy_and_its_gap_closes() {
-    for_each_seed(|mut world| {
+    for_each_seed(100, |mut world| {
         disturb(&mut world, 20);
         world.heal();
         world.run(40_000);
@@ -56,7 +55,7 @@ fn a_restart_is_never_taken_for_a_copy_and_its_gap_closes() {
 
 #[test]
 fn what_a_copy_lacks_is_in_a_gap_while_the_only_member_that_knows_is_silent() {
-    for_each_seed(|mut world| {
+    for_each_seed(100, |mut world| {
         let copy = world.members[EU].ledger.clone();
         let (knowing, ignorant) = if world.draw(2) == 0 { (AP, US) } else { (US, AP) };
         world.cut(EU, ignorant);
@@ -76,6 +75,91 @@ fn what_a_copy_lacks_is_in_a_gap_while_the_only_member_that_knows_is_silent() {
         world.run(40_000);
         assert!(world.entry(EU, ACME).was_set_back());
     });
+}
+
+/// Leaves only the link between the other two members, or all links, and gives them time to find a home.
+fn leave_two(world: &mut World) {
+    world.heal();
+    let silent = usize::try_from(world.draw(4)).unwrap();
+    if silent <= AP {
+        world.isolate(silent);
+    }
+
+    let member = usize::from(world.draw(2) == 1);
+    if world.entry(member, ACME).phase == Phase::Standby {
+        let cause = if world.draw(2) == 0 { Cause::Handover } else { Cause::Failover };
+        world.stand(member, ACME, cause, false);
+    }
+    let ms = world.draw(30_000);
+    world.run(ms);
+}
+
+fn wander(world: &mut World, steps_max: u64) {
+    for _ in 0..=world.draw(steps_max) {
+        if world.draw(3) == 0 { disturb(world, 2) } else { leave_two(world) }
+    }
+}
+
+#[test]
+fn no_grant_is_outside_of_a_gap_whichever_member_forgets_its_votes() {
+    for_each_seed(400, |mut world| {
+        wander(&mut world, 2);
+        let member = usize::try_from(world.draw(3)).unwrap();
+        let snapshot = world.snapshot(member);
+        wander(&mut world, 3);
+
+        // Grants of which no member has a trace leave the same disks as a crash.
+        let copy = snapshot.ledger.entry(ACME).unwrap();
+        if let Some(side) = copy.side.filter(|_| world.grants_of(member, ACME) > snapshot.grants) {
+            let own = copy.vote.of(side);
+            if [1 - member, AP].into_iter().all(|it| own.join(world.entry(it, ACME).vote.of(side)) == own) {
+                return;
+            }
+        }
+        world.set_back(snapshot);
+        wander(&mut world, 5);
+    });
+}
+
+#[test]
+fn a_restart_of_a_voter_within_the_horizon_opens_no_gap_then_or_later() {
+    for (voter, silent) in [(AP, US), (US, AP)] {
+        let mut world = World::new(true, [0; 3]);
+        world.isolate(silent);
+        world.restart(voter, None);
+        world.assert_home_stays(Some(EU));
+
+        world.isolate(EU);
+        world.run(20_000);
+        world.heal();
+        world.isolate(silent);
+        assert!(world.until(|world| world.serves(EU, ACME)) <= 1_000 && !world.has_gap(EU));
+    }
+}
+
+#[test]
+fn a_start_of_the_witness_with_a_wrong_clock_does_not_put_off_a_failover() {
+    let mut world = World::new(true, [0; 3]);
+    world.entry(AP, ACME).note_start(LogTime(1 << 40));
+    world.apply(AP, Event::Tick).unwrap();
+    world.isolate(EU);
+    assert!(world.until(|world| world.serves(US, ACME)) <= 15_000);
+}
+
+#[test]
+fn the_loss_of_a_home_that_the_other_region_never_heard_of_leaves_a_lasting_gap() {
+    let mut world = World::new(true, [0; 3]);
+    world.isolate(EU);
+    world.until(|world| world.serves(US, ACME));
+
+    let at = world.clock(US);
+    world.apply(EU, Event::SawGeneration { id: ACME, generation: 2 }).unwrap();
+    world.apply(EU, Event::SourceSeeded { id: ACME, at, position: Token::NONE }).unwrap();
+
+    let eu = &world.members[EU];
+    let [(_, gap)] = eu.ledger.lasting_gaps() else { panic!("{:?}", eu.ledger.lasting_gaps()) };
+    assert_eq!(gap.end, at.after(SKEW_MS));
+    assert!(eu.next_token <= gap.floor.as_u64() && gap.floor <= eu.ledger.floor);
 }
 
 #[test]

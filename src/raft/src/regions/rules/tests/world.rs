@@ -39,6 +39,16 @@ pub(super) struct Member {
     pub(super) next_token: u64,
     /// By route: its shard has the other region's grants up to this token.
     copied: BTreeMap<u64, u64>,
+    /// The last loss that its feed has shown.
+    seeded: Option<LogTime>,
+}
+
+pub(super) struct Snapshot {
+    member: usize,
+    pub(super) ledger: Ledger,
+    copied: BTreeMap<u64, u64>,
+    next_token: u64,
+    pub(super) grants: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +62,7 @@ pub(super) struct Grant {
 
 enum Message {
     Ballot { generation: u64, ballot: Ballot },
-    Voted(Report),
+    Voted(Report, Option<LogTime>),
 }
 
 struct Letter {
@@ -81,6 +91,8 @@ pub(super) struct World {
     copied_at_loss: u64,
     /// Whether its cursor is on the lost history.
     pub(super) is_cursor_lost: bool,
+    /// Whether a voter may have forgotten a whole generation. The other two then cannot know its number or its tokens.
+    are_votes_lost: bool,
 }
 
 impl World {
@@ -105,6 +117,7 @@ impl World {
             lost: None,
             copied_at_loss: 0,
             is_cursor_lost: false,
+            are_votes_lost: false,
         };
         world.members[EU].next_token = 1 << 40;
         world
@@ -174,7 +187,8 @@ impl World {
     pub(super) fn restart(&mut self, member: usize, copy: Option<Ledger>) {
         self.kill(member);
         let now = self.clock(member);
-        let copied = self.members[1 - member].copied.get(&ACME).copied().unwrap_or_default();
+        let other = &self.members[usize::from(member == EU)];
+        let copied = other.copied.get(&ACME).copied().unwrap_or_default();
         let own = &mut self.members[member];
         if let Some(copy) = copy {
             self.copied_at_loss = copied;
@@ -186,6 +200,30 @@ impl World {
         own.heard.entry(ACME).or_default().unchecked_since = Some(now);
         self.letters.retain(|it| it.to != member || matches!(it.message, Message::Ballot { .. }));
         self.apply(member, Event::Started { origin: 0, meta_seeded: LogTime::ZERO }).unwrap();
+    }
+
+    /// A copy of a member's disks.
+    pub(super) fn snapshot(&self, member: usize) -> Snapshot {
+        let own = &self.members[member];
+        Snapshot {
+            member,
+            ledger: own.ledger.clone(),
+            copied: own.copied.clone(),
+            next_token: own.next_token,
+            grants: self.grants_of(member, ACME),
+        }
+    }
+
+    /// Starts a member on a copy that may lack votes, and records of the other region.
+    pub(super) fn set_back(&mut self, snapshot: Snapshot) {
+        let Snapshot { member, ledger, copied, next_token, grants } = snapshot;
+        self.restart(member, Some(ledger));
+        self.members[member].copied = copied;
+        self.is_cursor_lost = self.copied_at_loss > next_token;
+        self.are_votes_lost = true;
+        if self.grants_of(member, ACME) == grants {
+            self.lost = None;
+        }
     }
 
     /// The cursor from which a member's feed would continue after a kill; it counts the other region's grants.
@@ -256,15 +294,16 @@ impl World {
                 let sender = Sender { side: side.unwrap(), generation };
                 if self.apply(to, Event::AskedToVote { id: route, sender, ballot: Box::new(ballot) }).is_ok()
                 {
-                    self.send((to, from), route, Message::Voted(self.report(to, route)));
+                    let started_at = self.entry(to, route).reported_start();
+                    self.send((to, from), route, Message::Voted(self.report(to, route), started_at));
                 }
             }
-            Message::Voted(report) => {
+            Message::Voted(report, started_at) => {
                 self.apply(to, Event::SawGeneration { id: route, generation: report.vote.promised }).unwrap();
                 let time = self.clock(to);
                 let known = self.members[to].heard.entry(route).or_default();
                 *(if from == AP { &mut known.witness } else { &mut known.peer }) =
-                    Some(LastReport { report, at: time });
+                    Some(LastReport { report, started_at, at: time });
             }
         }
     }
@@ -280,7 +319,9 @@ impl World {
         self.apply(from, Event::SawGeneration { id, generation: entry.vote.promised }).unwrap();
         self.apply(to, Event::SawGeneration { id, generation: source.generation }).unwrap();
         if let Some(at) = source.set_back_at {
-            self.apply(to, Event::SourceSeeded { id, at, position: Token::NONE }).unwrap();
+            if self.members[to].seeded.replace(at) != Some(at) {
+                self.apply(to, Event::SourceSeeded { id, at, position: Token::NONE }).unwrap();
+            }
         } else if self.lost.is_some_and(|lost| lost.region == from) && self.is_cursor_lost {
             return self.apply(from, Event::SetBack { id }).unwrap();
         }
@@ -357,7 +398,7 @@ impl World {
         let (token, at) = (self.members[region].next_token, self.clock(region));
         let copied = self.members[region].copied.get(&id).copied().unwrap_or_default();
         let grants = self.grants.entry(id).or_default();
-        if let Some(last) = grants.last() {
+        if let Some(last) = grants.last().filter(|_| !self.are_votes_lost) {
             assert!(
                 route.generation >= last.generation,
                 "R1: generation {} after {last:?}",
@@ -366,9 +407,10 @@ impl World {
             assert!(token > last.token, "R2: {token} after {last:?}");
         }
         if let Some(missing) = grants.iter().rfind(|it| it.region != region).filter(|it| it.token >= copied) {
-            let is_within = route
-                .gap
-                .is_some_and(|gap| missing.at.after(SKEW_MS) < gap.end && missing.token < gap.floor.as_u64());
+            let is_within = route.gap.is_some_and(|gap| {
+                missing.at.after(SKEW_MS) < gap.end
+                    && (missing.token < gap.floor.as_u64() || self.are_votes_lost)
+            });
             assert!(is_within, "R4: {missing:?} is outside of the gap {:?}", route.gap);
         }
         if let Some(lost) =
