@@ -149,10 +149,12 @@ async fn forget_a_failover(voter: usize, silent: usize) -> Result<(World, LogTim
     let world = start(3).await?;
     let eu = world.client(EU, WITHIN)?;
     world.add(short()).await?;
-    take_copy(world.cluster(voter)).await?;
-    ensure!(bring_all_back(&world).await? == EU);
+    exports_agree(&world).await?;
 
+    // Before the copy, so that no cursor of eu can show it.
     world.isolate(EU);
+    take_copy(world.cluster(voter)).await?;
+    world.launch_all().await?;
     world.insist(US, FAILOVER).await?;
     let sent = LogTime(eu.env().wall_ms());
     keep_many(&world.client(US, WITHIN)?, "forgotten", 2).await?;
