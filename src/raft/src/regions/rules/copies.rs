@@ -2,7 +2,7 @@
 
 use super::entry::{Entry, Phase};
 use super::ledger::Ledger;
-use hapax_core::regions::Extension;
+use hapax_core::regions::{Extension, Gap};
 use hapax_core::{LogTime, Token};
 use hapax_wire::peer::routes::Chore;
 
@@ -36,13 +36,14 @@ pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position:
     let lost = match knows_last {
         true if entry.is_drained() => return,
         true => Extension { horizon: theirs.horizon.min(seeded), ..theirs },
-        false => Extension { horizon: seeded, ceiling: entry.ceiling(), ..theirs },
+        false => Extension { horizon: seeded, ceiling: entry.ceiling().max(position), ..theirs },
     };
     let mut gap = lost.gap(entry.route.settings.max_skew_ms);
     let prefix = entry.route.prefix.clone();
 
     // Each new copy meets the same loss again, under a higher ceiling.
-    if ledger.lasting_gaps.iter().any(|(under, known)| *under == prefix && known.end >= gap.end) {
+    let covers = |known: &Gap| known.end >= gap.end && position <= known.floor.max(theirs.ceiling);
+    if ledger.lasting_gaps.iter().any(|(under, known)| *under == prefix && covers(known)) {
         return;
     }
     // A loss from before the route: all that was granted since has the epoch of today's tokens.

@@ -107,6 +107,10 @@ fn check_new_home(old: &Entry, new: &Entry, after: &Ledger, known: &Known) -> Re
 
     let gap = new.theirs().gap(new.route.settings.max_skew_ms);
     require(after.floor >= gap.floor, "rule 7: a new home lifts its tokens")?;
+    require(
+        new.gap.is_none_or(|open| open.floor >= gap.floor),
+        "rule 9: a gap covers the other region's tokens",
+    )?;
     if !new.is_drained() {
         require(cause != Cause::Handover, "rule 6: a handover serves only drained")?;
         require(gap.end.has_passed_at(known.now), "rule 6: a failover waits for the end")?;

@@ -259,6 +259,9 @@ impl Turn<'_> {
             entry.gap = None;
         } else if !entry.is_drained() {
             entry.open_gap(gap);
+        } else if let Some(open) = &mut entry.gap {
+            // Rules 26 and 28: a forgotten turn may have taken over the other region's open records.
+            open.floor = open.floor.max(gap.floor);
         }
         (entry.phase, entry.must_clear, entry.copy.must_empty) = (Phase::Home(held), true, false);
     }

@@ -149,6 +149,7 @@ fn a_start_of_the_witness_with_a_wrong_clock_does_not_put_off_a_failover() {
 #[test]
 fn the_loss_of_a_home_that_the_other_region_never_heard_of_leaves_a_lasting_gap() {
     let mut world = World::new(true, [0; 3]);
+    world.members[US].next_token = 1 << 42;
     world.isolate(EU);
     world.until(|world| world.serves(US, ACME));
 
@@ -160,6 +161,32 @@ fn the_loss_of_a_home_that_the_other_region_never_heard_of_leaves_a_lasting_gap(
     let [(_, gap)] = eu.ledger.lasting_gaps() else { panic!("{:?}", eu.ledger.lasting_gaps()) };
     assert_eq!(gap.end, at.after(SKEW_MS));
     assert!(eu.next_token <= gap.floor.as_u64() && gap.floor <= eu.ledger.floor);
+
+    // Another shard of us has open records above every ceiling that eu knows.
+    let position = Token::from(world.members[US].next_token);
+    world.apply(EU, Event::SourceSeeded { id: ACME, at, position }).unwrap();
+    let ledger = &world.members[EU].ledger;
+    assert_eq!((ledger.lasting_gaps[0].1.floor, ledger.floor), (position, position));
+}
+
+#[test]
+fn the_gap_of_a_start_covers_the_tokens_of_a_turn_that_the_region_hears_of_later() {
+    let mut world = World::new(true, [0; 3]);
+    world.members[US].next_token = 1 << 42;
+    world.isolate(EU);
+    world.until(|world| world.serves(US, ACME));
+    world.isolate(AP);
+    world.run(20_000);
+
+    world.heal();
+    world.isolate(AP);
+    world.restart(EU, None);
+    world.run(1_000);
+    world.stand(EU, ACME, Cause::Failover, false);
+    world.until(|world| world.serves(EU, ACME));
+
+    assert!(world.entry(EU, ACME).is_drained());
+    assert!(world.entry(EU, ACME).gap.unwrap().floor.as_u64() >= world.members[US].next_token);
 }
 
 #[test]
