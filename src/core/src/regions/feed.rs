@@ -1,7 +1,9 @@
 //! A record as its region sends it to the other one.
 
+use super::Vector;
 use super::table::ShardRoute;
 use crate::record::Record;
+use crate::token::Token;
 
 impl ShardRoute {
     /// What a feed sends for a record that this region has changed, if anything.
@@ -20,11 +22,14 @@ impl ShardRoute {
             return Some(record);
         }
 
-        // The other region may lack an entity's last success, so the record goes as of that change.
-        record.revisions()?.current?;
+        // The other region may lack an entity's last success, or a forget, so the record goes as of the later of those changes.
+        let has_current = record.revisions().is_some_and(|it| it.current.is_some());
         let ancestry = record.routed.as_mut()?;
-        let success = ancestry.current.filter(|dot| dot.side == self.side)?;
-        ancestry.vector.0[self.side.index()] = success.at;
+        let success = ancestry.current.filter(|dot| has_current && dot.side == self.side).map(|dot| dot.at);
+        let mut forgotten = ancestry.forgotten;
+        let forget = (forgotten != Vector::default()).then(|| forgotten.advance(self.side, Token::NONE).at);
+
+        ancestry.vector.0[self.side.index()] = success.max(forget)?.min(ancestry.vector.of(self.side));
         Some(record)
     }
 }
