@@ -54,11 +54,11 @@ fn replicas(site: &Site, plan: &Plan) -> Vec<((usize, u32), Arc<ShardRecords>)> 
     all
 }
 
-/// Adds a moment to the last span, if that lasted until the tick before.
+/// Adds the tick that ends now. A shard may apply a table and answer a claim under it within one tick, before it is looked at.
 fn extend(spans: &mut Vec<Span>, now_ms: u64, tick_ms: u64) {
     match spans.last_mut().filter(|last| last.to_ms + tick_ms >= now_ms) {
         Some(last) => last.to_ms = now_ms,
-        None => spans.push(Span { from_ms: now_ms, to_ms: now_ms }),
+        None => spans.push(Span { from_ms: now_ms.saturating_sub(tick_ms), to_ms: now_ms }),
     }
 }
 
