@@ -13,6 +13,7 @@ use crate::policy::{OnGap, Terms};
 use crate::record::Record;
 use crate::regions::RegionVerb;
 use crate::revision::Revision;
+use crate::split::SplitVerb;
 use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
@@ -26,7 +27,7 @@ use bincode::{Decode, Encode};
 /// | 1 | everything not named below |
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
-/// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen |
+/// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen; the steps of a [split](crate::split) |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -83,11 +84,13 @@ pub enum Verb {
     GiveUp(Nonce),
     /// A command of the cluster itself about its routes.
     Region(RegionVerb),
+    /// A command of the cluster itself that splits a shard.
+    Split(Box<SplitVerb>),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
-    11 => GiveUp(Nonce), 12 => Region(RegionVerb),
+    11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
 } extended {
     14 => Claim(Claim).forgotten_at + on_gap + mark + revision, 13 => Claim(Claim).on_gap + mark + revision,
     10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision,
@@ -106,6 +109,7 @@ impl Verb {
             Self::Forget(_) => "forget",
             Self::Import(_) => "import",
             Self::Region(_) => "region",
+            Self::Split(_) => "split",
         }
     }
 
@@ -117,6 +121,7 @@ impl Verb {
             Self::Claim(Claim { forgotten_at: Some(_), .. }) => 4,
             Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
             Self::Region(verb) => verb.format(),
+            Self::Split(_) => crate::split::FORMAT,
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,
             Self::Complete(complete) => complete.outcome.format(),
             Self::Resolve(resolve) => match &resolve.verdict {

@@ -8,7 +8,8 @@
 //! (answers), [`policy`] (parameters); then [`mod@transition`] (applies one command), [`shard_state`] (applies one
 //! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`],
 //! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after). [`revision`] orders the changes to an
-//! entity, and [`portable`] carries records into and out of a cluster. [`regions`] has what a route adds to all this.
+//! entity, and [`portable`] carries records into and out of a cluster. [`regions`] has what a route adds to all this,
+//! and [`split`] how a shard gives half of its addresses away.
 
 pub mod access;
 pub mod address;
@@ -39,6 +40,7 @@ mod resolution;
 pub mod revision;
 pub mod route;
 pub mod shard_state;
+pub mod split;
 pub mod text;
 pub mod time;
 pub mod token;
@@ -68,7 +70,7 @@ pub use record::{Record, Settled, State, ViewLevel};
 pub use reply::{Answer, Basis, Reply, Witness};
 pub use request::{Ask, Request};
 pub use revision::{Revision, Revisions};
-pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with, apply_routed};
+pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with, apply_entry};
 pub use text::{Label, Principal, Reason, Trace};
 pub use time::LogTime;
 pub use token::Token;

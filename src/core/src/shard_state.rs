@@ -1,7 +1,7 @@
 //! The applied state of a shard, and how a log entry changes it.
 //!
-//! A shard's state is its records, its [`ShardState`] and its [`ShardRoutes`]. Only apply changes them. Replicas that applied the
-//! same entries have the same state, including the rolling digest, whatever each of them has reclaimed.
+//! A shard's state is its records, its [`ShardState`], its [`ShardRoutes`] and its [`ShardSplit`]. Only apply changes them.
+//! Replicas that applied the same entries have the same state, including the rolling digest, whatever each of them has reclaimed.
 
 use crate::address::Address;
 use crate::command::{Batch, Command, Verb};
@@ -9,6 +9,7 @@ use crate::digest::Hasher;
 use crate::record::Record;
 use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
 use crate::reply::Reply;
+use crate::split::{self, ShardSplit, SplitStep, SplitVerb};
 use crate::time::LogTime;
 use crate::transition::{At, Change, Transition, UnknownFormat, decide, known_format};
 use crate::view::StateKind;
@@ -119,15 +120,26 @@ pub fn apply_batch_with<R: Records>(
     records: &mut R,
     mut observe: impl FnMut(Step<'_>),
 ) -> Result<Vec<Reply>, ApplyError<R::Error>> {
-    apply_routed((state, &mut ShardRoutes::default()), batch, index, records, |step, _| observe(step))
+    apply_entry(
+        state,
+        &mut ShardRoutes::default(),
+        &mut ShardSplit::default(),
+        batch,
+        index,
+        records,
+        |step, _| observe(step),
+    )
 }
 
-/// Like [`apply_batch_with`], in a shard that may have routes. `observe` also gets the table under which a step was applied.
+/// Like [`apply_batch_with`], in a shard that may have routes, and may split. `observe` also gets the table under which a
+/// command was applied. It does not see the steps of a split.
 ///
 /// # Errors
 /// As for [`apply_batch`].
-pub fn apply_routed<R: Records>(
-    (state, routes): (&mut ShardState, &mut ShardRoutes),
+pub fn apply_entry<R: Records>(
+    state: &mut ShardState,
+    routes: &mut ShardRoutes,
+    split: &mut ShardSplit,
     batch: &Batch,
     index: u64,
     records: &mut R,
@@ -137,13 +149,25 @@ pub fn apply_routed<R: Records>(
         return Err(ApplyError::OutOfOrder { index, applied: state.index });
     }
     batch.commands.iter().try_for_each(known_format)?;
-    let time = state.time.max(batch.time);
+
+    // P9: a child has no clock before it is open.
+    let stamp = if split.is_open() { batch.time } else { state.time };
+    let time = state.time.max(stamp);
+
+    if let Some(verb) = SplitVerb::of(batch) {
+        let at = At { shard: state.shard, epoch: state.epoch, index, position: 0, time };
+        return Ok(vec![apply_split(state, routes, split, verb, at, records).map_err(ApplyError::Records)?]);
+    }
+
     let mut effects = Effects::after(state.digest, index, time);
     let mut replies = Vec::with_capacity(batch.commands.len());
     for (position, command) in (0u32..).zip(&batch.commands) {
         let at = At { shard: state.shard, epoch: state.epoch, index, position, time };
-        let found = records.get(&command.address).map_err(ApplyError::Records)?;
+        let is_owned = split.owns(&command.address);
+        let found = records.get(&command.address).map_err(ApplyError::Records)?.filter(|_| is_owned);
         let step = match (&command.verb, &routes.table) {
+            // P1.
+            _ if !is_owned => Transition::keep(Reply::Error(split::moved())),
             (Verb::Region(RegionVerb::SetRoutes(table)), _) => {
                 let is_set = routes.set(table, at);
                 effects.0.add(&(3u8, position, &*routes));
@@ -151,10 +175,14 @@ pub fn apply_routed<R: Records>(
             }
             (_, Some(table)) => regions::apply::apply(found.as_deref(), command, routes.lifted(at), table),
             (Verb::Region(_), None) => {
-                regions::apply::apply(found.as_deref(), command, at, &RouteTable::default())
+                regions::apply::apply(found.as_deref(), command, routes.lifted(at), &RouteTable::default())
             }
-            (_, None) => decide(found.as_deref(), command, at, time),
+            (_, None) => decide(found.as_deref(), command, routes.lifted(at), time),
         };
+
+        if !matches!(step.change, Change::Keep) {
+            split.note_change(&command.address, index);
+        }
         effects.add(position, &command.address, &step.change);
         let (command_ref, change, reply) = (command, &step.change, &step.reply);
         observe(
@@ -170,8 +198,44 @@ pub fn apply_routed<R: Records>(
         }
         replies.push(step.reply);
     }
-    *state = ShardState { index, time, digest: effects.finish(), ..*state };
+    *state = ShardState { index, time, digest: effects.finish(split), ..*state };
     Ok(replies)
+}
+
+/// Applies an entry that is a step of a split, whole or not at all.
+fn apply_split<R: Records>(
+    state: &mut ShardState,
+    routes: &mut ShardRoutes,
+    split: &mut ShardSplit,
+    verb: &SplitVerb,
+    at: At,
+    records: &mut R,
+) -> Result<Reply, R::Error> {
+    let Some(after) = split::apply::accept(split, verb, at) else {
+        let digest = Effects::after(state.digest, at.index, at.time).finish(split);
+        *state = ShardState { index: at.index, time: at.time, digest, ..*state };
+        return Ok(Reply::Ignored);
+    };
+    let time = at.time.max(verb.time().unwrap_or_default());
+    let mut effects = Effects::after(state.digest, at.index, time);
+
+    for (position, (address, record)) in (0u32..).zip(verb.rows()) {
+        // Only for the store's counts: replicas differ in what they have reclaimed.
+        records.get(address)?;
+        records.put(address, record.cloned())?;
+        effects.add(position, address, &record.cloned().map_or(Change::Remove, Change::Put));
+    }
+
+    // P8.
+    if let SplitStep::Open(opening) = &verb.step {
+        routes.lift_to(opening.floor, at);
+        routes.table.clone_from(&opening.routes);
+        effects.0.add(&(3u8, at.position, &*routes));
+    }
+
+    *split = after.into();
+    *state = ShardState { index: at.index, time, digest: effects.finish(split), ..*state };
+    Ok(Reply::Imported(StateKind::Absent))
 }
 
 /// Builds the next rolling digest from the last one, the entry's index and log time, and each effect with its position
@@ -202,7 +266,11 @@ impl Effects {
         }
     }
 
-    fn finish(self) -> u128 {
+    fn finish(mut self, split: &ShardSplit) -> u128 {
+        // P3. A shard that never splits keeps the digests of earlier releases.
+        if let Some(split) = split.get() {
+            self.0.add(&(4u8, split));
+        }
         self.0.finish()
     }
 }

@@ -127,8 +127,8 @@ pub(crate) fn decide_in(
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
         Verb::Import(import) => verbs::import::apply(import, &scene),
         Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &scene),
-        // These need the routes of the shard: see `apply_routed`.
-        Verb::Region(_) => Transition::keep(Reply::Ignored),
+        // These need the state of the shard: see `apply_entry`.
+        Verb::Region(_) | Verb::Split(_) => Transition::keep(Reply::Ignored),
     }
 }
 

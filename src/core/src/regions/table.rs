@@ -282,11 +282,16 @@ impl ShardRoutes {
         if self.table.as_ref().is_some_and(|own| own.version >= table.version) {
             return false;
         }
-        let here = at.token().map_or(u64::MAX, Token::as_u64);
-        let entry = u64::from(Token::POSITION_MAX) + 1;
-        let missing = table.floor.as_u64().saturating_sub(here);
-        self.lift = self.lift.max(missing.div_ceil(entry).saturating_mul(entry));
+        self.lift_to(table.floor, at);
         self.table = Some(Arc::clone(table));
         true
+    }
+
+    /// Lifts the tokens from `at` on to at least `floor`.
+    pub(crate) fn lift_to(&mut self, floor: Token, at: At) {
+        let here = at.token().map_or(u64::MAX, Token::as_u64);
+        let entry = u64::from(Token::POSITION_MAX) + 1;
+        let missing = floor.as_u64().saturating_sub(here);
+        self.lift = self.lift.max(missing.div_ceil(entry).saturating_mul(entry));
     }
 }

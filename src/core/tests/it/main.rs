@@ -29,6 +29,7 @@ mod requests;
 mod retries;
 mod revisions;
 mod scripts;
+mod split;
 mod stages;
 mod surface;
 mod tell;

@@ -9,7 +9,7 @@
 use crate::world::World;
 use hapax_core::command::Batch;
 use hapax_core::regions::ShardRoutes;
-use hapax_core::{ShardState, apply_routed};
+use hapax_core::{ShardState, apply_entry};
 
 fn bytes(hex: &str) -> Vec<u8> {
     let digits = hex.as_bytes().chunks(2);
@@ -52,9 +52,16 @@ fn replay(logs: &str) {
         assert_eq!(bincode::encode_to_vec(&batch, config).unwrap(), bytes(entry), "line {number}");
         commands += batch.commands.len();
         let index = world.state.index + 1;
-        let answered =
-            apply_routed((&mut world.state, &mut routes), &batch, index, &mut world.records, |_, _| ())
-                .unwrap();
+        let answered = apply_entry(
+            &mut world.state,
+            &mut routes,
+            &mut Default::default(),
+            &batch,
+            index,
+            &mut world.records,
+            |_, _| (),
+        )
+        .unwrap();
         assert_eq!(format!("{:032x}", world.state.digest), digest, "line {number}: {:?}", batch.commands);
         let answered = bincode::encode_to_vec(&answered, config).unwrap();
         assert_eq!(format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&answered)), replies, "line {number}");

@@ -36,6 +36,7 @@ mod replaced;
 mod scheduling;
 mod scrubbing;
 mod serving;
+mod splitting;
 mod storage_suite;
 mod storing;
 mod successors;

@@ -87,7 +87,7 @@ impl Fake {
 
     fn seen(&self, address: &Address) -> Seen {
         let (index, time) = self.applied();
-        Seen { found: self.records.get(address).cloned(), index, time }
+        Seen { found: self.records.get(address).cloned(), index, time, is_owned: true }
     }
 }
 

@@ -25,13 +25,13 @@ use tokio::time::{Instant, sleep};
 
 const KEPT: u64 = 8;
 
-fn keeps_little(nodes: usize, shards: u32) -> Setup {
+pub(crate) fn keeps_little(nodes: usize, shards: u32) -> Setup {
     let limits = NodeLimits { log_kept_entries: KEPT, ..NodeLimits::default() };
     Setup { shards, limits, ..Setup::of(nodes) }
 }
 
 /// Puts so many claims and completes through a shard, 16 at a time.
-async fn fill(cluster: &Cluster, i: usize, shard: u32, name: &str, keys: usize) {
+pub(crate) async fn fill(cluster: &Cluster, i: usize, shard: u32, name: &str, keys: usize) {
     let names: Vec<String> =
         (0..keys).map(|n| key_in(shard, cluster.shards(), &format!("{name}-{n}"))).collect();
     for some in names.chunks(16) {
@@ -56,7 +56,7 @@ async fn check_filled(cluster: &Cluster, i: usize, shard: u32, name: &str, keys:
     }
 }
 
-async fn purged(cluster: &Cluster, i: usize, shard: u32, least: u64) {
+pub(crate) async fn purged(cluster: &Cluster, i: usize, shard: u32, least: u64) {
     cluster
         .wait("the log is purged", |cluster| cluster.replica(i, shard).unwrap().purged_index > least)
         .await;

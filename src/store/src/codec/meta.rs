@@ -1,10 +1,12 @@
 //! The applied position of a shard's records: `[version: u8][crc32c: u32][fields]`, and then its routes if it ever had any.
+//! A shard that has taken part in a split always has its routes, and then the state of that split.
 
 use super::{CodecError, decode_plain, encode_plain, seal, unseal, unsealed};
 use crate::log::LogPosition;
 use bincode::{Decode, Encode};
 use bytes::Bytes;
 use hapax_core::regions::ShardRoutes;
+use hapax_core::split::{ShardSplit, Split};
 use hapax_core::{Blob, LogTime};
 
 const WHAT: &str = "applied state";
@@ -27,6 +29,8 @@ pub struct AppliedMeta {
     pub format: u8,
     /// Its routes.
     pub routes: ShardRoutes,
+    /// Which addresses it owns.
+    pub split: ShardSplit,
 }
 
 /// The fields in encoding order. Frozen.
@@ -53,7 +57,9 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
         format: meta.format,
     };
     encode_plain(&fields, &mut out);
-    if meta.routes != ShardRoutes::default() {
+    if let Some(split) = meta.split.get() {
+        encode_plain(&(&meta.routes, split), &mut out);
+    } else if meta.routes != ShardRoutes::default() {
         encode_plain(&meta.routes, &mut out);
     }
     seal(&mut out, key);
@@ -67,7 +73,13 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
 pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> {
     let body = unseal(bytes, key, WHAT)?;
     let without_routes = decode_plain(body, WHAT).map(|fields| (fields, ShardRoutes::default()));
-    let (fields, routes): (Fields, ShardRoutes) = without_routes.or_else(|_| decode_plain(body, WHAT))?;
+    let (fields, routes, split) = match without_routes.or_else(|_| decode_plain(body, WHAT)) {
+        Ok((fields, routes)) => (fields, routes, ShardSplit::default()),
+        Err(_) => {
+            let (fields, routes, split): (Fields, ShardRoutes, Split) = decode_plain(body, WHAT)?;
+            (fields, routes, split.into())
+        }
+    };
     Ok(AppliedMeta {
         position: fields.position.map(|(term, index)| LogPosition { term, index }),
         time: fields.time,
@@ -76,5 +88,6 @@ pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> 
         membership: fields.membership.into_bytes(),
         format: fields.format,
         routes,
+        split,
     })
 }

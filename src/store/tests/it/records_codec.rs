@@ -167,6 +167,7 @@ fn meta() -> AppliedMeta {
         membership: vec![1, 2, 3].into(),
         format: 1,
         routes: Default::default(),
+        split: Default::default(),
     }
 }
 

@@ -51,6 +51,7 @@ impl Store {
                 membership: vec![1, 2, 3].into(),
                 format: FORMAT,
                 routes: Default::default(),
+                split: Default::default(),
             });
         }
         for now_ms in [20_000, 40_000, 60_000] {

@@ -128,7 +128,7 @@ impl Model {
             next_token: self.epoch * (1 << 56) + index * (1 << 12) + position,
         };
         let Answered { reply, happened } = match &command.verb {
-            Verb::Region(_) => unreachable!("the model has no routes"),
+            Verb::Region(_) | Verb::Split(_) => unreachable!("the model has no routes and one shard"),
             Verb::Claim(claim) => claim::claim(claim, &question),
             Verb::Renew(renew) => own::renew(renew, &question),
             Verb::Complete(complete) => own::complete(complete, &question),

@@ -11,8 +11,7 @@ use hapax_core::regions::{
     ShardRoutes, Side,
 };
 use hapax_core::{
-    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, apply_routed,
-    read_verb,
+    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, apply_entry, read_verb,
 };
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -33,7 +32,16 @@ struct Replica {
 impl Replica {
     fn apply(&mut self, batch: &Batch) -> Vec<Reply> {
         let index = self.state.index + 1;
-        apply_routed((&mut self.state, &mut self.routes), batch, index, &mut self.records, |_, _| ()).unwrap()
+        apply_entry(
+            &mut self.state,
+            &mut self.routes,
+            &mut Default::default(),
+            batch,
+            index,
+            &mut self.records,
+            |_, _| (),
+        )
+        .unwrap()
     }
 
     fn reclaim(&mut self) {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Limit of the entries kept, as a multiple of those that are kept in any case.
-const RETAINED_FACTOR_MAX: u64 = 20;
+pub const RETAINED_FACTOR_MAX: u64 = 20;
 /// How long a follower that has its snapshot may make no progress.
 const FOLLOWER_PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the log is kept for a feed that is not pulled. Without it, the feed needs a scan.

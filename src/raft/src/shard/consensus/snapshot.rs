@@ -101,6 +101,7 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
         applied.membership = codec::decode_membership(&installed.membership)?;
         applied.format = installed.format;
         applied.routes = installed.routes.clone();
+        applied.split = installed.split.clone();
         shard.show_routes(&applied.routes);
         applied.digests.clear();
         shard.uncounted.notify_one();

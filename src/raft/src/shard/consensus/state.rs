@@ -16,6 +16,7 @@ use crate::shard::consensus::retained_log::RetainedLog;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, ShardRoutes};
+use hapax_core::split::ShardSplit;
 use hapax_core::{Address, Change, Command, LogTime, Record, Reply, ShardState, State, Step, Verb, protect};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -35,6 +36,8 @@ pub struct AppliedState {
     pub state: ShardState,
     /// Its routes.
     pub routes: ShardRoutes,
+    /// Which addresses it owns.
+    pub split: ShardSplit,
     /// The last applied entry.
     pub position: Option<LogPosition>,
     /// The membership as of that entry.

@@ -18,6 +18,7 @@ use crate::shard::consensus::log_store::LogStore;
 use crate::shard::consensus::snapshot::{SnapshotBuilder, SnapshotData};
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use futures_util::{Stream, TryStreamExt};
+use hapax_core::split::SplitVerb;
 use hapax_core::{Address, Batch, Record, Records};
 use hapax_host::env;
 use hapax_store::address_map::AddressMap;
@@ -70,10 +71,12 @@ impl StateMachine {
     fn prepare(&self, proposal: &Proposal) -> io::Result<Prepared> {
         let batch = hapax_store::codec::batch::decode_batch(&proposal.0).map_err(io::Error::other)?;
         let (mut view, mut cold) = (View::default(), Vec::new());
-        for command in &batch.commands {
-            match self.shard.records.look(&command.address) {
-                Look::Known(found) => view.see(&command.address, found),
-                Look::OnDisk => cold.push(&command.address),
+        let of_split =
+            SplitVerb::of(&batch).into_iter().flat_map(SplitVerb::rows).map(|(address, _)| address);
+        for address in batch.commands.iter().map(|command| &command.address).chain(of_split) {
+            match self.shard.records.look(address) {
+                Look::Known(found) => view.see(address, found),
+                Look::OnDisk => cold.push(address),
             }
         }
         if !cold.is_empty() {
@@ -123,10 +126,10 @@ impl StateMachine {
         // reported at most once, even if leadership has moved on since it was proposed.
         let is_own = self.shard.led_term.load(Ordering::Relaxed) == at.term;
         let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
-        let AppliedState { state, format, routes, .. } = applied;
+        let AppliedState { state, format, routes, split, .. } = applied;
         let version = routes.table.as_ref().map(|table| table.version);
         let replies =
-            hapax_core::apply_routed((state, routes), &batch, at.index, &mut view, |step, table| {
+            hapax_core::apply_entry(state, routes, split, &batch, at.index, &mut view, |step, table| {
                 if is_own {
                     facts.push(self.shard.report(&step));
                     if let Some((route, reply)) =
@@ -156,6 +159,7 @@ pub fn meta_of(applied: &AppliedState) -> AppliedMeta {
         membership: codec::encode_membership(&applied.membership).into(),
         format: applied.format,
         routes: applied.routes.clone(),
+        split: applied.split.clone(),
     }
 }
 

@@ -13,6 +13,7 @@ pub mod rebuild_sources;
 pub mod replace_diverged;
 pub mod replicas;
 pub mod seed;
+pub mod split_step;
 pub(crate) mod supervisor;
 
 use crate::base::own_replicas::Placement;

@@ -116,6 +116,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
     let applied = AppliedState {
         state,
         routes: meta.routes.clone(),
+        split: meta.split.clone(),
         position: meta.position,
         membership,
         format: meta.format,

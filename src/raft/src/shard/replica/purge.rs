@@ -10,6 +10,7 @@
 //! lets deleted results leave the disk.
 
 use crate::shard::consensus::log_store::{last_stamped_by, newest_stamped};
+use crate::shard::consensus::retained_log::RETAINED_FACTOR_MAX;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
 use hapax_core::LogTime;
@@ -74,6 +75,10 @@ impl Purge {
         upto = upto.min(replica.state().retained_log.purgeable_for_feeds(applied, by_count));
         if is_short {
             upto = upto.min(applied).min(before_newest_stamp(context, replica));
+        } else if let Some(copied) = replica.state().applied.lock().split.log_needed_after() {
+            // On every replica, since any may lead next. A split that needs too much, or too old a log, starts again.
+            let bound = aged.max(applied.saturating_sub(by_count.saturating_mul(RETAINED_FACTOR_MAX)));
+            upto = upto.min(copied.max(bound));
         }
         if (upto > purged + kept / 4 || purged < aged.min(upto))
             && let Err(error) = replica.raft().trigger().purge_log(upto).await

@@ -10,6 +10,7 @@
 use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
+use hapax_core::split::SplitVerb;
 use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
@@ -120,8 +121,10 @@ impl SeedWriter {
                 digest: meta.digest,
                 ..ShardState::new(self.log.id().shard, meta.epoch)
             };
-            hapax_core::apply_routed(
-                (&mut state, &mut meta.routes),
+            hapax_core::apply_entry(
+                &mut state,
+                &mut meta.routes,
+                &mut meta.split,
                 &batch,
                 entry.index,
                 &mut changes,
@@ -129,6 +132,11 @@ impl SeedWriter {
             )
             .map_err(|error| io::Error::other(error.to_string()))?;
             (meta.time, meta.digest) = (state.time, state.digest);
+            for (address, record) in SplitVerb::of(&batch).into_iter().flat_map(SplitVerb::rows) {
+                if record.is_some_and(|record| matches!(record.state, State::Claimed(_))) {
+                    self.claimed.insert(address.clone());
+                }
+            }
             for command in batch.commands {
                 meta.format = meta.format.max(command.format);
                 if matches!(command.verb, Verb::Claim(_) | Verb::Region(RegionVerb::Merge(_))) {

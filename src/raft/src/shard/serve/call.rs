@@ -165,7 +165,7 @@ impl QueuedCall {
             | Verb::Region(RegionVerb::SetRoutes(_) | RegionVerb::Store(_) | RegionVerb::Drop(_)) => {
                 Purpose::Free
             }
-            Verb::Region(RegionVerb::Merge(_)) => Purpose::Begin,
+            Verb::Region(RegionVerb::Merge(_)) | Verb::Split(_) => Purpose::Begin,
             Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::Keep(_)) => {
                 Purpose::End
             }

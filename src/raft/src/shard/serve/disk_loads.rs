@@ -45,7 +45,7 @@ fn load_record(shard: &ReplicaState, address: &Address) -> Loaded {
         shard.note(error);
     });
     let (found, at) = found?;
-    Ok(Seen { found, index: at.position.map_or(0, |position| position.index), time: at.time })
+    Ok(Seen::at(&at, address, found))
 }
 
 /// Reads a page of a listing or an export.

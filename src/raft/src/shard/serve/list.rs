@@ -86,11 +86,15 @@ fn rows<T>(
         shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX)
     };
     let (scanned, at) = scanned.map_err(failed)?;
+    if !at.split.serves_its_slice() {
+        return Err(hapax_core::split::moved());
+    }
     let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
     let mut rows = Vec::new();
     let mut bytes = 0;
     for (address, record) in scanned.rows {
         if has_operation(&address)
+            && at.split.owns(&address)
             && let Some((size, row)) = row(&address, &record, at.time)
         {
             bytes += size;

@@ -78,7 +78,7 @@ impl Outgoing {
             Some(Verb::Release(it) | Verb::ReleaseUnknown(it)) => (None, Some(it.token)),
             Some(Verb::Resolve(it)) => (None, Some(it.token)),
             Some(Verb::Forget(it)) => (None, Some(it.token)),
-            Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_)) | None => (None, None),
+            Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_)) | None => (None, None),
         };
         let mut stopwatch = call.stopwatch;
         stopwatch.lap(Stage::Reply, now);

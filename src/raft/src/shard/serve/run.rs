@@ -60,11 +60,9 @@ impl ReplicaView for LiveReplica {
 
     fn look(&self, address: &Address) -> Option<Seen> {
         match self.shard.records.look_at(address) {
-            (Look::Known(found), at) => {
-                let index = at.position.map_or(0, |position| position.index);
-                Some(Seen { found, index, time: at.time })
-            }
-            (Look::OnDisk, _) => None,
+            (Look::Known(found), at) => Some(Seen::at(&at, address, found)),
+            // P2 of splits: a read that began before the seal also serves the calls that arrive after it.
+            (Look::OnDisk, at) => Some(Seen::at(&at, address, None)).filter(|seen| !seen.is_owned),
         }
     }
 

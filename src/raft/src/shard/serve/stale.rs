@@ -55,6 +55,7 @@ fn answer(
     found: Option<&Record>,
     at: &AppliedMeta,
 ) -> Option<Answer> {
+    let found = found.filter(|_| at.split.owns(&ask.address));
     let read_at = ReadAt { applied: at.time, stamp: at.time };
     let reply = hapax_core::read_get(Some(found?), ask.fingerprint.as_ref(), reads, read_at)?;
     let is_completed = matches!(&reply, Reply::State(view) if view.state == StateKind::Completed);

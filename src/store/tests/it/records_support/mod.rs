@@ -5,7 +5,7 @@
 use hapax_core::command::{Claim, Complete, FORMAT, Release, Renew};
 use hapax_core::{
     Address, Batch, Blob, Command, Fields, Fingerprint, Key, LogTime, Metadata, Nonce, Operation, Outcome,
-    OutcomeClass, Policy, Principal, Record, Reply, ShardState, Tenant, Terms, Token, Verb, apply_routed,
+    OutcomeClass, Policy, Principal, Record, Reply, ShardState, Tenant, Terms, Token, Verb,
 };
 use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{GroupId, LogPosition};
@@ -174,8 +174,16 @@ pub(crate) fn apply_entry(
 ) -> Vec<Reply> {
     let mut routes = shard.applied().routes;
     let mut changes = shard.begin();
-    let replies =
-        apply_routed((state, &mut routes), batch, index, &mut changes, |_, _| ()).expect("the entry applies");
+    let replies = hapax_core::apply_entry(
+        state,
+        &mut routes,
+        &mut Default::default(),
+        batch,
+        index,
+        &mut changes,
+        |_, _| (),
+    )
+    .expect("the entry applies");
     changes.commit(AppliedMeta { routes, ..meta_of(state) });
     replies
 }
@@ -189,6 +197,7 @@ pub(crate) fn meta_of(state: &ShardState) -> AppliedMeta {
         membership: vec![1, 2, 3].into(),
         format: FORMAT,
         routes: hapax_core::regions::ShardRoutes::default(),
+        split: Default::default(),
     }
 }
 

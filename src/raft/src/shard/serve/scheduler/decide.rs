@@ -4,7 +4,8 @@ use super::waiting::Waiting;
 use crate::shard::serve::call::Work;
 use hapax_core::facts::Facts;
 use hapax_core::regions::Gap;
-use hapax_core::{LogTime, ReadAt, Record, Reply, State, StateKind, Token};
+use hapax_core::{Address, LogTime, ReadAt, Record, Reply, State, StateKind, Token};
+use hapax_store::records::AppliedMeta;
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -20,6 +21,18 @@ pub struct Seen {
     pub index: u64,
     /// Log time after that entry.
     pub time: LogTime,
+    /// Whether the shard owned the address then. If not, no record is found.
+    pub is_owned: bool,
+}
+
+impl Seen {
+    /// What a caller may see of the record that was stored at a position (P2 of splits).
+    #[must_use]
+    pub fn at(meta: &AppliedMeta, address: &Address, stored: Option<Arc<Record>>) -> Self {
+        let is_owned = meta.split.owns(address);
+        let index = meta.position.map_or(0, |position| position.index);
+        Self { found: stored.filter(|_| is_owned), index, time: meta.time, is_owned }
+    }
 }
 
 /// The caller whose claim is running.

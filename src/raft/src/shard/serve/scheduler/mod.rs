@@ -119,7 +119,7 @@ pub enum Action {
 
 /// The scheduler's view of its replica. No method waits.
 pub trait ReplicaView {
-    /// The record of an address, as of the last applied entry; `None` if it is only on disk.
+    /// The record of an address, as of the last applied entry; `None` if the shard owns it, and it is only on disk.
     fn look(&self, address: &Address) -> Option<Seen>;
     /// The last applied entry and its log time.
     fn applied(&self) -> (u64, LogTime);
@@ -398,7 +398,7 @@ impl Scheduler {
         let seen = match waiting.call.address() {
             None => {
                 let (index, time) = now.replica.applied();
-                Seen { found: None, index, time }
+                Seen { found: None, index, time, is_owned: true }
             }
             Some(address) => match (now.replica.look(address), loaded) {
                 (Some(seen), _) => seen,
@@ -417,6 +417,9 @@ impl Scheduler {
                 }
             },
         };
+        if !seen.is_owned {
+            return self.refuse(id, hapax_core::split::moved());
+        }
         match decide(waiting, &seen, now.stamp(), now.at, || now.replica.lost()) {
             Decision::Reply(mut reply, facts) => {
                 now.date_doubt(&waiting.call, &mut reply);

@@ -1,0 +1,88 @@
+//! Which steps of a split a log accepts.
+//!
+//! Contract: a step may come late, twice, or from a leader that was replaced. Whether it takes effect depends only on the
+//! shard's [`ShardSplit`], never on its records: replicas differ in what they have reclaimed.
+
+use super::state::{DropCursor, Giving, Phase, Scan, ShardSplit, Split};
+use super::verb::{SplitStep, SplitVerb};
+use crate::transition::At;
+
+/// The state after a step; `None` if the step is refused.
+pub(crate) fn accept(state: &ShardSplit, verb: &SplitVerb, at: At) -> Option<Split> {
+    let child = verb.attempt.child();
+    if verb.shard() != at.shard || !verb.rows().all(|(address, _)| child.contains(address)) {
+        return None;
+    }
+
+    let before = state.or_whole(verb.attempt.parent);
+    let after =
+        if at.shard == child.shard() { in_child(&before, verb) } else { in_parent(&before, verb, at) }?;
+
+    debug_assert!(after.slice.shard() == at.shard, "a shard has its own slice");
+    debug_assert!(after.slice.modulus() >= before.slice.modulus(), "a slice only narrows");
+    debug_assert!(after.attempt >= before.attempt, "attempts only rise");
+    Some(after)
+}
+
+fn in_child(child: &Split, verb: &SplitVerb) -> Option<Split> {
+    // P10.
+    if child.slice != verb.attempt.child() || child.attempt != verb.attempt.number {
+        return None;
+    }
+
+    // P4. Cursors only rise, so a late copy of a `Fill` never fits again.
+    let Phase::Filling(cursor) = &child.phase else { return None };
+    let phase = match &verb.step {
+        SplitStep::Fill(fill) if fill.from == *cursor && fill.to > fill.from => {
+            Phase::Filling(fill.to.clone())
+        }
+        SplitStep::Open(_) => Phase::Whole,
+        SplitStep::Abandon => Phase::Abandoned,
+        _ => return None,
+    };
+    Some(Split { phase, ..*child })
+}
+
+fn in_parent(parent: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
+    let whole = verb.attempt.parent;
+    let attempt = verb.attempt.number;
+
+    // P10. A later attempt may only begin, or end this one.
+    let is_narrow = matches!(parent.phase, Phase::Sealed | Phase::Dropping(_));
+    if attempt < parent.attempt || parent.slice != if is_narrow { whole.kept() } else { whole } {
+        return None;
+    }
+    let is_running = attempt == parent.attempt;
+
+    let wide = |phase| Some(Split { slice: whole, attempt, phase });
+    let narrow = |phase| Some(Split { slice: whole.kept(), attempt, phase });
+    match (&parent.phase, &verb.step) {
+        (Phase::Whole, SplitStep::Begin) if !is_running => {
+            wide(Phase::Giving(Giving { changed: at.index, copied: at.index, copied_at: at.time }))
+        }
+        (Phase::Whole | Phase::Giving(_), SplitStep::Cancel) => wide(Phase::Whole),
+
+        // P14.
+        (Phase::Unsure, SplitStep::Resume) => wide(Phase::Whole),
+        (Phase::Unsure, SplitStep::BeginDrop) => narrow(Phase::Dropping(DropCursor::default())),
+
+        _ if !is_running => None,
+        (Phase::Giving(giving), SplitStep::Copied(index)) if *index > giving.copied => {
+            wide(Phase::Giving(Giving { copied: *index, copied_at: at.time, ..*giving }))
+        }
+
+        // P6.
+        (Phase::Giving(giving), SplitStep::Seal(cursor)) if giving.is_copied(cursor) => narrow(Phase::Sealed),
+
+        // P11.
+        (Phase::Sealed, SplitStep::BeginDrop) => narrow(Phase::Dropping(DropCursor::default())),
+        (Phase::Dropping(cursor), SplitStep::Drop(page)) if page.from == *cursor => {
+            narrow(if page.to.records == Scan::Ended {
+                Phase::Whole
+            } else {
+                Phase::Dropping(page.to.clone())
+            })
+        }
+        _ => None,
+    }
+}

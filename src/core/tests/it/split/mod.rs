@@ -1,0 +1,6 @@
+//! Shards that split: told scripts, random histories against one store without shards, and the bounds of a step.
+
+mod family;
+mod histories;
+mod scripts;
+mod steps;
