@@ -18,6 +18,7 @@ use hapax_store::codec::batch::{decode_batch, encode_batch};
 use hapax_store::log::{GroupId, LogEntry, LogPosition};
 use hapax_store::records::AppliedMeta;
 use hapax_wire::map::Seed;
+use openraft::async_runtime::WatchReceiver as _;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -133,8 +134,15 @@ async fn a_split_outlasts_its_leader_who_returns_by_snapshot() {
         for n in 0..5 {
             fill(&cluster, next, 0, &format!("during-{round}-{n}"), 1).await;
         }
-        let is_flushed = |_: &Cluster| parent.state().records.durable().is_some_and(|it| it.index > before);
+        let is_flushed = |_: &Cluster| {
+            parent.raft().metrics().borrow_watched().snapshot.is_some_and(|it| it.index > before)
+        };
         cluster.wait("the log could be purged", is_flushed).await;
+    }
+    let copied = parent.state().applied.lock().split.log_needed_after().unwrap();
+    for i in (0..3).filter(|i| *i != away) {
+        let status = cluster.replica(i, 0).unwrap();
+        assert!(status.purged_index <= copied, "{status:?}");
     }
     drop(parent);
     let (given, kept): (BTreeMap<_, _>, _) =
