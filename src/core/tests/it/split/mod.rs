@@ -1,4 +1,4 @@
-//! Shards that split: told scripts, random histories against one store without shards, and the bounds of a step.
+//! Shards that split: stories, random histories against one store without shards, and the bounds of a step.
 
 mod family;
 mod histories;

@@ -1,4 +1,4 @@
-//! Runs the told scripts of `tests/split_scripts`, in the language of [`crate::scripts`].
+//! Runs the stories of `tests/split_scripts`, in the language of [`crate::scripts`].
 //!
 //! A verb has the prefix `parent:` or `child:`. Keys that begin with `k` are kept, and all others are given to the child. A page
 //! has two records, or two entries.
