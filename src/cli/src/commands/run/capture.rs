@@ -1,7 +1,8 @@
 //! The command's output: passed through as it arrives, and captured up to a limit.
 
+use super::ready;
 use crate::render::ignore_broken_pipe;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFlags, PollTimeout};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -63,7 +64,7 @@ fn write_all(mut to: impl Write + AsFd, mut bytes: &[u8]) -> io::Result<()> {
             Ok(written) => bytes = &bytes[written..],
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                poll(&mut [PollFd::new(to.as_fd(), PollFlags::POLLOUT)], PollTimeout::NONE)?;
+                ready::wait(&to, PollFlags::POLLOUT, PollTimeout::NONE)?;
             }
             Err(error) => return Err(error),
         }

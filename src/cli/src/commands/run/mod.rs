@@ -17,6 +17,7 @@ mod capture;
 mod doubt;
 mod job;
 mod lease;
+mod ready;
 mod result;
 mod signals;
 mod stdin;

@@ -8,8 +8,9 @@
 //! left unchanged, so that a script's loop over its own input works as it does without this program; data from a pipe
 //! is stored in an unnamed file.
 
+use super::ready;
 use anyhow::{Context as _, Result, bail};
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFlags, PollTimeout};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::{self, Read, Seek as _};
@@ -115,9 +116,7 @@ fn is_at_end(mut file: &File) -> io::Result<bool> {
     if metadata.is_file() {
         return Ok(file.stream_position()? >= metadata.len());
     }
-    let mut input = [PollFd::new(file.as_fd(), PollFlags::POLLIN)];
-    poll(&mut input, PollTimeout::from(PIPE_END_TIMEOUT_MS))?;
-    let found = input[0].revents().unwrap_or(PollFlags::empty());
+    let found = ready::wait(file, PollFlags::POLLIN, PollTimeout::from(PIPE_END_TIMEOUT_MS))?;
     if found.contains(PollFlags::POLLIN) && metadata.file_type().is_socket() {
         // The end of a socket looks like data until it is read; if it is data, the caller is refused anyway.
         return Ok(file.read(&mut [0])? == 0);
