@@ -32,7 +32,8 @@ pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position:
 
     // Only a home that cannot have been deposed knows the other region's last extension.
     let is_only_voter = entry.route.witness.is_none() && matches!(entry.phase, Phase::Home(_));
-    let knows_last = (is_only_voter || entry.holds_at(seeded)) && !entry.has_assumed_gap();
+    let may_have_forgotten = entry.has_assumed_gap() || entry.added.restarts.own.is_some();
+    let knows_last = (is_only_voter || entry.holds_at(seeded)) && !may_have_forgotten;
     let lost = match knows_last {
         true if entry.is_drained() => return,
         true => Extension { horizon: theirs.horizon.min(seeded), ..theirs },

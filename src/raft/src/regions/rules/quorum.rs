@@ -33,13 +33,15 @@ pub(super) struct Quorum<'a> {
 impl Quorum<'_> {
     /// Notes which starts hide nothing any more.
     pub(super) fn note_progress(&self, entry: &mut Entry) {
+        // Both data regions may be copies, and have forgotten extensions that the witness never had.
+        let confirmed = self.route.peer.filter(|peer| peer.started_at.is_none());
         let theirs = entry.theirs();
         let is_known = |peer: LastReport| {
             let last = peer.report.vote.of(self.side.other());
             theirs.join(last) == theirs || entry.copy.drained >= last.generation
         };
         let is_covered = entry.added.restarts.own.is_some_and(|at| end_of_forgotten(entry, at).is_none());
-        if is_covered || self.route.peer.is_some_and(is_known) {
+        if is_covered || confirmed.is_some_and(is_known) {
             entry.added.restarts.own = None;
         }
 
@@ -48,7 +50,6 @@ impl Quorum<'_> {
             entry.added.restarts.witness = witness;
         }
 
-        let confirmed = self.route.peer.filter(|peer| peer.started_at.is_none());
         let whole_until = confirmed.map(|peer| peer.report.time.min(self.route.reached(entry)));
         entry.added.restarts.assumed_end.take_if(|end| Some(*end) <= whole_until);
     }

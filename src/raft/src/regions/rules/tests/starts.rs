@@ -1,6 +1,6 @@
 //! Regions that start again, on their disks or on a copy, while members are silent. The world checks each grant.
 
-use super::world::{ACME, AP, EU, SKEW_MS, US, World};
+use super::world::{ACME, AP, EU, SKEW_MS, Snapshot, US, World};
 use crate::regions::rules::entry::Cause;
 use crate::regions::rules::{Event, Phase, Sender};
 use hapax_core::regions::Side;
@@ -59,7 +59,7 @@ fn what_a_copy_lacks_is_in_a_gap_while_the_only_member_that_knows_is_silent() {
         let copy = world.members[EU].ledger.clone();
         let (knowing, ignorant) = if world.draw(2) == 0 { (AP, US) } else { (US, AP) };
         world.cut(EU, ignorant);
-        world.is_cursor_lost = knowing == US;
+        world.members[EU].is_cursor_lost = knowing == US;
         let ms = 3_000 + world.draw(30_000);
         world.run(ms);
 
@@ -100,25 +100,81 @@ fn wander(world: &mut World, steps_max: u64) {
     }
 }
 
-#[test]
-fn no_grant_is_outside_of_a_gap_whichever_member_forgets_its_votes() {
-    for_each_seed(400, |mut world| {
-        wander(&mut world, 2);
-        let member = usize::try_from(world.draw(3)).unwrap();
-        let snapshot = world.snapshot(member);
-        wander(&mut world, 3);
+/// Grants of which no member keeps a trace, once the `later` ones are set back too, leave the same disks as a crash.
+fn leaves_trace(world: &World, snapshot: &Snapshot, later: &[Snapshot]) -> bool {
+    let copy = snapshot.ledger.entry(ACME).unwrap();
+    let has_granted = world.grants_of(snapshot.member, ACME) > snapshot.grants;
+    let Some(side) = copy.side.filter(|_| has_granted) else { return true };
 
-        // Grants of which no member has a trace leave the same disks as a crash.
-        let copy = snapshot.ledger.entry(ACME).unwrap();
-        if let Some(side) = copy.side.filter(|_| world.grants_of(member, ACME) > snapshot.grants) {
-            let own = copy.vote.of(side);
-            if [1 - member, AP].into_iter().all(|it| own.join(world.entry(it, ACME).vote.of(side)) == own) {
-                return;
-            }
+    let own = copy.vote.of(side);
+    [1 - snapshot.member, AP].into_iter().any(|member| {
+        let ledger = later
+            .iter()
+            .find(|it| it.member == member)
+            .map_or(&world.members[member].ledger, |it| &it.ledger);
+        own.join(ledger.entry(ACME).unwrap().vote.of(side)) != own
+    })
+}
+
+/// Copies the disks of this many members, and starts them on these copies later: at once, or one after the other.
+fn set_back(mut world: World, count: u64) {
+    let mut members = vec![EU, US, AP];
+    let mut snapshots = Vec::new();
+    for taken in 0..count {
+        if world.draw(3) > 0 {
+            wander(&mut world, 2);
+        }
+        let member = members.remove(usize::try_from(world.draw(3 - taken)).unwrap());
+        snapshots.insert(usize::try_from(world.draw(taken + 1)).unwrap(), world.snapshot(member));
+    }
+    wander(&mut world, 3);
+
+    while let Some(snapshot) = snapshots.pop() {
+        if !leaves_trace(&world, &snapshot, &snapshots) {
+            return;
         }
         world.set_back(snapshot);
-        wander(&mut world, 5);
-    });
+        if world.draw(2) == 0 {
+            wander(&mut world, 2);
+        }
+    }
+    wander(&mut world, 5);
+}
+
+#[test]
+fn no_grant_is_outside_of_a_gap_whichever_member_forgets_its_votes() {
+    for_each_seed(400, |world| set_back(world, 1));
+}
+
+#[test]
+fn no_grant_is_outside_of_a_gap_when_two_members_are_set_back() {
+    for_each_seed(400, |world| set_back(world, 2));
+}
+
+#[test]
+fn no_grant_is_outside_of_a_gap_when_all_members_are_set_back() {
+    for_each_seed(400, |world| set_back(world, 3));
+}
+
+#[test]
+fn the_gap_of_a_copy_covers_extensions_that_both_data_regions_have_forgotten() {
+    let mut world = World::new(true, [0; 3]);
+    let snapshots = [EU, US].map(|member| world.snapshot(member));
+    world.run(5_000);
+    world.isolate(AP);
+    world.run(30_000);
+
+    let lost_at = world.clock(EU);
+    world.heal();
+    world.isolate(EU);
+    snapshots.into_iter().for_each(|snapshot| world.set_back(snapshot));
+    world.stand(US, ACME, Cause::Failover, false);
+    world.run(5_000);
+    world.heal();
+    world.run(30_000);
+
+    assert!(world.serves(US, ACME));
+    assert!(world.members[US].table.lasting_gaps[0].1.end > lost_at);
 }
 
 #[test]

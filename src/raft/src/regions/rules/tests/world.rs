@@ -41,10 +41,16 @@ pub(super) struct Member {
     copied: BTreeMap<u64, u64>,
     /// The last loss that its feed has shown.
     seeded: Option<LogTime>,
+    /// The last grant of acme that was lost when it was set back.
+    lost: Option<Grant>,
+    /// The other region had the grants below this token by then.
+    copied_at_loss: u64,
+    /// Whether that region's cursor is on the lost history.
+    pub(super) is_cursor_lost: bool,
 }
 
 pub(super) struct Snapshot {
-    member: usize,
+    pub(super) member: usize,
     pub(super) ledger: Ledger,
     copied: BTreeMap<u64, u64>,
     next_token: u64,
@@ -85,12 +91,6 @@ pub(super) struct World {
     pub(super) random: u64,
     letters: Vec<Letter>,
     pub(super) grants: BTreeMap<u64, Vec<Grant>>,
-    /// The last grant of acme that was lost when a region was set back.
-    lost: Option<Grant>,
-    /// The other region had the grants below this token by then.
-    copied_at_loss: u64,
-    /// Whether its cursor is on the lost history.
-    pub(super) is_cursor_lost: bool,
     /// Whether a voter may have forgotten a whole generation. The other two then cannot know its number or its tokens.
     are_votes_lost: bool,
 }
@@ -114,9 +114,6 @@ impl World {
             random: 0,
             letters: Vec::new(),
             grants: BTreeMap::new(),
-            lost: None,
-            copied_at_loss: 0,
-            is_cursor_lost: false,
             are_votes_lost: false,
         };
         world.members[EU].next_token = 1 << 40;
@@ -191,11 +188,11 @@ impl World {
         let copied = other.copied.get(&ACME).copied().unwrap_or_default();
         let own = &mut self.members[member];
         if let Some(copy) = copy {
-            self.copied_at_loss = copied;
+            own.copied_at_loss = copied;
             own.table = copy.table();
             own.ledger = copy;
             own.saved.clear();
-            self.lost = self.grants[&ACME].iter().rfind(|it| it.region == member).copied();
+            own.lost = self.grants[&ACME].iter().rfind(|it| it.region == member).copied();
         }
         own.heard.entry(ACME).or_default().unchecked_since = Some(now);
         self.letters.retain(|it| it.to != member || matches!(it.message, Message::Ballot { .. }));
@@ -218,12 +215,21 @@ impl World {
     pub(super) fn set_back(&mut self, snapshot: Snapshot) {
         let Snapshot { member, ledger, copied, next_token, grants } = snapshot;
         self.restart(member, Some(ledger));
-        self.members[member].copied = copied;
-        self.is_cursor_lost = self.copied_at_loss > next_token;
         self.are_votes_lost = true;
-        if self.grants_of(member, ACME) == grants {
-            self.lost = None;
+
+        // It also forgets what it had of the other region's lost history.
+        if member != AP {
+            let other = &mut self.members[1 - member];
+            other.copied_at_loss = other.copied_at_loss.min(copied.get(&ACME).copied().unwrap_or_default());
+            other.is_cursor_lost = false;
         }
+
+        let has_granted = self.grants_of(member, ACME) > grants;
+        let own = &mut self.members[member];
+        own.copied = copied;
+        own.seeded = None;
+        own.is_cursor_lost = own.copied_at_loss > next_token;
+        own.lost.take_if(|_| !has_granted);
     }
 
     /// The cursor from which a member's feed would continue after a kill; it counts the other region's grants.
@@ -322,7 +328,7 @@ impl World {
             if self.members[to].seeded.replace(at) != Some(at) {
                 self.apply(to, Event::SourceSeeded { id, at, position: Token::NONE }).unwrap();
             }
-        } else if self.lost.is_some_and(|lost| lost.region == from) && self.is_cursor_lost {
+        } else if self.members[from].lost.is_some() && self.members[from].is_cursor_lost {
             return self.apply(from, Event::SetBack { id }).unwrap();
         }
 
@@ -413,9 +419,9 @@ impl World {
             });
             assert!(is_within, "R4: {missing:?} is outside of the gap {:?}", route.gap);
         }
-        if let Some(lost) =
-            self.lost.filter(|lost| lost.region == region || lost.token >= self.copied_at_loss)
-        {
+        let lacks =
+            |of: &Member| of.lost.filter(|lost| lost.region == region || lost.token >= of.copied_at_loss);
+        for lost in self.members.iter().filter_map(lacks) {
             let lasting = self.members[region].table.lasting_gaps.iter().map(|(_, gap)| *gap);
             let end = lasting.chain(route.gap).map(|gap| gap.end).max();
             assert!(end >= Some(lost.at.after(SKEW_MS)), "R4: {lost:?} is lost, and the gaps end at {end:?}");
