@@ -7,10 +7,11 @@
 //! Reading order: [`route`] (what an operator configures), [`table`] (what a shard knows of it), [`ancestry`] (what a record
 //! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `early` (outcomes of such
 //! claims), `forget`, `feed` and `merge` (records for and from the other region), `order` (revisions on both sides of a gap),
-//! `conflict` (runs that a merge did not keep). [`votes`] has the rules by which a home is chosen,
+//! `branch` (changes on a copy of the disks), `conflict` (runs that a merge did not keep). [`votes`] has the rules by which a home is chosen,
 //! and [`orders`] what operators ask.
 
 pub(crate) mod apply;
+mod branch;
 mod conflict;
 mod early;
 mod feed;

@@ -16,7 +16,7 @@ use crate::token::Token;
 use crate::view::StateKind;
 use bincode::{Decode, Encode};
 use std::borrow::Cow;
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 
 /// The runs that a conflict stores beside the kept one; further ones are only counted.
 pub const LOSERS_MAX: usize = 4;
@@ -24,6 +24,9 @@ pub const LOSERS_MAX: usize = 4;
 const LOSER_BYTES_MAX: usize = 2 * (limits::RESULT_BYTES + limits::METADATA_BYTES);
 /// The most that [`Record::payload_bytes`] can be.
 pub const PAYLOAD_BYTES_MAX: usize = LOSER_BYTES_MAX + limits::RESULT_BYTES + limits::METADATA_BYTES;
+
+/// The unconfirmed starts of which a record keeps its first change.
+pub(crate) const BRANCHES_MAX: usize = 4;
 
 /// One change: where it was made, and its position there in the form of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -100,16 +103,46 @@ pub struct Ancestry {
     pub needs_verdict: bool,
     /// What this region has done to the entity under its open gap.
     pub order: Option<Box<GapOrder>>,
+    /// Its first changes after the last unconfirmed starts, the oldest first.
+    pub branches: Box<[Branch]>,
+}
+
+/// The changes of a record since a start of its region that may have been on a copy of the disks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Branch {
+    /// The vector that the record had before.
+    pub base: Vector,
+    /// The first of them.
+    pub first: Dot,
+    /// Its time.
+    pub time: LogTime,
+    /// [`Ancestry::kept_until`] after it.
+    pub kept_until: LogTime,
+    /// The last of them that was merged with a version from the lost history, if there is such a version.
+    pub merged: Token,
 }
 
 impl Ancestry {
+    /// Adds branches, or what is newer about those that it has.
+    pub(crate) fn add_branches(&mut self, branches: &[Branch]) {
+        if branches.is_empty() {
+            return;
+        }
+
+        let mut all = [&self.branches, branches].concat();
+        all.sort_by_key(|it| (it.time, it.first.at, Reverse(it.merged)));
+        all.dedup_by_key(|it| (it.time, it.first));
+        self.branches = all[all.len().saturating_sub(BRANCHES_MAX)..].into();
+    }
+
     /// Drops the results of the other runs that a forget in either region covers.
     pub(crate) fn drop_forgotten(&mut self) {
         let forgotten = self.forgotten;
         let is_erased = forgotten.has_seen(self.granted);
         for run in self.conflicts.iter_mut().flat_map(|conflicts| &mut conflicts.losers) {
-            // An early one is of a later claim than the record's.
-            let is_erased = is_erased && !run.detail.is_early;
+            // An early one is of a later claim than the record's, or the repeated outcome of an earlier one in either region.
+            let is_erased =
+                if run.detail.is_early { forgotten.0.iter().any(|at| *at >= run.token) } else { is_erased };
             run.outcome.take_if(|_| is_erased || forgotten.has_seen(Dot { side: run.side, at: run.token }));
         }
     }
@@ -244,6 +277,7 @@ impl Record {
                 unchanged: None,
                 needs_verdict: false,
                 order: None,
+                branches: Box::default(),
             })
         };
         self.routed.as_deref().map_or_else(first, Cow::Borrowed)

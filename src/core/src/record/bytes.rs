@@ -5,7 +5,7 @@
 //! same bytes, and the same digest, in every version.
 
 use super::Record;
-use super::ancestry::{Ancestry, Conflicts, RunDetail};
+use super::ancestry::{Ancestry, BRANCHES_MAX, Branch, Conflicts, RunDetail};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -31,6 +31,7 @@ const HAS_UNCHANGED: u8 = 4;
 /// This field is the bit alone.
 const NEEDS_VERDICT: u8 = 8;
 const HAS_ORDER: u8 = 16;
+const HAS_BRANCHES: u8 = 32;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -141,6 +142,7 @@ impl Encode for Ancestry {
             unchanged,
             needs_verdict,
             order,
+            branches,
         } = self;
         (vector, kept_until, granted, current, progress, forgotten, suspect).encode(encoder)?;
 
@@ -149,12 +151,14 @@ impl Encode for Ancestry {
             | (u8::from(detailed.is_some()) * HAS_DETAILS)
             | (u8::from(unchanged.is_some()) * HAS_UNCHANGED)
             | (u8::from(*needs_verdict) * NEEDS_VERDICT)
-            | (u8::from(order.is_some()) * HAS_ORDER);
+            | (u8::from(order.is_some()) * HAS_ORDER)
+            | (u8::from(!branches.is_empty()) * HAS_BRANCHES);
         present.encode(encoder)?;
         encode_present(conflicts.as_ref(), encoder)?;
         detailed.iter().flat_map(|it| &it.losers).try_for_each(|run| run.detail.encode(encoder))?;
         encode_present(unchanged.as_ref(), encoder)?;
-        encode_present(order.as_ref(), encoder)
+        encode_present(order.as_ref(), encoder)?;
+        encode_present(Some(branches).filter(|it| !it.is_empty()), encoder)
     }
 }
 
@@ -168,7 +172,7 @@ impl<C> Decode<C> for Ancestry {
         }
 
         let has_details = conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details());
-        if present >= 2 * HAS_ORDER || has_details != (present & HAS_DETAILS != 0) {
+        if present >= 2 * HAS_BRANCHES || has_details != (present & HAS_DETAILS != 0) {
             return Err(DecodeError::Other("unknown field of Ancestry"));
         }
         Ok(Self {
@@ -183,11 +187,20 @@ impl<C> Decode<C> for Ancestry {
             unchanged: decode_present(present & HAS_UNCHANGED, decoder)?,
             needs_verdict: present & NEEDS_VERDICT != 0,
             order: decode_present(present & HAS_ORDER, decoder)?,
+            branches: if present & HAS_BRANCHES == 0 { Box::default() } else { decode_branches(decoder)? },
         })
     }
 }
 
 bincode::impl_borrow_decode!(Ancestry);
+
+fn decode_branches<D: Decoder>(decoder: &mut D) -> Result<Box<[Branch]>, DecodeError> {
+    let count = usize::decode(decoder)?;
+    if !(1..=BRANCHES_MAX).contains(&count) {
+        return Err(DecodeError::Other("branches"));
+    }
+    (0..count).map(|_| Branch::decode(decoder)).collect()
+}
 
 impl Record {
     /// Whether it has a field that nodes before command format 4 cannot read.
@@ -197,6 +210,7 @@ impl Record {
             it.unchanged.is_some()
                 || it.needs_verdict
                 || it.order.is_some()
+                || !it.branches.is_empty()
                 || it.conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details())
         };
         self.too_old_at.is_some() || self.routed.as_deref().is_some_and(is_new)
@@ -210,6 +224,7 @@ impl Record {
             ancestry.unchanged = None;
             ancestry.needs_verdict = false;
             ancestry.order = None;
+            ancestry.branches = Box::default();
             for run in ancestry.conflicts.iter_mut().flat_map(|it| &mut it.losers) {
                 run.detail = RunDetail::default();
             }

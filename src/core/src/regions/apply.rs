@@ -7,7 +7,7 @@ use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
 use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{conflict, early, forget, gap, merge, order};
+use super::{branch, conflict, early, forget, gap, merge, order};
 use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
@@ -156,6 +156,7 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
     if let Some(before) = before.map(Record::ancestry) {
         ancestry.vector = ancestry.vector.join(before.vector);
         ancestry.forgotten = ancestry.forgotten.join(before.forgotten);
+        ancestry.add_branches(&before.branches);
     }
     if let Some(route) = site.route {
         let dot = advance(&mut ancestry, route, site.at);
@@ -183,7 +184,10 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
 /// Adds a change of this region at `at`.
 pub(super) fn advance(ancestry: &mut Ancestry, route: &ShardRoute, at: At) -> super::Dot {
     ancestry.kept_until = ancestry.kept_until.max(at.time.after(route.route.settings.grace_ms));
-    ancestry.vector.advance(route.side, at.token().unwrap_or_default())
+    let base = ancestry.vector;
+    let dot = ancestry.vector.advance(route.side, at.token().unwrap_or_default());
+    branch::note(ancestry, route, base, dot, at.time);
+    dot
 }
 
 fn write_register(stored: Option<&Record>, store: &Store, at: At) -> Transition {

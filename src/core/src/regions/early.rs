@@ -72,9 +72,7 @@ pub(super) fn store(
         detail: RunDetail { is_early: true, ..RunDetail::default() },
     };
     let ancestry = record.routed.as_mut()?;
-    let mut run = conflict::ended(run, complete, now);
-    // It may be the repeated outcome of a run that was forgotten here.
-    run.outcome.take_if(|_| ancestry.forgotten.0.iter().any(|forget| *forget >= complete.token));
+    let run = conflict::ended(run, complete, now);
     ancestry.conflicts.get_or_insert_default().add(run);
     ancestry.unchanged = Some(unchanged);
     ancestry.drop_forgotten();
@@ -88,8 +86,12 @@ fn is_unknown(token: Token, before: Option<&Record>, gap: Gap, site: Site<'_>) -
         let is_since = |change: Token| (token..gap.floor).contains(&change);
         let has_seen = site.route.is_some_and(|route| ancestry.vector.of(route.side.other()) >= token);
         let was_forgotten = ancestry.forgotten.0.into_iter().any(is_since);
+        // A placeholder is no grant. It may have replaced the lapsed claim of another revision, whose mark is in the gap.
+        let may_be_displaced = record.gap_doubt().is_some_and(|it| it.is_placeholder)
+            && record.history.is_some()
+            && ancestry.current.is_none_or(|success| success.at < token);
         record.token == token
-            || has_seen
+            || (has_seen && !may_be_displaced)
             || was_forgotten
             || (is_since(record.token) && !record.is_placeholder())
     };

@@ -72,8 +72,11 @@ fn may_be_in(gap: Gap, forget: &Forget, found: Option<&Record>, site: Site<'_>) 
         let is_old = record.token < gap.floor && waits;
         let is_erased_unended =
             site.format >= 4 && forget.mode == ForgetMode::Reset && record.ending().is_none();
+        // The old home may have an early outcome too. Only a reset covers that copy.
+        let has_early = record.conflicts().is_some_and(|it| it.losers.iter().any(|run| run.detail.is_early));
         (record.state.checkpoint().is_some() && (record.is_placeholder() || is_old))
             || (is_erased_unended && is_old)
+            || (has_early && forget.mode == ForgetMode::Erase)
     })
 }
 

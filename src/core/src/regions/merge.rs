@@ -2,12 +2,13 @@
 //!
 //! A newer record replaces the local one, and an older one changes nothing. Concurrent ones are merged only by the home or a
 //! candidate, as a new change of its own: so the standby finds the result newer than what it has, and both agree.
+//! The standby also merges a [branch](super::branch), whose region cannot: that one drops its records, and copies these.
 
-use super::ancestry::{Ancestry, Conflicts, Run};
+use super::ancestry::{Ancestry, Branch, Conflicts, Run};
 use super::apply::{Site, advance, unavailable};
 use super::table::Duty;
 use super::verb::Merge;
-use super::{early, order};
+use super::{branch, early, order};
 use crate::bytes::Blob;
 use crate::policy::OnLapse;
 use crate::record::{InDoubt, OpenCause, Record, State};
@@ -30,25 +31,51 @@ pub(super) fn apply(stored: Option<&Record>, merge: &Merge, site: Site<'_>) -> T
     }
     let local = stored.and_then(|record| record.retained(now));
     let order = local.as_ref().map(|local| incoming.ancestry().vector.partial_cmp(&local.ancestry().vector));
+    let in_line = local.as_ref().filter(|_| order != Some(None));
+    let branch = in_line.and_then(|local| branch::diverging(local, &incoming, route));
     let record = match (order, local) {
-        (Some(Some(Ordering::Less | Ordering::Equal)), _) => return Transition::keep(Reply::Ignored),
+        (Some(Some(Ordering::Less | Ordering::Equal)), _) if branch.is_none() => {
+            return Transition::keep(Reply::Ignored);
+        }
         (Some(None), Some(_)) if !route.merges() => return Transition::keep(Reply::Changed),
-        (Some(None), Some(local)) => {
-            let mut incoming = incoming.settle(now).map_or_else(|| incoming.tombstone(), Cow::into_owned);
-            let mut local = local.into_owned();
-            early::join(&mut incoming, &mut local, now);
-            early::join(&mut local, &mut incoming, now);
-
-            let (mut record, mut ancestry) =
-                merged(&Version::of(&local, now), &Version::of(&incoming, now), site);
-            ancestry.unchanged = None;
-            advance(&mut ancestry, route, site.at);
+        (Some(order), Some(local)) if order.is_none() || branch.is_some() => {
+            let (mut record, mut ancestry) = concurrent(local.into_owned(), &incoming, branch, site);
+            if route.merges() {
+                advance(&mut ancestry, route, site.at);
+            }
             record.routed = Some(Box::new(ancestry));
             record
         }
         _ => incoming,
     };
     Transition::put(Reply::Imported(record.kind_at(now)), record)
+}
+
+/// Merges two records of which each lacks a change of the other.
+fn concurrent(
+    mut local: Record,
+    incoming: &Record,
+    branch: Option<Branch>,
+    site: Site<'_>,
+) -> (Record, Ancestry) {
+    let now = site.at.time;
+    let mut incoming = incoming.settle(now).map_or_else(|| incoming.tombstone(), Cow::into_owned);
+    early::join(&mut incoming, &mut local, now);
+    early::join(&mut local, &mut incoming, now);
+
+    // Rule 29: whatever its position, a branch has seen nothing of the lost history.
+    let ours = Version::of(&local, now);
+    let mut theirs = Version::of(&incoming, now);
+    let vector = ours.ancestry.vector.join(theirs.ancestry.vector);
+    if let Some(branch) = branch {
+        theirs.ancestry.to_mut().vector = branch.base;
+    }
+
+    let (record, mut ancestry) = merged(&ours, &theirs, site);
+    for branches in [&ours.ancestry.branches, &theirs.ancestry.branches, branch.as_slice()] {
+        ancestry.add_branches(branches);
+    }
+    (record, Ancestry { vector, unchanged: None, ..ancestry })
 }
 
 /// One of two concurrent records, with expiry applied.
@@ -192,6 +219,10 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
     let keeps_local = match (is_forgotten, has_yielded) {
         // The reset of an erased doubt has not seen this outcome.
         (true, _) if site.format >= 4 && local.is_absent && is_erased_outcome => false,
+        // Each has forgotten the other's run, but the local one has outlasted its forget.
+        (true, _) if site.format >= 4 && incoming.has_forgotten(local) && !local.has_forgotten(local) => {
+            false
+        }
         (true, _) => local.has_forgotten(incoming),
         (false, true) => incoming.yields_to(local),
         (false, false) if site.format >= 4 && local.tells_of(incoming) => false,

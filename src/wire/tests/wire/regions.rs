@@ -323,6 +323,7 @@ fn record() -> Record {
         unchanged: None,
         needs_verdict: false,
         order: None,
+        branches: Box::default(),
     };
     let state =
         State::InDoubt(InDoubt { claimed_at: TIME, since: TIME, checkpoint: Blob::default(), marked: false });

@@ -50,6 +50,8 @@ enum Event {
     Ship(u8),
     Seal,
     Clear,
+    /// The home starts again with all its records, and no member confirms that.
+    Restart,
     Handover,
     Failover,
 }
@@ -70,6 +72,7 @@ fn event() -> impl Strategy<Value = Event> {
         2 => with(Event::Ship),
         1 => Just(Event::Seal),
         1 => Just(Event::Clear),
+        1 => Just(Event::Restart),
         1 => Just(Event::Handover),
         3 => Just(Event::Failover),
     ]
@@ -309,10 +312,22 @@ impl History {
                 self.pair.wait(1);
                 self.pair.fail_over();
             }
+            Event::Restart if self.kind.has_failovers => {
+                self.pair.wait(SKEW_MS);
+                let disks = self.pair[home].clone();
+                self.pair[home].start_on(disks);
+            }
+            Event::Restart => {}
             Event::Failover | Event::Handover => self.pair.hand_over(),
         }
         self.now = self.now.after(self.pair[EU].now.left_at(before));
         self.look();
+
+        // With expiry, a standby here keeps its copy beyond the grace; a real one drops it.
+        for (_, record) in [EU, US].into_iter().flat_map(|side| self.pair[side].records()) {
+            let is_merged = record.ancestry().branches.iter().any(|it| it.merged != Token::NONE);
+            assert!(!is_merged || self.kind.has_expiry, "a restart is taken for a copy");
+        }
     }
 
     /// Checks what must hold after every event.

@@ -74,7 +74,7 @@ pub(super) struct Region {
     /// Its last extension as home.
     pub(super) extension: Extension,
     /// It has all changes of the other region below this position.
-    cursor: Token,
+    pub(super) cursor: Token,
     drained: u64,
 }
 
@@ -160,6 +160,7 @@ impl Region {
     pub(super) fn start_on(&mut self, copy: Self) {
         *self = Self { now: self.now, floor: copy.extension.ceiling, ..copy };
         self.route.gap = Some(Extension { horizon: self.now, ..self.extension }.gap(0));
+        self.route.is_unconfirmed = true;
         self.extension.ceiling = Extension::ceiling_above(self.floor);
         self.serve();
     }

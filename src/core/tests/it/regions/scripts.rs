@@ -90,6 +90,7 @@ impl Regions {
             }
             "find_out" => {
                 region.route.set_back_at = Some(region.now);
+                self.pair[side.other()].cursor = Token::NONE;
                 return Ok(String::new());
             }
             "horizon" => {
