@@ -14,7 +14,7 @@ mod verb;
 pub use decide::{Child, Next, Order, Parent, WaitsFor, next};
 pub use pages::{Page, Source};
 pub use slice::Slice;
-pub use state::{Attempt, DropCursor, FillCursor, Giving, Phase, Scan, ShardSplit, Split, moved};
+pub use state::{Attempt, DropCursor, FillCursor, Giving, Phase, Scan, ShardSplit, Split, is_moved, moved};
 pub use verb::{DropPage, Fill, Opening, SplitStep, SplitVerb};
 
 /// The first command format that has splits.

@@ -9,8 +9,8 @@ use crate::base::own_replicas::Placement;
 use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
 use crate::cluster::founding::watch as founding_watch;
-use crate::cluster::map_edit::{EditError, edit, read_newest};
-use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, status};
+use crate::cluster::map_edit::{EditError, edit, edit_with, read_newest};
+use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, splits, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
 use crate::regions::Regions;
@@ -37,7 +37,7 @@ use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
 use hapax_wire::client::ShardTable;
 use hapax_wire::founding::Stage;
-use hapax_wire::map::{Change, Map};
+use hapax_wire::map::{Change, Map, MapError, SplitChange};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::path::Path;
@@ -52,7 +52,7 @@ use tokio::time::{Instant, timeout};
 pub enum StartError {
     /// The policies break their rules.
     #[error(transparent)]
-    Policy(hapax_wire::map::MapError),
+    Policy(MapError),
     /// The disk cannot read at the moment which replicas must not serve.
     #[error("cannot read which replicas were stopped: {0}")]
     Halts(std::io::Error),
@@ -122,7 +122,7 @@ impl Node {
             routes: Arc::default(),
             hints: Arc::new(|_| None),
             leader_changes: watch::Sender::new(0),
-            shards: map.now().shards(),
+            shards: map.now().founded_shards(),
             map,
             config,
             env,
@@ -168,6 +168,7 @@ impl Node {
         hapax_host::task::spawn(map_follow::ask_peers(Arc::clone(context), peer_state, stop()));
         hapax_host::task::spawn(join::announce(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(moves::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(splits::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(planner::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(repair::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(http_hint::run(Arc::clone(&self.router), stop()));
@@ -256,6 +257,17 @@ impl Node {
     /// [`EditError`]. Sent again, changes that were made already are no error.
     pub async fn edit(&self, changes: &[Change], within: Duration) -> Result<Arc<Map>, EditError> {
         edit(&self.router, changes, within).await
+    }
+
+    /// Orders the shards to split until there are this many. The count before a doubling cancels it, unless a shard has sealed.
+    ///
+    /// # Errors
+    /// [`EditError`], also in a cluster that is a region.
+    pub async fn set_shards(&self, count: u32, within: Duration) -> Result<Arc<Map>, EditError> {
+        if self.context().config.region.is_some() {
+            return Err(MapError::Rule("the shards of a region cannot split".to_owned()).into());
+        }
+        edit_with(&self.router, &|map| map.with_split(SplitChange::Target(count)), within).await
     }
 
     /// The newest map of the cluster; if the meta shard does not answer soon, the newest that this node has.

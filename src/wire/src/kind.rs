@@ -106,6 +106,10 @@ pub const SITES_REPLY: u8 = 183;
 pub const PAST_ASK: u8 = 184;
 /// Peers: what the peer knows of it.
 pub const PAST_REPLY: u8 = 185;
+/// Peers: a step for the child of a split.
+pub const SPLIT_ASK: u8 = 186;
+/// Peers: the state of that child.
+pub const SPLIT_REPLY: u8 = 187;
 /// Peers: withdraws forwarded operations.
 pub const FORWARD_CANCEL: u8 = 90;
 /// Peers: asks whether replicas still follow the requesting leaders.

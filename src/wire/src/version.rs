@@ -9,7 +9,7 @@
 //! | 2 | the verbs and results of command format 2 (see [`hapax_core::command::FORMAT`]) |
 //! | 3 | the map of the cluster |
 //! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
-//! | 5 | command format 4; a region [describes](crate::region::Description) itself, and lists the routes that name another; nodes exchange their [past](hapax_core::past) |
+//! | 5 | command format 4; a region [describes](crate::region::Description) itself, and lists the routes that name another; nodes exchange their [past](hapax_core::past); splits |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -40,6 +40,8 @@ pub const VERSION_OF_DESCRIPTIONS: u16 = 5;
 pub const VERSION_OF_START_CHECKS: u16 = 5;
 /// The first version whose nodes tell each other of their past.
 pub const VERSION_OF_PASTS: u16 = 5;
+/// The first version whose shards split.
+pub const VERSION_OF_SPLITS: u16 = 5;
 /// The last version whose nodes may be unable to read windows in their own data directory.
 pub const VERSION_BEFORE_WINDOWS: u16 = 4;
 /// The oldest version that this code speaks.

@@ -86,7 +86,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
         ],
     ),
     ("src/server/src/ingress", &["monitor", "native", "http < monitor"]),
-    ("src/raft/src/cluster", &["plan", "founding", "formation"]),
+    ("src/raft/src/cluster", &["plan", "founding", "formation", "splits"]),
     (
         "src/cli/src",
         &["exit", "args", "render", "pki", "probe", "init", "session", "survey", "import", "dev", "commands"],

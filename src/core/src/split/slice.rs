@@ -25,6 +25,18 @@ impl Slice {
         Ok(Self { shard, modulus })
     }
 
+    /// The number by which a listing asks for exactly this slice. No shard has such a number.
+    #[must_use]
+    pub fn to_number(self) -> u32 {
+        (self.modulus << 16) | self.shard
+    }
+
+    /// The slice of such a number; `None` for the number of a shard.
+    #[must_use]
+    pub fn from_number(number: u32) -> Option<Self> {
+        Self::new(number & 0xffff, number >> 16).ok()
+    }
+
     /// The shard that has it.
     #[must_use]
     pub fn shard(self) -> u32 {

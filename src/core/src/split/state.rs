@@ -3,6 +3,7 @@
 use super::slice::Slice;
 use crate::address::Address;
 use crate::error::{ErrorCode, Invalid, Refusal};
+use crate::reply::Reply;
 use crate::time::LogTime;
 use crate::{decode_checked, tagged};
 use bincode::{Decode, Encode};
@@ -29,6 +30,24 @@ impl Attempt {
             return Err(Invalid::new("attempt", "the cluster would have too many shards"));
         }
         Ok(Self { parent, number })
+    }
+
+    /// Its number.
+    #[must_use]
+    pub fn number(self) -> u64 {
+        self.number
+    }
+
+    /// The slice of its parent before the seal.
+    #[must_use]
+    pub fn parent(self) -> Slice {
+        self.parent
+    }
+
+    /// The slice of its parent after the seal.
+    #[must_use]
+    pub fn kept(self) -> Slice {
+        self.parent.kept()
     }
 
     /// The slice of its child.
@@ -200,6 +219,16 @@ impl ShardSplit {
         served.contains(address) || address.is_reserved()
     }
 
+    /// Into how many shares a quota is divided for this shard. Leftovers count, so a parent keeps its share until they are gone.
+    #[must_use]
+    pub fn quota_shares(&self, founded: u32) -> u32 {
+        match self.get() {
+            None => founded,
+            Some(Split { slice, phase: Phase::Sealed | Phase::Dropping(_), .. }) => slice.modulus() / 2,
+            Some(split) => split.slice.modulus(),
+        }
+    }
+
     /// The index after which a child needs this shard's log, if one does.
     #[must_use]
     pub fn log_needed_after(&self) -> Option<u64> {
@@ -224,4 +253,10 @@ impl ShardSplit {
 pub fn moved() -> Refusal {
     let refusal = Refusal::definite(ErrorCode::NotLeader, "the shard does not own this address");
     Refusal { field: Some("moved".to_owned()), ..refusal }
+}
+
+/// Whether a reply is [`moved`].
+#[must_use]
+pub fn is_moved(reply: &Reply) -> bool {
+    matches!(reply, Reply::Error(it) if it.code == ErrorCode::NotLeader && it.definite && it.field.as_deref() == Some("moved"))
 }

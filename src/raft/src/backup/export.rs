@@ -36,6 +36,14 @@ impl Export {
         replica.leadership().confirm(lead.term).await.map_err(|_| elsewhere())?;
         state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
         let chunks = state.records.view().map_err(|error| unreadable(&state, &error))?.chunks();
+
+        // A slice only narrows, so the view has at least what the shard has now.
+        if state.applied.lock().split.get().is_some_and(|it| it.slice.modulus() != state.founded_shards) {
+            return Err(Refusal::definite(
+                ErrorCode::Version,
+                "the shard has split: this backup would lack records",
+            ));
+        }
         let (parts, export) = mpsc::channel(1);
         hapax_host::task::spawn(async move {
             send(state, chunks, parts).await;

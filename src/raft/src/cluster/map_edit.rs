@@ -115,13 +115,22 @@ pub(super) async fn edit_by(
     changes: &(dyn Fn(&Map) -> Vec<Change> + Sync),
     within: Duration,
 ) -> Result<Arc<Map>, EditError> {
+    edit_with(router, &|map| map.with(&changes(map)), within).await
+}
+
+/// The same for any function that makes the next version.
+pub(crate) async fn edit_with(
+    router: &Arc<Router>,
+    next_of: &(impl Fn(&Map) -> Result<Option<Map>, MapError> + Sync),
+    within: Duration,
+) -> Result<Arc<Map>, EditError> {
     let (context, deadline) = (router.context(), Instant::now() + within);
     if context.links.has_old_node() {
         return Err(EditError::OldNode);
     }
     loop {
         let map = context.map.now();
-        let why = match map.with(&changes(&map)) {
+        let why = match next_of(&map) {
             Ok(Some(next))
                 if next.level > map.level
                     && format_of(next.level) > context.links.format().max(format_of(VERSION_OF_MAPS)) =>
@@ -161,8 +170,16 @@ pub(super) async fn edit_by(
 /// # Errors
 /// [`EditError`].
 pub async fn edit_version(router: &Arc<Router>, map: &Map, changes: &[Change]) -> Result<bool, EditError> {
+    publish_next(router, map.with(changes)).await
+}
+
+/// The same for a next version that is worked out already.
+pub(super) async fn publish_next(
+    router: &Arc<Router>,
+    next: Result<Option<Map>, MapError>,
+) -> Result<bool, EditError> {
     let context = router.context();
-    let Some(next) = map.with(changes)? else { return Ok(false) };
+    let Some(next) = next? else { return Ok(false) };
     if context.links.has_old_node() {
         return Err(EditError::OldNode);
     }

@@ -104,7 +104,7 @@ pub fn create_logs(log: &Log, node: NodeId, map: &Map, before: &Map) {
 
 /// Whether a replica's id was given out after this map, which therefore says nothing about it.
 fn is_later(map: &Map, id: GroupId) -> bool {
-    map.row(id.shard).is_some_and(|row| ReplicaId::from_u64(id.replica).incarnation() >= row.next)
+    map.row(id.shard).is_none_or(|row| ReplicaId::from_u64(id.replica).incarnation() >= row.next)
 }
 
 /// Destroys what this node has of replicas that the map does not name; returns whether nothing is left of them.
@@ -112,8 +112,9 @@ async fn destroy_unnamed(replicas: &Replicas, map: &Map) -> bool {
     let context = replicas.context();
     // The log also holds what is no replica of a shard.
     let has_left = |id: &GroupId| {
-        let row = map.row(id.shard);
-        row.is_some_and(|row| !row.keeps(ReplicaId::from_u64(id.replica))) && !is_later(map, *id)
+        let replica = ReplicaId::from_u64(id.replica);
+        let is_unnamed = map.row(id.shard).is_some_and(|row| !row.keeps(replica)) && !is_later(map, *id);
+        is_unnamed || map.was_cancelled(id.shard, replica)
     };
     // Nothing has moved since the cluster was founded.
     if map.version == 1 {

@@ -8,6 +8,7 @@
 //! | [`map_follow`] | asks peers for newer maps; runs the replicas that the map gives this node, and removes others |
 //! | [`plan`], [`planner`] | what should change: lost and drained nodes, replication, even loads |
 //! | [`moves`], [`voter_changes`] | moves the groups that this node leads to their rows |
+//! | [`splits`] | splits the shards that this node leads |
 //! | [`repair`] | replaces this node's damaged replicas |
 //! | [`moved_nodes`] | finds nodes that have moved, without a quorum |
 //! | [`peer_state`] | what this node shares with its peers, from before the cluster is formed |
@@ -25,6 +26,7 @@ pub mod peer_state;
 pub mod plan;
 pub mod planner;
 pub mod repair;
+pub mod splits;
 pub mod status;
 #[cfg(test)]
 mod tests;

@@ -3,8 +3,8 @@
 //! Contract: a plan changes the map that it was made from, or none. The planner sends no questions of its own: it uses what
 //! every node knows about its peers.
 
-use super::map_edit::edit_version;
-use super::plan::{Seen, plan};
+use super::map_edit::publish_next;
+use super::plan::{Seen, next_split, plan};
 use crate::base::config::FJALL_REPLICAS_MAX;
 use crate::router::Router;
 use crate::shard::context::Context;
@@ -53,12 +53,15 @@ async fn keep_planning(router: &Arc<Router>) {
             continue;
         }
         let changes = plan(&map, &seen);
-        if changes.is_empty() {
+        let split = changes.is_empty().then(|| next_split(&map, &seen)).flatten();
+        if changes.is_empty() && split.is_none() {
             nothing_to_do = Some((map.version, seen));
             continue;
         }
-        match edit_version(router, &map, &changes).await {
+        let next = split.map_or_else(|| map.with(&changes), |split| map.with_split(split));
+        match publish_next(router, next).await {
             Ok(true) => {
+                split.iter().for_each(|split| tracing::info!(?split, "the planner began a split"));
                 changes.iter().for_each(|change| tracing::info!(%change, "the planner changed the map"))
             }
             Ok(false) => {}
@@ -76,7 +79,7 @@ pub(super) fn look(context: &Context, map: &Map) -> Seen {
     let nodes = || map.nodes.iter().map(|node| node.id);
     let can_write = |node: NodeId| if node == me { health.can_lead() } else { health.peer_can_lead(node) };
     // Peers are taken to have this node's engine.
-    let is_limited = context.engine == "fjall" && u64::from(map.shards()) > FJALL_REPLICAS_MAX;
+    let is_limited = context.engine == "fjall" && u64::from(map.target_shards()) > FJALL_REPLICAS_MAX;
     let is_at_limit = |node| is_limited && map.replicas_on(node).count() as u64 >= FJALL_REPLICAS_MAX;
     Seen {
         silent: nodes().filter(|node| *node != me && !context.links.is_up(*node)).collect(),

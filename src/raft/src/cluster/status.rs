@@ -7,7 +7,6 @@ use crate::shard::replica::Replica;
 use crate::shard::replica::hand_over::is_caught_up;
 use crate::shard::replica::replicas::Replicas;
 use crate::shard::tasks::health_watch::of_group;
-use hapax_core::META_SHARD;
 use hapax_store::records::ShardStats;
 use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable};
 use hapax_wire::ids::ReplicaId;
@@ -45,7 +44,8 @@ pub struct GroupStats {
 pub fn table(router: &Router) -> ShardTable {
     let context = router.context();
     let map = context.map.now();
-    let rows = map.rows.iter().filter(|row| row.shard != META_SHARD);
+    // Released clients ignore a table with another count of shards.
+    let rows = map.rows.iter().filter(|row| row.shard < map.founded_shards());
     let shards = rows.map(|row| ShardEntry {
         shard: row.shard,
         leader: router.shown_leader(row.shard).map(|leader| leader.as_u64()),

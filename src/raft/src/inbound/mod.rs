@@ -8,3 +8,4 @@ pub mod replies;
 mod routes;
 pub mod service;
 pub mod snapshot_in;
+mod splits;

@@ -272,6 +272,7 @@ async fn take_request(
         }
         PeerBody::PeerStatusAsk(_) => replies.send(rpc, PeerStatus { status: status::node(&replicas) }),
         PeerBody::RoutesAsk(ask) => super::routes::take(&router, guest.node, rpc, ask, replies),
+        PeerBody::SplitAsk(ask) => super::splits::take(router, guest.node, rpc, ask, replies.clone()),
         PeerBody::TelemetryAsk(ask) => questions.take(replicas.context(), guest.node, rpc, ask, replies),
         other => {
             tracing::debug!(peer = %guest.node, kind = other.kind(), "a peer sent an unexpected message");

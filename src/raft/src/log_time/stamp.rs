@@ -121,6 +121,11 @@ impl ShardClock {
         }
     }
 
+    /// Drops what is known: the shard has no clock yet.
+    pub fn unset(&mut self) {
+        self.anchor = None;
+    }
+
     /// From now on this replica stamps entries, as the leader of `term`.
     pub fn lead(&mut self, term: u64) {
         self.term = term;

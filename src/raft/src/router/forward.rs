@@ -253,15 +253,16 @@ fn deliver(router: &Arc<Router>, from: NodeId, out: &mut Message, answers: Vec<F
         let Some(call) = out.remove(&position) else { continue };
         match redirect(&answer) {
             Some(leader) if leader != from && !call.redirected => {
-                router.note_leader(call.request.ask.shard(router.context().shards), leader);
+                router.note_leader(router.shard_of(&call.request.ask), leader);
                 redirected.insert(position, (leader, Out { redirected: true, cancelled: false, ..call }));
             }
             _ => {
                 let not_leader = is_not_leader(&answer);
                 if not_leader {
-                    router.forget_leader(call.request.ask.shard(router.context().shards), from);
+                    router.forget_leader(router.shard_of(&call.request.ask), from);
                 }
                 let mut answer = match &answer.reply {
+                    reply if hapax_core::split::is_moved(reply) => answer,
                     // The client could do nothing with "this node does not lead" from a node that knows no leader either.
                     Reply::Error(refusal) if not_leader && refusal.definite && refusal.hint.is_none() => {
                         own_refusal(router, &call.caller, call.asked(), no_leader())
@@ -283,14 +284,15 @@ fn deliver(router: &Arc<Router>, from: NodeId, out: &mut Message, answers: Vec<F
             again.entry(leader).or_default().push(call);
         }
     }
-    refuse(
-        router,
-        refused,
-        &Refusal::definite(ErrorCode::Unavailable, "leadership of the shard has just moved"),
-    );
+    refuse(router, refused, &just_moved());
     for (leader, calls) in again {
         queue(router, leader, vec![calls]);
     }
+}
+
+/// The refusal of a redirected call that is not sent on.
+pub(super) fn just_moved() -> Refusal {
+    Refusal::definite(ErrorCode::Unavailable, "leadership of the shard has just moved")
 }
 
 /// Whether a redirected call can be sent on in its order. If so, the calls before it no longer can: a call in an entry is
@@ -307,8 +309,7 @@ fn may_go_on(out: &mut Message, position: u64, call: &Out) -> bool {
 
 /// The other node may no longer lead these shards: ask others next time.
 fn forget(router: &Router, to: NodeId, calls: &[Out]) {
-    let shards: BTreeSet<u32> =
-        calls.iter().map(|call| call.request.ask.shard(router.context().shards)).collect();
+    let shards: BTreeSet<u32> = calls.iter().map(|call| router.shard_of(&call.request.ask)).collect();
     for shard in shards {
         router.forget_leader(shard, to);
     }
@@ -356,7 +357,7 @@ fn own_refusal(
     refusal: Refusal,
 ) -> Answer {
     let (answer, context) = (Answer::refused(refusal), router.context());
-    context.observer.refused(&[caller.served(asked.0.shard(context.shards), asked, &answer)]);
+    context.observer.refused(&[caller.served(router.shard_of(asked.0), asked, &answer)]);
     answer
 }
 

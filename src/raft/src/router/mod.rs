@@ -2,9 +2,13 @@
 //!
 //! A call goes to the local leader of its shard; if another node leads, it is forwarded once (`forward`). Every call is
 //! answered exactly once, through its connection's sink. A call for a route whose home is another region goes to [`OtherRegions`].
+//! During and after splits, `owner` chooses the shard, `follow` repeats calls that were moved, and `merged_page` serves listings.
 
+mod follow;
 pub(crate) mod forward;
 pub mod http_hint;
+mod merged_page;
+mod owner;
 mod shared_tenants;
 
 use crate::base::call::{Call, Caller};
@@ -19,6 +23,7 @@ use crate::shard::serve::scheduler::refusals;
 use crate::shard::serve::stale::{self, Stale};
 use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
+use follow::Proxy;
 use futures_util::future::BoxFuture;
 use hapax_core::{
     Access, Answer, ErrorCode, LeaderHint, META_SHARD, Prepared, ReadRights, Refusal, Reply, Trace, Verb,
@@ -26,6 +31,7 @@ use hapax_core::{
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::map::Map;
 use hapax_wire::peer::routes::{RoutesAsk, RoutesReply};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
@@ -58,6 +64,8 @@ pub struct Router {
     /// Counts how often a node that was asked for a shard did not lead it. Selects the node to ask next.
     turn: AtomicUsize,
     forwarding: forward::Queues,
+    /// Until when the calls for the slice of each child are held.
+    held_until: Mutex<HashMap<u32, Instant>>,
     /// Where callers over HTTP are served best.
     pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
@@ -71,6 +79,17 @@ struct Rules {
     access: Arc<Access>,
     /// Whether calls may be forwarded to other leaders. Calls that a peer has forwarded are refused instead.
     may_forward: bool,
+    /// Set for the copies that a [`Proxy`] sends.
+    turn: Option<Turn>,
+}
+
+/// Where a copy of a call goes while a split moves its address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    /// To the owner, as far as this node knows.
+    Owner,
+    /// To the child, which may have opened unknown to this node.
+    Child,
 }
 
 impl Router {
@@ -83,6 +102,7 @@ impl Router {
             named: Mutex::default(),
             turn: AtomicUsize::new(0),
             forwarding: forward::Queues::default(),
+            held_until: Mutex::default(),
             http_hint: http_hint::HttpHint::default(),
             exports,
             other_regions: OnceLock::new(),
@@ -116,16 +136,51 @@ impl Router {
 
     /// The same, with grants that the caller of this function has already read: both must come to the same decision.
     pub fn submit_judged(self: &Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>, access: Arc<Access>) {
-        self.route(calls, caller, &Rules { access, may_forward: true });
+        self.route(calls, caller, &Rules { access, may_forward: true, turn: None });
     }
 
     /// Submits calls that a peer has forwarded: they are served here or refused.
     pub fn submit_here(self: &Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>) {
         let access = self.context().config.security.access();
-        self.route(calls, caller, &Rules { access, may_forward: false });
+        self.route(calls, caller, &Rules { access, may_forward: false, turn: None });
     }
 
-    fn route(self: &Arc<Self>, calls: Vec<Call>, caller: &Arc<Caller>, rules: &Rules) {
+    /// Hands the calls that may need several shards to a [`Proxy`].
+    fn take_split(self: &Arc<Self>, calls: &mut Vec<Call>, caller: &Arc<Caller>, rules: &Rules, map: &Map) {
+        if map.shards().max(map.target_shards()) == map.founded_shards()
+            || !rules.may_forward
+            || rules.turn.is_some()
+        {
+            return;
+        }
+
+        let proxy = Proxy {
+            router: Arc::clone(self),
+            caller: Arc::clone(caller),
+            rules: rules.clone(),
+            arrived: Instant::now(),
+        };
+        let is_of_founded =
+            |call: &mut Call| call.request.ask.range().is_some_and(|it| it.shard < map.founded_shards());
+        for call in calls.extract_if(.., is_of_founded) {
+            hapax_host::task::spawn(proxy.clone().merge_pages(call));
+        }
+
+        // A call that waits may outlast a whole split that has not begun yet.
+        let is_ordered = map.target_shards() > map.modulus();
+        let waiting =
+            calls.iter().map(|call| &call.request.ask).filter(|ask| is_ordered && follow::may_wait(ask));
+        let waited_for: AddressSet = waiting.filter_map(|ask| ask.address().cloned()).collect();
+        let may_move = |call: &mut Call| {
+            call.request.ask.address().is_some_and(|it| map.owner(it).1.is_some() || waited_for.contains(it))
+        };
+        proxy.follow(calls.extract_if(.., may_move).collect());
+    }
+
+    fn route(self: &Arc<Self>, mut calls: Vec<Call>, caller: &Arc<Caller>, rules: &Rules) {
+        let map = self.context().map.now();
+        self.take_split(&mut calls, caller, rules, &map);
+
         let mut local: BTreeMap<u32, Vec<QueuedCall>> = BTreeMap::new();
         let mut remote: HashMap<NodeId, Vec<Call>> = HashMap::new();
         let (commanded, grants) = (commanded(&calls), rules.access.grants(caller.principal()));
@@ -136,8 +191,15 @@ impl Router {
         let routes =
             self.context().routes.applied.table().filter(|_| rules.may_forward && !caller.is_of_region());
         let (other_regions, mut leaving) = (routes.as_ref().and_then(|_| self.other_regions()), Vec::new());
+        // By parent: the calls of a frame all go the same way.
+        let mut chosen = BTreeMap::new();
         for call in calls {
-            let shard = call.request.ask.shard(self.context().shards);
+            let (shard, attempt) = owner::by_map(&map, &call.request.ask);
+            let choose = |attempt| *chosen.entry(shard).or_insert_with(|| self.during(attempt, rules.turn));
+            let Some(shard) = attempt.map_or(Some(shard), choose) else {
+                caller.deliver(vec![(call.id, Answer::refused(hapax_core::split::moved()))]);
+                continue;
+            };
             // Before any lookup, so that a refusal reveals nothing about what is stored.
             let reads = match grants.check(&call.request.ask) {
                 Ok(permit) => permit.reads,
@@ -153,7 +215,7 @@ impl Router {
                 self.answer_now(caller, shard, &call, Reply::Error(refusal));
                 continue;
             }
-            if shard >= self.context().shards && shard != META_SHARD {
+            if shard >= map.shards() && shard != META_SHARD {
                 let invalid = hapax_core::Invalid::new("shard", "there is no such shard");
                 self.answer_now(caller, shard, &call, Reply::Error(invalid.into()));
                 continue;

@@ -74,7 +74,7 @@ pub struct Context {
     pub past: PastFile,
     /// The routes, as the replicas of this node have applied them.
     pub routes: Arc<crate::base::routes::NodeRoutes>,
-    /// How many data shards the cluster has.
+    /// How many data shards the cluster was founded with.
     pub shards: u32,
 }
 

@@ -296,7 +296,8 @@ impl Cluster {
     /// Waits until all running replicas of every shard have applied the same entries, and holds
     /// their digests against each other.
     pub(crate) async fn check_agreement(&self) {
-        for shard in 0..self.setup.shards {
+        let shards = self.nodes.iter().flatten().map(|node| node.node.map().shards()).max();
+        for shard in 0..shards.unwrap_or(self.setup.shards) {
             // One look decides: a new leader may commit an entry at any time.
             self.wait("replicas have applied the same, and count the same records", |cluster| {
                 let replicas = cluster.running(shard);

@@ -18,6 +18,7 @@ mod forwarding;
 mod founding;
 mod gate;
 mod golden;
+mod growing;
 mod harness;
 mod health;
 mod hostile;

@@ -191,7 +191,10 @@ async fn no_read_sees_a_leftover_even_after_a_restart() {
         for ask in [get(&given, 0), claim(&given, 2, 0), get(&key_in(1, 2, "absent"), 0)] {
             assert_eq!(ask_node(cluster.node(0), ask, 10_000).await.reply, Reply::Error(split::moved()));
         }
-        let Reply::Page(page) = cluster.insist(0, list()).await else { panic!("a page") };
+        assert_eq!(ask_node(cluster.node(0), list(), 10_000).await.reply, Reply::Error(split::moved()));
+        let Ask::List(mut half) = list() else { unreachable!() };
+        half.shard = attempt().kept().to_number();
+        let Reply::Page(page) = cluster.insist(0, Ask::List(half)).await else { panic!("a page") };
         assert_eq!(page.rows.into_iter().map(|row| row.address).collect::<Vec<_>>(), [address(&kept)]);
     }
 }

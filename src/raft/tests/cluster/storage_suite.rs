@@ -131,6 +131,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         routes: Default::default(),
     };
     ReplicaState {
+        founded_shards: 1,
         routes: Default::default(),
         seeded: None,
         node_routes: Default::default(),

@@ -302,7 +302,7 @@ async fn form(
 
 /// Checks the settings that cannot change after the cluster was formed.
 pub(super) fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
-    let shards = map.shards();
+    let shards = map.founded_shards();
     if config.cluster.shards != shards {
         bail!("cluster.shards: the cluster was formed with {shards} shards");
     }

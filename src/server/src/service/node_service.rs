@@ -184,7 +184,7 @@ impl Service for NodeService {
                 // A removed node gets no further maps, so a caller that waits for one must ask another node.
                 let removed =
                     || Refusal::definite(ErrorCode::Unavailable, "this node was removed from the cluster");
-                return map.node(node.context().config.node).map(|_| Map::clone(&map)).ok_or_else(removed);
+                return map.node(node.context().config.node).map(|_| map.as_founded()).ok_or_else(removed);
             }
             let changed = change_map(&node, &principal, &changes).await;
             if let Some(audit) = &audit {
@@ -201,7 +201,7 @@ async fn change_map(node: &Node, client: &Principal, changes: &[Change]) -> Resu
         check_at_leader(node.router(), client, deadline).await?;
     }
     match node.edit(changes, deadline.saturating_duration_since(Instant::now())).await {
-        Ok(map) => Ok(Map::clone(&map)),
+        Ok(map) => Ok(map.as_founded()),
         Err(error) => Err(refusal_of(&error)),
     }
 }

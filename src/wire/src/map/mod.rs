@@ -5,11 +5,13 @@
 //! old map costs work, never a record.
 
 mod change;
+mod growth;
 mod policies;
 mod recovery;
 mod settings;
 
 pub use change::Change;
+pub use growth::{MapSplit, SplitChange, SplitStage};
 pub use policies::{MapPolicies, POLICY_BYTES_MAX, PackedPolicies};
 pub use recovery::{Lineage, Seed};
 pub use settings::{Settings, SettingsUpdate};
@@ -28,7 +30,9 @@ pub const MAP_BYTES_MAX: usize = hapax_core::limits::RESULT_BYTES;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<{ 16 * MAP_BYTES_MAX }>> =
     bincode::config::standard().with_limit::<{ 16 * MAP_BYTES_MAX }>();
 /// The first byte of the encoding.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
+/// That of a map in which no split was ordered. The other one has the splits after the same body.
+const FORMAT_UNSPLIT: u8 = 1;
 
 /// The nodes of a cluster, and where the replicas of each shard should be.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -198,7 +202,7 @@ impl Map {
         }
     }
 
-    /// How many data shards there are. It never changes.
+    /// How many data shards there are, with the children of splits.
     #[must_use]
     pub fn shards(&self) -> u32 {
         u32::try_from(self.rows.len().saturating_sub(1)).unwrap_or(u32::MAX)
@@ -228,14 +232,14 @@ impl Map {
     #[must_use]
     pub fn to_roster(&self) -> Roster {
         let nodes = self.nodes.iter().map(|it| RosterNode { id: it.id.as_u64(), name: it.name.clone() });
-        let rows = self.rows.iter().filter(|row| row.shard != META_SHARD);
+        let rows = self.rows.iter().filter(|row| row.shard < self.founded_shards());
         let table = rows.map(|row| RosterShard {
             shard: row.shard,
             replicas: row.by_preference().iter().map(|replica| replica.as_u64()).collect(),
         });
         Roster {
             cluster: self.cluster,
-            shards: self.shards(),
+            shards: self.founded_shards(),
             replication: self.settings.replication,
             version: self.version,
             nodes: nodes.collect(),
@@ -248,9 +252,11 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] when it is too large.
     pub fn to_bytes(&self) -> Result<Vec<u8>, MapError> {
-        let mut bytes = vec![FORMAT];
-        let body = bincode::encode_to_vec(self, CONFIG).map_err(|_| rule("the map does not encode"))?;
-        bytes.extend_from_slice(&body);
+        let bytes = match self.growth() {
+            None => bincode::encode_to_vec((FORMAT_UNSPLIT, self), CONFIG),
+            Some(growth) => bincode::encode_to_vec((FORMAT, self, growth), CONFIG),
+        };
+        let bytes = bytes.map_err(|_| rule("the map does not encode"))?;
         if bytes.len() > MAP_BYTES_MAX {
             return Err(rule(format!("the map would take {} bytes of {MAP_BYTES_MAX}", bytes.len())));
         }
@@ -263,11 +269,17 @@ impl Map {
     /// [`MapError`], also where the map breaks its rules.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, MapError> {
         let (format, body) = bytes.split_first().ok_or(MapError::Damaged)?;
-        if *format != FORMAT {
+        if !(FORMAT_UNSPLIT..=FORMAT).contains(format) {
             return Err(MapError::Format(*format));
         }
-        let (map, read): (Self, usize) =
+        let (mut map, mut read): (Self, usize) =
             bincode::decode_from_slice(body, CONFIG).map_err(|_| MapError::Damaged)?;
+        if *format == FORMAT {
+            let rest = body.get(read..).unwrap_or_default();
+            let (growth, more) = bincode::decode_from_slice(rest, CONFIG).map_err(|_| MapError::Damaged)?;
+            map.set_growth(Some(growth));
+            read += more;
+        }
         if read != body.len() {
             return Err(MapError::Damaged);
         }
@@ -297,6 +309,7 @@ impl Map {
         if self.rows.is_empty() || !self.rows.iter().map(|row| row.shard).eq(numbers) {
             return Err(rule("a shard has no row"));
         }
+        self.growth().map_or(Ok(()), |growth| growth.check(self.shards()))?;
         self.rows.iter().try_for_each(|row| row.check(&ids))
     }
 }

@@ -4,6 +4,7 @@
 //! that it had are *old*: stopped, and kept until an operator drops them. No replica id is used twice, including the ids that
 //! only lost versions of the map have named.
 
+use super::growth::Growth;
 use super::{Map, MapError, MapNode, Member, Row, Standing, rule};
 use crate::ClusterId;
 use crate::ids::{NodeId, ReplicaId};
@@ -17,7 +18,7 @@ const INCARNATIONS_SKIPPED: u16 = 100;
 const VERSIONS_SKIPPED: u64 = 1 << 32;
 
 /// What recoveries and restores have left of a shard.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
     /// The replica that the present group began with; `None` for the group that the cluster was founded with.
     pub seed: Option<Seed>,
@@ -25,6 +26,15 @@ pub struct Lineage {
     pub old: Vec<ReplicaId>,
     /// The first incarnation of each range that was skipped.
     skipped: Vec<u16>,
+    /// In the row of the meta shard: the splits of the cluster. Released programs name every field of a map and a row.
+    pub(super) growth: Option<Box<Growth>>,
+}
+hapax_core::fields_except!(Lineage { seed, old, skipped } growth);
+
+impl Lineage {
+    pub(super) fn of_child(seed: Seed) -> Self {
+        Self { seed: Some(seed), ..Self::default() }
+    }
 }
 
 /// The first replica of a group that was recovered or restored.
@@ -137,6 +147,7 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] if the map does not have the node, or ids or epochs are exhausted.
     pub fn recovered(&self, node: NodeId, at: LogTime, random: u64) -> Result<Self, MapError> {
+        self.check_unsplit()?;
         let mut next = self.beginning(random);
         for row in &mut next.rows {
             row.lineage.skipped.push(row.next);
@@ -161,6 +172,7 @@ impl Map {
         epoch: u8,
         at: LogTime,
     ) -> Result<Self, MapError> {
+        self.check_unsplit()?;
         let epoch = self.rows.iter().map(Row::epoch).fold(epoch, u8::max).saturating_add(1);
         let seed = Seed { replica: node.id.replica(1), from: None, epoch, at };
         // Node ids are random.

@@ -5,6 +5,7 @@ use super::http::{HttpAsk, HttpReply};
 use super::past::{PastAsk, PastReply};
 use super::routes::{RoutesAsk, RoutesReply};
 use super::sites::{SitesAsk, SitesReply};
+use super::split::{SplitAsk, SplitReply};
 use super::{
     Append, AppendReply, BeatReplies, Beats, BootReportAsk, BootReportReply, Clock, ClockReply, Digests,
     DigestsAsk, FollowsAsk, FollowsReply, Forward, ForwardCancel, ForwardReplies, FoundingAsk, FoundingReply,
@@ -193,6 +194,10 @@ bodies! {
     PastAsk,
     /// What the peer knows of it.
     PastReply,
+    /// A step for the child of a split.
+    SplitAsk,
+    /// The state of that child.
+    SplitReply,
     /// Requests a snapshot.
     SnapshotAsk,
     /// A snapshot begins.

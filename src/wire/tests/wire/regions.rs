@@ -13,6 +13,7 @@ use hapax_core::regions::{
     Ancestry, Conflicts, Dot, Duty, Extension, Gap, Prefix, RegionVerb, Route, RouteSettings, RouteTable,
     Run, ShardRoute, Side, Suspect, Vector, Vote,
 };
+use hapax_core::split::{Attempt, ShardSplit, Slice, SplitStep};
 use hapax_core::{
     At, Blob, Command, Fields, Fingerprint, LogTime, Nonce, OutcomeClass, Policies, Policy, PolicyTable,
     Principal, Record, Reply, StateKind, Token, Verb, transition,
@@ -22,7 +23,7 @@ use hapax_wire::map::{Change, Map, PackedPolicies};
 use hapax_wire::peer::routes::{
     Chore, Conflict, ConflictsAsk, FeedPull, RoutesAsk, RoutesReply, ShardFacts, Sweep, Task,
 };
-use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame};
+use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame, SplitAsk, SplitReply};
 use hapax_wire::region::{
     Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Memberships, Pull, RegionAsk, RegionCall,
     RegionHello, RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
@@ -56,6 +57,16 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(results().into_iter().map(reply));
     all.push(peer("peer_past_ask".to_owned(), PastAsk(past().into()).into()));
     all.push(peer("peer_past_reply".to_owned(), PastReply(Box::default()).into()));
+
+    let attempt = Attempt::new(Slice::new(1, 3).unwrap(), 7).unwrap();
+    all.push(peer(
+        "peer_split_ask".to_owned(),
+        SplitAsk { attempt, step: Some(Box::new(SplitStep::Abandon)) }.into(),
+    ));
+    all.push(peer(
+        "peer_split_reply".to_owned(),
+        SplitReply { split: ShardSplit::of_new_child(attempt), has_voters: true }.into(),
+    ));
     all
 }
 

@@ -25,7 +25,11 @@ pub type Loads = BTreeMap<NodeId, Option<Load>>;
 pub fn gathering_node(map: &Map) -> Option<NodeId> {
     let is_small = map.shards() <= GATHERED_SHARDS_MAX
         && map.nodes.iter().all(|node| node.standing == Standing::Serves)
-        && map.rows.iter().all(|row| !row.is_moving() && row.members.len() == map.nodes.len());
+        && map
+            .rows
+            .iter()
+            .filter(|row| map.unopened(row.shard).is_none())
+            .all(|row| !row.is_moving() && row.members.len() == map.nodes.len());
     Some(map.rows.first()?.members.first()?.replica.node()).filter(|_| is_small)
 }
 

@@ -108,6 +108,9 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
         // A replica that knows the current time is never behind its own state. One that does not learns nothing about
         // the current time from an old snapshot.
         let mut clock = shard.clock.lock();
+        if !installed.split.is_open() {
+            clock.unset();
+        }
         if let (Some(_), Some(position)) = (clock.anchor(), installed.position) {
             clock.note_entry_time(position.term, installed.time, shard.env.clock.boot_ms());
         }

@@ -62,6 +62,8 @@ pub struct Lead {
 pub struct ReplicaState {
     /// The shard.
     pub shard: u32,
+    /// How many data shards the cluster was founded with.
+    pub founded_shards: u32,
     /// The id of this replica.
     pub replica: ReplicaId,
     /// Clocks and randomness.
@@ -124,15 +126,26 @@ impl ReplicaState {
         sets.iter().map(|set| readings.lower_median(self.replica.node(), wall_ms, set, boot_ms)).min()?
     }
 
-    /// A leader's stamp now; absent until its clock is set.
+    /// A leader's stamp now; absent until its clock is set. The time of a child that is not open stands still (P9 of splits).
     #[must_use]
     pub fn stamp(&self) -> Option<LogTime> {
         let median = self.median_wall_ms();
-        self.clock.lock().stamp(self.env.clock.boot_ms(), median)
+        let by_clock = || self.clock.lock().stamp(self.env.clock.boot_ms(), median);
+        by_clock().or_else(|| {
+            // `Open` starts the clock under this lock, perhaps since the first look.
+            let applied = self.applied.lock();
+            if applied.split.is_open() { by_clock() } else { Some(applied.state.time) }
+        })
     }
 
     /// Updates the clock with a time from a leader, and logs when it is the first one.
     pub fn update_clock(&self, take: impl FnOnce(&mut ShardClock)) {
+        // P9 of splits.
+        let is_unset = self.clock.lock().anchor().is_none();
+        if is_unset && !self.applied.lock().split.is_open() {
+            return;
+        }
+
         let is_first = {
             let mut clock = self.clock.lock();
             let is_first = clock.anchor().is_none();

@@ -128,6 +128,7 @@ impl StateMachine {
         let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
         let AppliedState { state, format, routes, split, .. } = applied;
         let version = routes.table.as_ref().map(|table| table.version);
+        let was_open = split.is_open();
         let replies =
             hapax_core::apply_entry(state, routes, split, &batch, at.index, &mut view, |step, table| {
                 if is_own {
@@ -142,6 +143,11 @@ impl StateMachine {
             .map_err(|error| io::Error::other(error.to_string()))?;
         if routes.table.as_ref().map(|table| table.version) != version {
             self.shard.show_routes(routes);
+        }
+
+        // P9 of splits. Another replica may apply `Open` long afterwards: it hears the time from its leader.
+        if is_own && !was_open && split.is_open() {
+            self.shard.clock.lock().hold(state.time, self.shard.env.clock.boot_ms());
         }
         *format = batch.commands.iter().map(|command| command.format).fold(*format, u8::max);
         Ok((Applied { replies, time: state.time, facts, took: Duration::ZERO }, view.into_changes()))

@@ -146,6 +146,12 @@ async fn set_clock(
     patient: bool,
     previous: Option<PreviousLeader>,
 ) -> bool {
+    // P9 of splits: a cold start could take a child far ahead of its parent.
+    if !shard.applied.lock().split.is_open() {
+        shard.clock.lock().unset();
+        return true;
+    }
+
     let (last, index) = {
         let applied = shard.applied.lock();
         (applied.state.time, applied.position.map_or(0, |position| position.index))

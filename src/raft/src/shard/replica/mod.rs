@@ -116,7 +116,6 @@ impl Replica {
                 leadership: Arc::clone(&leadership),
                 log: context.log.clone(),
                 hints: Arc::clone(&context.hints),
-                shards: context.shards,
                 routes: Arc::clone(&context.routes),
             },
             raft: raft.clone(),

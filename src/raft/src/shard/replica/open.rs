@@ -46,11 +46,20 @@ pub struct Opened {
 pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Result<Opened, OpenError> {
     let id = placement.log_group();
     let log = context.log.group(id);
-    let seed = context.map.row(id.shard).and_then(|row| row.lineage.seed);
+    let map = context.map.now();
+    let seed = map.row(id.shard).and_then(|row| row.lineage.seed);
     if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
         let may_have_routes = context.config.region.is_some() && id.shard != META_SHARD;
         let counting = context.counting(id.shard);
-        seed::recover(&context.log, &context.records, id.shard, seed, may_have_routes, counting).await?;
+        match map.unopened(id.shard) {
+            Some(attempt) => {
+                seed::begin_child(&context.log, &context.records, attempt, seed, counting).await?
+            }
+            None => {
+                seed::recover(&context.log, &context.records, id.shard, seed, may_have_routes, counting)
+                    .await?
+            }
+        }
     }
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
@@ -127,10 +136,11 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
     context.links.note_format(meta.format);
     let clock = context.clocks.clock(placement.shard);
     clock.lock().open(opened.newest);
-    let shards = usize::try_from(context.shards).unwrap_or(usize::MAX).max(1);
+    let shards = usize::try_from(context.map.now().target_shards()).unwrap_or(usize::MAX).max(1);
     let counted = COUNTED_CALLS_PER_SHARD_MAX.min(COUNTED_CALLS_PER_NODE_MAX / shards);
     let state = ReplicaState {
         shard: placement.shard,
+        founded_shards: context.shards,
         replica: placement.replica,
         env: context.env.clone(),
         records: Arc::clone(&opened.records),
@@ -151,7 +161,13 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         disk_reads: context.disk_reads.of_shard(placement.shard),
         uncounted: Arc::clone(&context.uncounted),
         routes: Default::default(),
-        seeded: context.map.row(placement.shard).and_then(|row| row.lineage.seed).map(|it| (it.at, it.epoch)),
+        // The child of a shard that was never recovered has lost nothing.
+        seeded: context
+            .map
+            .row(placement.shard)
+            .and_then(|row| row.lineage.seed)
+            .filter(|it| it.epoch > 0)
+            .map(|it| (it.at, it.epoch)),
         node_routes: Arc::clone(&context.routes),
         observer: Arc::clone(&context.observer),
     };

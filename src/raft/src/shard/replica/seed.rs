@@ -10,7 +10,7 @@
 use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
-use hapax_core::split::SplitVerb;
+use hapax_core::split::{Attempt, ShardSplit, SplitVerb};
 use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
@@ -222,6 +222,26 @@ pub fn source(
         Err(LogError::Quarantined { .. }) => Ok((store.shard_from(id, None)?, None)),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Writes the empty seed of a split's child, unless it is complete already.
+///
+/// # Errors
+/// [`SeedError`].
+pub async fn begin_child(
+    log: &Log,
+    store: &RecordStore,
+    attempt: Attempt,
+    seed: Seed,
+    counting: Counting,
+) -> Result<(), SeedError> {
+    let Some(writer) = SeedWriter::begin(log, store, attempt.child().shard(), seed)? else { return Ok(()) };
+    writer.records.count_quotas(counting);
+
+    let split = ShardSplit::of_new_child(attempt);
+    let meta = AppliedMeta { split, format: hapax_core::split::FORMAT, ..writer.records.applied() };
+    writer.records.begin().commit(meta);
+    writer.finish(None).await.map(drop)
 }
 
 /// Writes the seed of a recovery, unless it is complete already. Its source must be stopped. If its shard may have

@@ -1,21 +1,23 @@
-//! Reads the next step of a split from the parent's leader: the effects around [`hapax_core::split::next`].
+//! Reads the next step of a split from the parent's leader, and commits one: the effects around [`hapax_core::split::next`].
 //!
 //! Contract: only a confirmed leader whose records are not disputed returns a step.
 
 use crate::base::codec::decode_payload;
-use crate::base::types::Payload;
+use crate::base::types::{CommittedLeader, Payload, Proposal, Responder, Types};
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
-use hapax_core::split::{self, Child, Next, Order, Page, Parent, Source};
+use hapax_core::split::{self, Child, Next, Order, Page, Parent, Source, SplitStep, SplitVerb};
 use hapax_core::{Address, Record, limits};
 use hapax_host::env;
-use hapax_store::codec::batch::decode_batch;
-use hapax_store::log::{GroupLog, LogEntry, LogError};
+use hapax_store::codec::batch::{decode_batch, encode_batch};
+use hapax_store::log::{GroupLog, LogEntry, LogError, Purpose};
 use hapax_store::records::{AppliedMeta, PageSize, ScanPage, StoreError};
+use openraft::raft::ClientWriteResult;
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// The records that one step scans. About half of them are the child's.
@@ -23,7 +25,7 @@ const PAGE: PageSize = PageSize { rows: limits::ENTRY_COMMANDS, bytes: 2 * limit
 /// The bytes of log that one step reads.
 const LOG_BYTES_MAX: usize = 1 << 20;
 
-/// The reason why a replica returns no step.
+/// The reason why a replica returns or commits no step.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
     /// Another replica may lead.
@@ -32,6 +34,9 @@ pub enum StepError {
     /// Its records may be wrong.
     #[error("the replica's records differ from those of a peer")]
     Disputed,
+    /// Its log or its record store has no room.
+    #[error("the replica has no room for the step")]
+    Full,
     /// Its log or its records cannot be read.
     #[error(transparent)]
     Unreadable(#[from] io::Error),
@@ -66,6 +71,27 @@ pub async fn next(
         return Err(StepError::Disputed);
     }
     Ok(next.ok_or(StepError::NotLeader)??)
+}
+
+/// Commits a step on the leader of its shard, and waits until it is applied.
+///
+/// # Errors
+/// [`StepError`]. The step may still take effect.
+pub async fn commit(context: &Context, replica: &Replica, verb: SplitVerb) -> Result<(), StepError> {
+    let shard = replica.state();
+    let leader = CommittedLeader::new(shard.lead().ok_or(StepError::NotLeader)?.term);
+    let stamp = shard.stamp().ok_or(StepError::NotLeader)?;
+
+    let purpose = if matches!(verb.step, SplitStep::Fill(_)) { Purpose::Begin } else { Purpose::Free };
+    if context.log.check_room(purpose).is_err() || !shard.records.has_room(purpose) {
+        return Err(StepError::Full);
+    }
+
+    let (sender, applied) = oneshot::channel();
+    let responder = Responder::new(move |result: Option<ClientWriteResult<Types>>| drop(sender.send(result)));
+    let proposal = Proposal(encode_batch(&verb.into_entry(stamp)));
+    let _reported = replica.raft().write(proposal).responder(responder).with_leader(leader).await;
+    if matches!(applied.await, Ok(Some(Ok(_)))) { Ok(()) } else { Err(StepError::NotLeader) }
 }
 
 /// The log and the records of a replica. Reads may wait for the disk.

@@ -4,6 +4,7 @@ use crate::shard::consensus::state::ReplicaState;
 use crate::shard::serve::call::RangeRead;
 use hapax_core::portable::{ExportPage, PortableState};
 use hapax_core::request::{ExportAsk, ListAsk};
+use hapax_core::split::Slice;
 use hapax_core::view::{Page, Row};
 use hapax_core::{
     Address, Basis, ErrorCode, LogTime, Portable, Record, Refusal, Reply, StateKind, View, ViewLevel,
@@ -17,7 +18,7 @@ const SCANNED_RECORDS_MAX: usize = 4 * limits::LIST_ROWS as usize;
 
 /// Estimated limit of the rows in one page, bytes: with one more row of the largest size, a page must fit into a client's
 /// frame.
-const PAGE_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The rows of a page, where the next one starts, and the position that was read.
 type Rows<T> = (Vec<T>, Option<Address>, Witness);
@@ -86,7 +87,11 @@ fn rows<T>(
         shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX)
     };
     let (scanned, at) = scanned.map_err(failed)?;
-    if !at.split.serves_its_slice() {
+
+    // P12 of splits: a page of a narrower slice would pass for all that was asked.
+    let modulus = |slice: Option<Slice>| slice.map_or(shard.founded_shards, Slice::modulus);
+    let is_asked = modulus(Slice::from_number(ask.shard)) == modulus(at.split.get().map(|it| it.slice));
+    if !at.split.serves_its_slice() || !is_asked {
         return Err(hapax_core::split::moved());
     }
     let next = scanned.next.as_deref().map(Address::from_canonical).transpose().map_err(Refusal::from)?;
@@ -126,7 +131,7 @@ fn witness(shard: &ReplicaState, at: &AppliedMeta) -> Witness {
 }
 
 /// Upper estimate of a row's size, bytes.
-fn size_bytes(address: &Address, view: &View) -> usize {
+pub(crate) fn size_bytes(address: &Address, view: &View) -> usize {
     let detail = view.detail.as_ref().map_or(0, |detail| {
         let text = |text: Option<usize>| text.unwrap_or(0);
         text(detail.label.as_ref().map(|label| label.as_str().len()))
@@ -139,7 +144,7 @@ fn size_bytes(address: &Address, view: &View) -> usize {
 }
 
 /// Upper estimate of an exported row's size, bytes.
-fn portable_bytes(address: &Address, portable: &Portable) -> usize {
+pub(crate) fn portable_bytes(address: &Address, portable: &Portable) -> usize {
     let headers = match &portable.state {
         PortableState::Completed(completed) => completed.outcome.metadata.headers.len(),
         _ => 0,

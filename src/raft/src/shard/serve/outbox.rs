@@ -4,6 +4,7 @@ use crate::base::observe::Observer;
 use crate::base::served::{Served, Stage, address_hash};
 use crate::shard::serve::call::{QueuedCall, Work};
 use hapax_core::facts::Facts;
+use hapax_core::split::is_moved;
 use hapax_core::{Answer, Refusal, TraceParent, Verb};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -58,7 +59,8 @@ impl<'a> Outbox<'a> {
     /// Reports the answers to clients. It comes first, so that a caller with an answer finds it counted.
     fn observe(&self) {
         let now = Instant::now();
-        let of_clients = self.answers.iter().filter(|it| !it.call.is_of_cluster());
+        let of_clients =
+            self.answers.iter().filter(|it| !it.call.is_of_cluster() && !is_moved(&it.answer.reply));
         let mut served = Vec::with_capacity(self.answers.len());
         served.extend(of_clients.map(|it| it.served(self.shard, now)));
         if !served.is_empty() {

@@ -60,6 +60,11 @@ impl CallQueue {
         if over.is_empty() { Ok(()) } else { Err((over, refusals::overloaded("the shard's queue is full"))) }
     }
 
+    /// Has the calls that wait for a holder check whether the shard still owns their addresses.
+    pub fn wake_waiters(&self) {
+        let _stopped = self.events.send(Event::Narrowed);
+    }
+
     /// Calls that have yet to be proposed or answered.
     #[must_use]
     pub fn queued(&self) -> usize {

@@ -43,8 +43,6 @@ pub struct LiveReplica {
     pub log: Log,
     /// The known leaders.
     pub hints: LeaderHints,
-    /// The number of shards that share a quota.
-    pub shards: u32,
     /// The node's view of the routes.
     pub routes: Arc<NodeRoutes>,
 }
@@ -98,7 +96,8 @@ impl ReplicaView for LiveReplica {
         quota: QuotaLimits,
     ) -> Option<Reply> {
         let stamp = self.shard.stamp().unwrap_or_default();
-        self.shard.records.with_quotas(|quotas| quotas.refuse(command, found, quota, self.shards, stamp))?
+        let shares = self.shard.applied.lock().split.quota_shares(self.shard.founded_shards);
+        self.shard.records.with_quotas(|quotas| quotas.refuse(command, found, quota, shares, stamp))?
     }
 
     fn check_room(&self, purpose: Purpose) -> Result<(), Refusal> {

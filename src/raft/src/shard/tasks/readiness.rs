@@ -54,6 +54,7 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
             // During an upgrade from a version without it, it has no quorum yet.
             META_SHARD if context.links.has_old_node() => continue,
             META_SHARD => "the meta shard".to_owned(),
+            shard if map.unopened(shard).is_some() => continue,
             shard => format!("shard {shard}"),
         };
         let running = supervisor.running.read().clone();
@@ -97,7 +98,8 @@ fn lacking_voters(map: &Map, node_replicas_max: Option<u64>) -> Option<String> {
     // The seed of a recovery votes before the map says so.
     let voters =
         |row: &Row| row.members.iter().filter(|it| it.replica.incarnation() < row.arrived).count().max(1);
-    let lacking = map.rows.iter().filter(|row| voters(row) < wanted).count();
+    let lacking =
+        map.rows.iter().filter(|row| voters(row) < wanted && map.unopened(row.shard).is_none()).count();
     let paused = if map.settings.paused { "moves are paused; " } else { "" };
     (lacking > 0).then(|| {
         format!(

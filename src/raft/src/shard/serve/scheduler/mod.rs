@@ -69,6 +69,8 @@ pub enum Event {
     PageLoaded(CallId, Result<(Reply, Witness), Refusal>),
     /// A round to confirm leadership has ended.
     RoundEnded(u64, Result<(), Unconfirmed>),
+    /// A split has taken addresses away, so their holders end elsewhere.
+    Narrowed,
     /// An entry was applied, or has failed.
     EntryEnded(u64, Result<AppliedEntry, EntryError>),
 }
@@ -285,6 +287,7 @@ impl Scheduler {
                 }
                 Event::PageLoaded(id, page) => self.page_loaded(id, page, now),
                 Event::RoundEnded(round, result) => self.round_ended(round, result, now),
+                Event::Narrowed => self.look_for_all_waiters(now),
                 Event::EntryEnded(entry, result) => self.end_entry(entry, result, now),
             }
         }
@@ -518,6 +521,13 @@ impl Scheduler {
                 self.refuse(id, refusals::gave_up());
             }
         }
+    }
+
+    fn look_for_all_waiters(&mut self, now: &Now<'_>) {
+        let waiters = self.calls.iter().filter(|(_, waiting)| matches!(waiting.stage(), Stage::Holder));
+        let addresses: Vec<Address> =
+            waiters.filter_map(|(_, waiting)| waiting.call.address().cloned()).collect();
+        addresses.iter().for_each(|address| self.advance(address, None, now));
     }
 
     /// Makes a call wait for another caller's claim to end, unless too many calls do.

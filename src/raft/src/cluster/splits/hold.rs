@@ -1,0 +1,41 @@
+//! How long the calls for a child's slice are held, so that the child can catch up. Pure.
+
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The first hold. Each that ends without a seal doubles the next.
+const HOLD_MIN: Duration = Duration::from_millis(500);
+const HOLD_MAX: Duration = Duration::from_secs(4);
+/// Between two holds, calls are served this many times as long as they were held.
+const SERVED_PER_HELD: u32 = 4;
+
+/// The end and the length of the last hold.
+#[derive(Default)]
+pub(super) struct Hold(Option<(Instant, Duration)>);
+
+impl Hold {
+    /// Until when calls are held, now that the child is close. That may be in the past.
+    pub(super) fn until(&mut self, now: Instant) -> Instant {
+        let length = match self.0 {
+            None => HOLD_MIN,
+            Some((end, length)) if now < end + SERVED_PER_HELD * length => return end,
+            Some((_, length)) => (2 * length).min(HOLD_MAX),
+        };
+        self.0 = Some((now + length, length));
+        now + length
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calls_are_served_between_holds_that_grow_to_a_bound() {
+        let began = Instant::now();
+        let mut hold = Hold::default();
+        let ends = [0, 400, 2_499, 2_500, 7_500, 17_500, 37_500]
+            .map(|ms| (hold.until(began + Duration::from_millis(ms)) - began).as_millis());
+        assert_eq!(ends, [500, 500, 500, 3_500, 9_500, 21_500, 41_500]);
+    }
+}
