@@ -5,6 +5,7 @@ use crate::digests::{corrupt, is_stopped};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
+use bytes::Bytes;
 use hapax_core::request::GetAsk;
 use hapax_core::{Ask, Basis, Payload, Reply, StateKind};
 use hapax_raft::base::config::NodeLimits;
@@ -12,10 +13,11 @@ use hapax_raft::base::observe::Anomaly;
 use hapax_raft::node::Readiness;
 use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_store::disk::Disk;
-use hapax_store::records::MemoryEngine;
+use hapax_store::records::engine::RecordEngine as _;
 use hapax_wire::status::ShardRole;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
+use std::ops::Bound::Unbounded;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,13 +74,18 @@ fn lose_records(cluster: &Cluster, i: usize) {
 /// Flips a bit of the position up to which a node's records are applied, without which none of them can be used.
 fn flip_position(cluster: &Cluster, i: usize) {
     let Storage::Simulated(_, engine) = &cluster.homes[i].storage else { panic!("a simulated disk") };
-    let space = format!("{:08x}-{:016x}-1", 0, cluster.homes[i].id.replica(0).as_u64());
-    assert!(engine.flip_bit(&space, &[0xFD], 99), "the position is there");
+    assert!(engine.flip_bit(&space_of_shard(cluster, i), &[0xFD], 99), "the position is there");
 }
 
-fn size_of_records(cluster: &Cluster, i: usize) -> u64 {
+fn space_of_shard(cluster: &Cluster, i: usize) -> String {
+    format!("{:08x}-{:016x}-1", 0, cluster.homes[i].id.replica(0).as_u64())
+}
+
+/// Those of the data shard alone: the meta shard may write at any time.
+fn stored_rows(cluster: &Cluster, i: usize) -> Vec<(Bytes, Bytes)> {
     let Storage::Simulated(_, engine) = &cluster.homes[i].storage else { panic!("a simulated disk") };
-    <MemoryEngine as hapax_store::records::engine::RecordEngine>::size_bytes(engine)
+    let view = engine.space(&space_of_shard(cluster, i)).unwrap().view().unwrap();
+    view.rows(Unbounded, Unbounded).map(Result::unwrap).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -346,7 +353,7 @@ async fn records_that_no_replica_can_give_stay_where_they_are_and_that_is_said()
         cluster.stop(i).await;
         flip_position(&cluster, i);
     }
-    let sizes: Vec<u64> = (0..3).map(|i| size_of_records(&cluster, i)).collect();
+    let before: Vec<_> = (0..3).map(|i| stored_rows(&cluster, i)).collect();
     for i in 0..3 {
         cluster.start(i).await;
     }
@@ -358,9 +365,9 @@ async fn records_that_no_replica_can_give_stay_where_they_are_and_that_is_said()
             })
             .await;
     }
-    for (i, size) in sizes.into_iter().enumerate() {
+    for (i, rows) in before.into_iter().enumerate() {
         cluster.stop(i).await;
-        assert_eq!(size_of_records(&cluster, i), size, "nothing was removed");
+        assert!(rows.len() > 1 && stored_rows(&cluster, i) == rows, "nothing was removed");
     }
     // One is fixed: the others are filled from it.
     flip_position(&cluster, 1);
