@@ -10,6 +10,8 @@
 //! A history that cannot be decided, or that proves nothing since its faults were not proved or its
 //! phases too thin, is rejected as well.
 //!
+//! Where shards split, both tiers follow an address from the log of a shard into those of its descendants (`splits`).
+//!
 //! Taken for granted: at the beginning of a history every address is absent.
 
 pub mod generate;
@@ -19,6 +21,7 @@ mod marks;
 mod model;
 mod report;
 mod scan;
+mod splits;
 mod verdict;
 mod violation;
 mod witness;

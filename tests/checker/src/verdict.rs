@@ -39,7 +39,9 @@ pub struct Verdict {
     pub operations: u64,
     /// On how many addresses.
     pub addresses: u64,
-    /// How many of them nobody knows the effect of.
+    /// How many of those were answered by more than one shard.
+    pub moved: u64,
+    /// How many operations nobody knows the effect of.
     pub indefinite: u64,
     /// How many claims with a revision were answered, and how many imports; errors do not count.
     pub revisions: u64,
@@ -94,6 +96,7 @@ pub fn check(history: &History, options: &Options) -> Verdict {
     let mut report = Report::default();
     let index = verdict.timed("index", || Index::new(history, &defaults));
     verdict.addresses = index.groups.len() as u64;
+    verdict.moved = index.groups.iter().filter(|group| group.has_moved()).count() as u64;
     if options.scan {
         let scanned = verdict.timed("scan", || scan::check(&index, &mut report));
         (verdict.acknowledged, verdict.scanned) = (scanned.acknowledged, scanned.scanned);
@@ -206,6 +209,9 @@ impl fmt::Display for Verdict {
             "{} operations on {} addresses, {} with an unknown effect; {} of {} acknowledged keys scanned",
             self.operations, self.addresses, self.indefinite, self.scanned, self.acknowledged
         )?;
+        if self.moved > 0 {
+            writeln!(f, "moved: {} addresses were seen in more than one shard", self.moved)?;
+        }
         writeln!(f, "answered: {} claims with a revision, {} imports", self.revisions, self.imports)?;
         writeln!(f, "{}", self.marks)?;
         let took: Vec<_> = self.took_ms.iter().map(|(tier, ms)| format!("{tier} {ms:.1} ms")).collect();

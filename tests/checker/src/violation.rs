@@ -46,7 +46,7 @@ pub struct Violation {
 pub(crate) fn brief(operation: &Operation) -> String {
     let at = operation.witness.map_or_else(String::new, |witness| {
         let (index, position, time) = (witness.index, witness.position, witness.log_time_ms);
-        format!(" @{index}.{position} t={time}")
+        format!(" in shard {} @{index}.{position} t={time}", witness.shard)
     });
     let reply = serde_json::to_string(&operation.reply).unwrap_or_default();
     let shown: String = reply.chars().take(200).collect();

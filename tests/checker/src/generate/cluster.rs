@@ -2,24 +2,14 @@
 
 use super::calls::{Key, PER_TENANT, policy, tenant};
 use super::record::{Record, Stage};
+use super::shards::{self, EPOCH_MS, Shard};
 use super::tables::apply;
 use super::{Plan, Rng};
 use crate::history::{
     Basis, Call, ErrorCode, Get, List, Name, Operation, Phase, Policy, Reply, Row, StateKind, Witness,
 };
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
-
-/// Log time when the run begins.
-const EPOCH_MS: u64 = 1_700_000_000_000;
-
-#[derive(Debug)]
-struct Shard {
-    index: u64,
-    time_ms: u64,
-    /// The last entries' index and log time.
-    recent: VecDeque<(u64, u64)>,
-}
+use std::collections::BinaryHeap;
 
 /// What becomes of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +50,7 @@ pub(super) struct Run<'a> {
     next_id: u64,
     next_batch: u64,
     shards: Vec<Shard>,
+    shards_max: u32,
     policies: Vec<Policy>,
     clients: Vec<Name>,
     /// The addresses in use.
@@ -76,8 +67,7 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(plan: &'a Plan) -> Self {
-        let shard = |_| Shard { index: 7, time_ms: EPOCH_MS + 1000, recent: VecDeque::new() };
+    pub(super) fn new(plan: &'a Plan, shards_max: u32) -> Self {
         let mut run = Self {
             plan,
             done: Vec::new(),
@@ -87,7 +77,8 @@ impl<'a> Run<'a> {
             numbered: 0,
             next_id: 1,
             next_batch: 1,
-            shards: (0..plan.shards).map(shard).collect(),
+            shards: (0..plan.shards).map(|_| Shard::founded(plan.shards)).collect(),
+            shards_max,
             policies: (0..6).map(policy).collect(),
             clients: (0..plan.clients).map(|client| format!("client-{client}").into()).collect(),
             keys: Vec::new(),
@@ -128,6 +119,9 @@ impl<'a> Run<'a> {
         }
         while let Some(Reverse((time_us, _, event))) = self.events.pop() {
             self.now_us = time_us;
+            if self.is_split_due() {
+                shards::split(&mut self.shards, time_us, &mut self.rng);
+            }
             match event {
                 Event::Act(client) if self.next_id <= self.plan.operations => self.act(client),
                 Event::Act(_) => (),
@@ -136,6 +130,13 @@ impl<'a> Run<'a> {
         }
         self.scan();
         self.done
+    }
+
+    /// The splits are spread evenly over the run.
+    fn is_split_due(&self) -> bool {
+        let wanted = u64::from(self.shards_max.saturating_sub(self.plan.shards));
+        let done = self.shards.len() as u64 - u64::from(self.plan.shards);
+        done < wanted && self.next_id * (wanted + 1) > self.plan.operations * (done + 1)
     }
 
     fn phase(&self) -> Phase {
@@ -295,13 +296,12 @@ impl<'a> Run<'a> {
             let again = self.now_us + self.rng.between(1000, 8000);
             return self.store(again, frame);
         }
-        let shard = frame.key_of[0] % self.plan.shards;
-        let stamp_ms = self.shards[shard as usize].time_ms.max(EPOCH_MS + self.now_us / 1000);
-        let reads = frame.operations.len() == 1 && self.rng.per_mille(600);
-        let read = reads.then(|| self.read(shard, frame.key_of[0], &frame.operations[0], stamp_ms)).flatten();
+        let is_merged = self.shards_max > 0 && matches!(frame.operations[0].call, Call::List(_));
+        let reads = frame.operations.len() == 1 && (is_merged || self.rng.per_mille(600));
+        let read = reads.then(|| self.read(frame.key_of[0], &frame.operations[0])).flatten();
         let answers = match read {
             Some(answer) => vec![answer],
-            None => self.propose(shard, stamp_ms, &frame),
+            None => self.propose(&frame),
         };
         let mut free_us = self.now_us;
         let answered = frame.fate == Fate::Answered;
@@ -363,20 +363,19 @@ impl<'a> Run<'a> {
     }
 
     /// Answers without an entry, where the same reply follows at the shard's log time and at the stamp.
-    fn read(
-        &mut self,
-        shard: u32,
-        key: u32,
-        operation: &Operation,
-        stamp_ms: u64,
-    ) -> Option<(Reply, Witness)> {
+    fn read(&mut self, key: u32, operation: &Operation) -> Option<(Reply, Witness)> {
+        let shard = match &operation.call {
+            Call::List(list) => self.earliest_part(list),
+            _ => shards::owner(&self.shards, key),
+        };
+        let stamp_ms = self.shards[shard as usize].stamp_ms(self.now_us);
         let (index, time_ms) = (self.shards[shard as usize].index, self.shards[shard as usize].time_ms);
         let mut witness = Witness { shard, index, position: 0, log_time_ms: time_ms, basis: Basis::Read };
         if operation.not_after_ms.is_some() {
             return None;
         }
         if let Call::List(list) = &operation.call {
-            return Some((self.page(list, time_ms), witness));
+            return Some((self.page(list), witness));
         }
         let policy = &self.policies[self.operation_of(key)];
         let is_claim = matches!(operation.call, Call::Claim(_));
@@ -416,27 +415,32 @@ impl<'a> Run<'a> {
         reads.then_some((now, witness))
     }
 
-    /// Applies all calls of a frame in one entry.
-    fn propose(&mut self, shard: u32, stamp_ms: u64, frame: &Frame) -> Vec<(Reply, Witness)> {
-        let state = &mut self.shards[shard as usize];
-        state.index += 1;
-        state.time_ms = stamp_ms;
-        state.recent.push_back((state.index, stamp_ms));
-        if state.recent.len() > 32 {
-            state.recent.pop_front();
+    /// Of the shards that a page is merged from, the one with the lowest log time.
+    fn earliest_part(&self, list: &List) -> u32 {
+        let parts = (0..).zip(&self.shards).filter(|(number, _)| number % self.plan.shards == list.shard);
+        parts.min_by_key(|(_, shard)| shard.time_ms).map_or(list.shard, |(number, _)| number)
+    }
+
+    /// Applies all calls of a frame, in one entry of each shard that owns some.
+    fn propose(&mut self, frame: &Frame) -> Vec<(Reply, Witness)> {
+        let owners: Vec<u32> = frame.key_of.iter().map(|key| shards::owner(&self.shards, *key)).collect();
+        for (_, shard) in (0..).zip(&mut self.shards).filter(|(number, _)| owners.contains(number)) {
+            shard.append(self.now_us);
         }
-        let index = state.index;
+
         let mut answers = Vec::with_capacity(frame.operations.len());
         for (position, (operation, key)) in (0u32..).zip(frame.operations.iter().zip(&frame.key_of)) {
+            let shard = owners[position as usize];
+            let Shard { index, time_ms: stamp_ms, .. } = self.shards[shard as usize];
             let basis = Basis::Applied;
             let witness = Witness { shard, index, position, log_time_ms: stamp_ms, basis };
             let reply = match &operation.call {
-                Call::List(list) => self.page(list, stamp_ms),
+                Call::List(list) => self.page(list),
                 _ if operation.not_after_ms.is_some_and(|end| stamp_ms > end) => {
                     Reply::Error { code: ErrorCode::TooLate, definite: true }
                 }
                 call => {
-                    let token = index << 12 | u64::from(position);
+                    let token = self.shards[shard as usize].token(position);
                     let record = self.record_at(*key, stamp_ms);
                     let policy = &self.policies[self.operation_of(*key)];
                     let everyone = self.plan.everyone_reads;
@@ -450,7 +454,7 @@ impl<'a> Run<'a> {
         answers
     }
 
-    fn page(&self, list: &List, now_ms: u64) -> Reply {
+    fn page(&self, list: &List) -> Reply {
         let first = list.tenant.as_str().rsplit_once('-').and_then(|(_, it)| it.parse::<u32>().ok());
         let first = first.unwrap_or(0) * PER_TENANT;
         let mut rows = Vec::new();
@@ -461,6 +465,7 @@ impl<'a> Run<'a> {
             if !in_shard || !wanted || list.after.as_ref().is_some_and(|after| name <= after) {
                 continue;
             }
+            let now_ms = self.shards[shards::owner(&self.shards, number) as usize].time_ms;
             let Some(record) = self.record_at(number, now_ms) else { continue };
             let mut view = record.view(None, true);
             if list.state.is_some_and(|state| state != view.state) {
@@ -505,15 +510,13 @@ impl<'a> Run<'a> {
                     witness: None,
                 };
                 self.next_id += 1;
-                let shard = number % self.plan.shards;
-                let stamp_ms = self.shards[shard as usize].time_ms.max(EPOCH_MS + self.now_us / 1000);
-                let (reply, witness) = match self.read(shard, number, &operation, stamp_ms) {
+                let (reply, witness) = match self.read(number, &operation) {
                     Some(answer) => answer,
                     None => {
                         let operations = vec![operation.clone()];
                         let frame =
                             Frame { client: 0, key_of: vec![number], operations, fate: Fate::Answered };
-                        self.propose(shard, stamp_ms, &frame).swap_remove(0)
+                        self.propose(&frame).swap_remove(0)
                     }
                 };
                 (operation.reply, operation.witness) = (reply, Some(witness));

@@ -12,11 +12,12 @@ mod calls;
 mod cluster;
 mod record;
 mod rng;
+mod shards;
 mod tables;
 
 pub use rng::Rng;
 
-use crate::history::History;
+use crate::history::{Header, History};
 use cluster::Run;
 
 /// What to generate.
@@ -46,6 +47,13 @@ impl Plan {
     /// The whole history.
     #[must_use]
     pub fn history(&self) -> History {
-        History { operations: Run::new(self).run(), ..History::new(calls::header(self)) }
+        self.history_with_splits(0)
+    }
+
+    /// The whole history of a cluster that splits its shards, one after the other, until it has `shards_max`.
+    #[must_use]
+    pub fn history_with_splits(&self, shards_max: u32) -> History {
+        let header = Header { shards_max, ..calls::header(self) };
+        History { operations: Run::new(self, shards_max).run(), ..History::new(header) }
     }
 }

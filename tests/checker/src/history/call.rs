@@ -245,7 +245,7 @@ pub struct Get {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct List {
-    /// The shard.
+    /// The founding shard, with all that it has split into.
     pub shard: u32,
     /// Whose records.
     pub tenant: Name,

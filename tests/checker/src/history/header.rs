@@ -16,8 +16,11 @@ pub struct Header {
     pub seed: u64,
     /// How many nodes the cluster had.
     pub nodes: u32,
-    /// How many data shards.
+    /// How many data shards it was founded with.
     pub shards: u32,
+    /// The most data shards that it may have by splits; 0 if no split was ordered.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub shards_max: u32,
     /// How many replicas each shard had.
     pub replication: u32,
     /// Whether every caller may read every record's detail by get: so while no authentication is set.
@@ -55,6 +58,7 @@ impl Header {
             seed,
             nodes: 3,
             shards: 1,
+            shards_max: 0,
             replication: 3,
             everyone_reads: true,
             has_old_nodes: false,
@@ -68,6 +72,10 @@ impl Header {
 
 fn yes() -> bool {
     true
+}
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 fn is_true(value: &bool) -> bool {
@@ -207,7 +215,7 @@ pub struct Window {
     pub to_us: u64,
     /// By at most so much in all, ms.
     pub by_ms: u64,
-    /// The shard; every shard where absent.
+    /// The shard; every shard where absent. A child inherits the jumps of its ancestors from before its birth.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<u32>,
 }

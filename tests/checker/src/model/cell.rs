@@ -130,6 +130,9 @@ impl<'h> Cell<'h> {
     }
 }
 
+/// The bits of a token below its epoch.
+pub(crate) const PLACE_MAX: u64 = (1 << 56) - 1;
+
 /// A position in the entry of a log index, as a token names it.
 pub(crate) fn place(index: u64, position: u32) -> u64 {
     index << 12 | u64::from(position.min(0xfff))
@@ -149,7 +152,7 @@ impl Token {
     pub(crate) fn may_be(self, token: u64) -> bool {
         match self {
             Self::Known(known) => known == token,
-            Self::Unknown { places } => (places.0..=places.1).contains(&(token & ((1 << 56) - 1))),
+            Self::Unknown { places } => (places.0..=places.1).contains(&(token & PLACE_MAX)),
         }
     }
 }

@@ -15,7 +15,7 @@ mod revisions;
 mod settle;
 mod verbs;
 
-pub(crate) use cell::{Cell, Instant, Ref, place};
+pub(crate) use cell::{Cell, Instant, PLACE_MAX, Ref, place};
 
 use crate::history::{Call, Name, Policy, Reply, View};
 use cell::Token;
@@ -33,7 +33,7 @@ pub(crate) struct Event<'h> {
     pub(crate) exact: bool,
     /// Whether everybody may read details.
     pub(crate) everyone_reads: bool,
-    /// Between which places of the log it lies; see [`place`].
+    /// Between which places of the log it lies, with the shard's lift; see [`place`].
     pub(crate) places: (u64, u64),
 }
 

@@ -2,7 +2,7 @@
 
 use super::violation;
 use crate::history::{Basis, Call, Operation};
-use crate::index::{Index, place};
+use crate::index::Index;
 use crate::report::Report;
 
 pub(super) fn scan(index: &Index<'_>, report: &mut Report) {
@@ -14,7 +14,7 @@ pub(super) fn scan(index: &Index<'_>, report: &mut Report) {
                 let overtaken = |earlier: &&&Operation| {
                     // What only looks may be answered from anywhere between the commands beside it.
                     let counts = is_applied(earlier) || is_applied(later) && !waits(earlier);
-                    counts && place(later) < place(earlier)
+                    counts && index.place(later) < index.place(earlier)
                 };
                 if let Some(earlier) = frame[..number].iter().find(overtaken) {
                     let what = "it took effect before what it follows";

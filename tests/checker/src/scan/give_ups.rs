@@ -5,7 +5,7 @@
 
 use super::violation;
 use crate::history::{Call, Hash16, Name, Operation, Reply, StateKind, View};
-use crate::index::{Group, Index, place};
+use crate::index::{Group, Index};
 use crate::report::Report;
 use std::collections::HashSet;
 
@@ -26,13 +26,18 @@ pub(super) fn scan(index: &Index<'_>, report: &mut Report) {
                 report.add(violation("work given up", &[claim, give_up], "work began under this grant"));
             }
         }
-        for touch in &group.touches {
+        let placed = group.touches.iter().map(|touch| (touch, true));
+        for (touch, is_placed) in placed.chain(group.sightings.iter().map(|touch| (touch, false))) {
             let view = match (touch.row, &touch.operation.reply) {
                 (Some(row), _) => row,
                 (None, Reply::State(view)) => view,
                 _ => continue,
             };
-            if let Some(give_up) = ended_before(group, &give_ups, touch.operation, view) {
+            let is_before = |give_up: &Operation| match is_placed {
+                true => index.place(give_up) < index.place(touch.operation),
+                false => give_up.return_us.is_some_and(|at| at < touch.operation.invoke_us),
+            };
+            if let Some(give_up) = ended_before(group, &give_ups, is_before, view) {
                 let what = "a claim that was given up to the end still holds its key";
                 report.add(violation("left by a give-up", &[give_up, touch.operation], what));
             }
@@ -40,11 +45,11 @@ pub(super) fn scan(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// A give-up that came to its end before `reader` saw the claim's own mark, if every claim that can have set it has one.
+/// A give-up that came to its end before a reader saw the claim's own mark, if every claim that can have set it has one.
 fn ended_before<'h>(
     group: &Group<'h>,
     give_ups: &[&'h Operation],
-    reader: &Operation,
+    is_before: impl Fn(&Operation) -> bool,
     view: &View,
 ) -> Option<&'h Operation> {
     let is_held =
@@ -56,7 +61,7 @@ fn ended_before<'h>(
     let is_grant = |claim: &&Operation| matches!(&claim.reply, Reply::Granted(granted) if granted.token == view.token && !granted.recovered);
     let end_of = |claim: &Operation| {
         let ends = |give_up: &&Operation| gives_up(give_up, claim) && is_past(give_up, claim);
-        give_ups.iter().copied().filter(ends).find(|give_up| place(give_up) < place(reader))
+        give_ups.iter().copied().filter(ends).find(|give_up| is_before(give_up))
     };
     match marking().find(is_grant) {
         Some(claim) => end_of(claim),

@@ -3,6 +3,7 @@
 use super::Found;
 use crate::history::{Basis, Call, Class, ErrorCode, Granted, Operation, Reply, StateKind};
 use crate::index::Index;
+use crate::model::PLACE_MAX;
 
 /// What an answer says that no state allows.
 pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
@@ -10,7 +11,7 @@ pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
         .or_else(|| wrong_error(index, operation))
         .or_else(|| wrong_time(operation))
         .or_else(|| wrong_witness(operation))
-        .or_else(|| wrong_token(operation))
+        .or_else(|| wrong_token(index, operation))
 }
 
 fn wrong_kind(operation: &Operation) -> Found {
@@ -105,8 +106,8 @@ fn wrong_witness(operation: &Operation) -> Found {
         .then_some(("S9 stale", "a stale answer where none may be"))
 }
 
-/// S1: a token says where it was granted, and a shadow has none, nor anything else of a claim.
-fn wrong_token(operation: &Operation) -> Found {
+/// S1: a token says where it was granted, above its shard's one lift, and a shadow has none, nor anything else of a claim.
+fn wrong_token(index: &Index<'_>, operation: &Operation) -> Found {
     let Reply::Granted(granted) = &operation.reply else { return None };
     let witness = operation.witness?;
     if granted.token == 0 {
@@ -117,6 +118,7 @@ fn wrong_token(operation: &Operation) -> Found {
         return (**granted != shadow).then_some(("kinds", "a shadow with the parts of a claim"));
     }
     let place = witness.index << 12 | u64::from(witness.position);
-    let fits = granted.recovered || granted.token & ((1 << 56) - 1) == place;
+    let lifted = index.births.lift(witness.shard).and_then(|lift| place.checked_add(lift));
+    let fits = granted.recovered || Some(granted.token & PLACE_MAX) == lifted;
     (!fits).then_some(("S1 tokens", "a token that names another place in the log"))
 }

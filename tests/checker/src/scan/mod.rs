@@ -9,6 +9,7 @@ mod give_ups;
 mod kinds;
 mod leaks;
 mod order;
+mod owners;
 
 use crate::history::Operation;
 use crate::index::Index;
@@ -19,7 +20,10 @@ pub(crate) use final_scan::FinalScan;
 
 /// Runs every scanner.
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) -> FinalScan {
-    order::scan(index.history, report);
+    order::scan(index, report);
+    if index.lineage.has_splits() {
+        owners::scan(index, report);
+    }
     batches::scan(index, report);
     give_ups::scan(index, report);
     for operation in &index.history.operations {

@@ -1,7 +1,11 @@
 //! S9, S13: the log's order and its time agree with each other and with real time.
+//!
+//! A child's log goes on from what its ancestors' logs held before their seals.
 
-use crate::history::{Basis, Call, ClockBounds, History, Operation, Reply, Witness};
+use crate::history::{Basis, Call, Operation, Reply, Witness};
+use crate::index::{self, Index};
 use crate::report::Report;
+use crate::splits::new_token;
 use crate::violation::Violation;
 use std::collections::HashMap;
 
@@ -13,14 +17,15 @@ struct Told<'h> {
     returned_us: u64,
 }
 
-pub(super) fn scan(history: &History, report: &mut Report) {
+pub(super) fn scan(index: &Index<'_>, report: &mut Report) {
     let mut shards: HashMap<u32, Vec<Told<'_>>> = HashMap::new();
     let mut homes: HashMap<&str, Told<'_>> = HashMap::new();
-    for operation in &history.operations {
-        let (Some(witness), Some(returned_us)) = (operation.witness, operation.return_us) else { continue };
+    for operation in &index.history.operations {
+        let witness = index::witness(index.lineage, operation);
+        let (Some(witness), Some(returned_us)) = (witness, operation.return_us) else { continue };
         let told = Told { operation, witness, returned_us };
         shards.entry(witness.shard).or_default().push(told);
-        if let Some(address) = operation.call.address() {
+        if let Some(address) = operation.call.address().filter(|_| !index.lineage.has_splits()) {
             let home = homes.entry(address.as_str()).or_insert(told);
             if home.witness.shard != witness.shard {
                 report.add(violation("S9 shard", home, &told, "one address in two shards"));
@@ -29,10 +34,44 @@ pub(super) fn scan(history: &History, report: &mut Report) {
     }
     for told in shards.values_mut() {
         told.sort_by_key(|told| (told.witness.index, told.witness.position, told.operation.id));
+    }
+    for (shard, told) in &shards {
+        let inherited = inherited(index, *shard, &shards);
         scan_log(told, report);
-        scan_rate(&history.header.clock, told, report);
+        scan_birth(&inherited, told, report);
+        scan_rate(index, &inherited, told, report);
+    }
+    for told in shards.values_mut() {
         told.sort_by_key(|told| told.operation.invoke_us);
         scan_real_time(told, report);
+    }
+}
+
+/// What the ancestors of a shard answered before the seals that led to it, in the order of their logs.
+fn inherited<'h>(index: &Index<'_>, shard: u32, shards: &HashMap<u32, Vec<Told<'h>>>) -> Vec<Told<'h>> {
+    let ancestry: Vec<u32> = index.lineage.ancestry(shard).collect();
+    let before_seal = |pair: &[u32]| {
+        let last = index.births.before_seal(pair[0])?;
+        Some(shards.get(&pair[1])?.iter().take_while(move |told| told.witness.index <= last))
+    };
+    ancestry.windows(2).rev().filter_map(before_seal).flatten().copied().collect()
+}
+
+/// A child begins at or after the log time that it inherits, and above the tokens.
+fn scan_birth(inherited: &[Told<'_>], told: &[Told<'_>], report: &mut Report) {
+    let latest = inherited.iter().max_by_key(|told| told.witness.log_time_ms);
+    if let Some((before, first)) = latest.zip(told.iter().find(|told| !is_error(told)))
+        && first.witness.log_time_ms < before.witness.log_time_ms
+    {
+        report.add(violation("S13 log time", before, first, "log time goes back across a split"));
+    }
+
+    let token = |told: &Told<'_>| new_token(told.operation);
+    let highest = inherited.iter().max_by_key(|told| token(told));
+    if let Some((before, first)) = highest.zip(told.iter().find(|told| token(told).is_some()))
+        && token(first) <= token(before)
+    {
+        report.add(violation("S1 tokens", before, first, "tokens do not rise across a split"));
     }
 }
 
@@ -103,15 +142,20 @@ fn is_error(told: &Told<'_>) -> bool {
 
 /// Log time runs no faster than its bounds allow. Each entry was stamped before its log time was heard of, and an
 /// applied one while its calls were under way.
-fn scan_rate(clock: &ClockBounds, told: &[Told<'_>], report: &mut Report) {
+fn scan_rate(index: &Index<'_>, inherited: &[Told<'_>], told: &[Told<'_>], report: &mut Report) {
+    let clock = &index.history.header.clock;
+
     // The operation that allows the least to all that follow it in the log.
     let mut tightest: Option<(f64, Told<'_>)> = None;
-    for this in told {
-        let shard = Some(this.witness.shard);
-        if let Some((_, before)) = tightest {
+    for (number, this) in inherited.iter().chain(told).enumerate() {
+        if let Some((_, before)) = tightest.filter(|_| number >= inherited.len()) {
+            let is_on_the_way = |shard| {
+                shard >= before.witness.shard
+                    && index.lineage.ancestry(this.witness.shard).any(|it| it == shard)
+            };
             let passed_ms = this.returned_us.saturating_sub(before.operation.invoke_us).div_ceil(1000);
             let in_window = clock.jumps.iter().filter(|window| {
-                let mine = window.shard.is_none() || window.shard == shard;
+                let mine = window.shard.is_none_or(is_on_the_way);
                 mine && window.from_us <= this.returned_us && window.to_us >= before.operation.invoke_us
             });
             let jumped: u64 = in_window.map(|window| window.by_ms).sum();

@@ -1,6 +1,8 @@
 //! What a shard's witnesses say of moments that have none of their own.
 
 use crate::history::{Basis, History};
+use crate::index;
+use crate::splits::Lineage;
 
 /// Per shard: how far its log had come by which moment.
 #[derive(Debug)]
@@ -18,9 +20,11 @@ struct Shard {
 
 impl Bounds {
     pub(crate) fn new(history: &History) -> Self {
+        let lineage = Lineage::new(&history.header);
         let mut shards: Vec<Shard> = Vec::new();
         for operation in &history.operations {
-            let (Some(witness), Some(returned)) = (operation.witness, operation.return_us) else { continue };
+            let witness = index::witness(lineage, operation);
+            let (Some(witness), Some(returned)) = (witness, operation.return_us) else { continue };
             let at = usize::try_from(witness.shard).unwrap_or_default();
             if shards.len() <= at {
                 shards.resize_with(at + 1, Shard::default);

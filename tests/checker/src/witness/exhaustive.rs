@@ -3,22 +3,21 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test says what went wrong by failing")]
 
 use super::search::{End, Search};
-use super::{Bounds, Possible, Replay, STATES_MAX, known};
+use super::{Bounds, Possible, Replay, STATES_MAX};
 use crate::generate::{Plan, Rng};
 use crate::history::{
     Basis, Call, Claim, ErrorCode, Get, Hash16, Header, History, Operation, Phase, Policy, Reply, StateKind,
     View, Witness,
 };
-use crate::index::{Group, Index};
-use crate::model::Cell;
+use crate::index::Index;
 use std::collections::HashSet;
 
 /// The number of the reply that no state allows, if there is one, by all states that may be at each;
 /// an error where there are more than `most`.
-fn enumerate<'h>(replay: &mut Replay<'_, 'h>, group: &Group<'h>, most: usize) -> Result<Option<usize>, ()> {
-    let mut states = vec![Possible { cell: Cell::ABSENT, used: 0, at: 0 }];
+fn enumerate(replay: &mut Replay<'_, '_>, most: usize) -> Result<Option<usize>, ()> {
+    let mut states = vec![Possible::START];
     let mut found = Vec::new();
-    for (reply, (touch, gap)) in known(group).iter().enumerate() {
+    for (reply, (touch, gap)) in replay.known.clone().iter().enumerate() {
         let mut seen: HashSet<_> = states.iter().copied().collect();
         let mut done = 0;
         while done < states.len() {
@@ -30,7 +29,7 @@ fn enumerate<'h>(replay: &mut Replay<'_, 'h>, group: &Group<'h>, most: usize) ->
             }
         }
         for state in &states {
-            replay.apply(state, touch, &mut found);
+            replay.apply(state, touch, *gap, &mut found);
         }
         let mut seen = HashSet::new();
         states = found.drain(..).filter(|state| seen.insert(*state)).collect();
@@ -41,9 +40,9 @@ fn enumerate<'h>(replay: &mut Replay<'_, 'h>, group: &Group<'h>, most: usize) ->
     Ok(None)
 }
 
-fn search<'h>(replay: &mut Replay<'_, 'h>, group: &Group<'h>) -> (Result<Option<usize>, ()>, usize) {
+fn search(replay: &mut Replay<'_, '_>) -> (Result<Option<usize>, ()>, usize) {
     let mut search = Search::new(STATES_MAX);
-    let end = match search.run(replay, &known(group)) {
+    let end = match search.run(replay) {
         End::Possible => Ok(None),
         End::Impossible { reply, .. } => Ok(Some(reply)),
         End::TooMany => Err(()),
@@ -90,11 +89,11 @@ fn the_search_says_what_the_enumeration_says() {
         let bounds = Bounds::new(&history);
         for group in &index.groups {
             let mut replay = Replay::new(&index, group, &bounds);
-            let Ok(expected) = enumerate(&mut replay, group, 3000) else {
+            let Ok(expected) = enumerate(&mut replay, 3000) else {
                 many += 1;
                 continue;
             };
-            assert_eq!(search(&mut replay, group).0, Ok(expected), "seed {seed}, {}", group.address);
+            assert_eq!(search(&mut replay).0, Ok(expected), "seed {seed}, {}", group.address);
             *(if expected.is_none() { &mut possible } else { &mut impossible }) += 1;
             loose += usize::from(replay.loose.len() > 1);
             alike += usize::from(replay.loose.iter().enumerate().any(|(at, loose)| loose.kind != at));
@@ -149,7 +148,7 @@ fn search_lost_claims(
     let defaults = Policy::default();
     let index = Index::new(&history, &defaults);
     let bounds = Bounds::new(&history);
-    search(&mut Replay::new(&index, &index.groups[0], &bounds), &index.groups[0])
+    search(&mut Replay::new(&index, &index.groups[0], &bounds))
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! The search for one way through all replies of an address.
 
-use super::{Gap, Possible, Replay};
-use crate::index::Touch;
-use crate::model::Cell;
+use super::{Possible, Replay};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
@@ -15,7 +13,7 @@ type Order = (Reverse<usize>, u32, bool);
 pub(super) enum End<'h> {
     /// There is a way.
     Possible,
-    /// There is none: no state allows the reply of this number; one that came so far.
+    /// There is none: no state allows the reply of this number, or shows a row that is due before it; one that came so far.
     Impossible { reply: usize, state: Box<Possible<'h>> },
     /// More states than the bound.
     TooMany,
@@ -42,22 +40,29 @@ impl<'h> Search<'h> {
     }
 
     /// Goes through the replies, each with the gap before it.
-    pub(super) fn run(&mut self, replay: &mut Replay<'_, 'h>, known: &[(Touch<'h>, Gap)]) -> End<'h> {
-        let start = Possible { cell: Cell::ABSENT, used: 0, at: 0 };
-        let mut furthest = (0, start);
-        let mut next = Vec::new();
-        self.meet(0, 0, &mut vec![start]);
+    pub(super) fn run(&mut self, replay: &mut Replay<'_, 'h>) -> End<'h> {
+        let mut next = vec![Possible::START];
+        replay.sight(&mut next, 0, replay.gap(0), true);
+        let mut furthest = (0, next[0]);
+        self.meet(0, 0, &mut next);
+
         while let Some(((Reverse(reply), loosened, loosens), state)) = self.pop() {
-            let Some((touch, gap)) = known.get(reply) else { return End::Possible };
+            let gap = replay.gap(reply);
             if loosens {
-                replay.let_loose(&state, *gap, false, &mut next);
+                replay.let_loose(&state, gap, false, &mut next);
+                replay.sight(&mut next, reply, gap, false);
                 self.meet(reply, loosened + 1, &mut next);
             } else {
-                if reply > furthest.0 {
+                let may_go_on = replay.sightings.due(state.owed, reply).is_none();
+                if reply > furthest.0 || reply == furthest.0 && may_go_on && state.owed != furthest.1.owed {
                     furthest = (reply, state);
                 }
-                replay.apply(&state, touch, &mut next);
-                self.meet(reply + 1, loosened, &mut next);
+                if may_go_on {
+                    let Some((touch, _)) = replay.known.get(reply).copied() else { return End::Possible };
+                    replay.apply(&state, &touch, gap, &mut next);
+                    replay.sight(&mut next, reply + 1, replay.gap(reply + 1), true);
+                    self.meet(reply + 1, loosened, &mut next);
+                }
                 if !replay.loose.is_empty() {
                     self.open.entry((Reverse(reply), loosened, true)).or_default().push(state);
                 }

@@ -29,6 +29,8 @@
 //! - `claim n1 mark not_after N [waits]`: a marking claim; its grant says `marked`, or `untold` if the recorder lacks the field.
 //!   `give_up n1`: its release by the nonce. `stranger`: by another principal. `old_nodes`: the run has some.
 //! - `executed [T1] [apart] [cancelled]`: an execution, whose work began under that token or never.
+//! - `splits F MAX`: founded with F shards, it may get MAX. `shard N`: who answers. `lift N`: a token is N entries higher.
+//!   `moved`: refused with a witness. `twice`: a page repeats its row. `jump MS shard N`: that shard's time may jump.
 //! - lines about the run: `phase NAME`, `node N`, `planned ID KIND`, `fault ID KIND [proved]`, `expect reply
 //!   KIND`, `expect PHASE N`, `final_scan` (must be whole).
 //!
@@ -137,6 +139,16 @@ impl Teller {
                 self.tokens.insert(words[1].to_owned(), (self.index + ahead) << 12);
             }
             "policy" => self.policy(words[1], words[2]),
+            "splits" => {
+                self.history.header.shards = words[1].parse().unwrap();
+                self.history.header.shards_max = words[2].parse().unwrap();
+            }
+            "jump" => self.history.header.clock.jumps.push(Window {
+                from_us: self.now_us,
+                to_us: u64::MAX,
+                by_ms: words[1].parse().unwrap(),
+                shard: Some(words[3].parse().unwrap()),
+            }),
             "private" => self.history.header.everyone_reads = false,
             "old_nodes" => self.history.header.has_old_nodes = true,
             "executed" => self.history.executions.push(Execution {
@@ -226,7 +238,7 @@ impl Teller {
         let reply = self.reply(answered, &call, &witness);
         let answered_at = (reply != Reply::None).then_some(self.now_us);
         let id = number(asked, "id").unwrap_or(self.history.operations.len() as u64 + 1);
-        let told = !matches!(reply, Reply::None | Reply::Error { .. });
+        let told = !matches!(reply, Reply::None | Reply::Error { .. }) || answered[0] == "moved";
         self.history.operations.push(Operation {
             id,
             client: format!("c{id}").into(),
@@ -366,7 +378,8 @@ impl Teller {
             "granted" => {
                 let recovered = words.contains(&"recovered");
                 let name = words[1].to_owned();
-                let token = if recovered { self.token(words) } else { witness.index << 12 };
+                let lifted = witness.index + number(words, "lift").unwrap_or(0);
+                let token = if recovered { self.token(words) } else { lifted << 12 };
                 let token = number(words, "token").unwrap_or(token);
                 self.tokens.insert(name, token);
                 let Call::Claim(claim) = call else { panic!("granted to what is no claim") };
@@ -474,6 +487,7 @@ impl Teller {
                 Reply::None
             }
             "refused" => Reply::Error { code: ErrorCode::Unavailable, definite: true },
+            "moved" => Reply::Error { code: ErrorCode::NotLeader, definite: true },
             "unsure" => Reply::Error { code: ErrorCode::Deadline, definite: false },
             "too_late" => Reply::Error { code: ErrorCode::TooLate, definite: true },
             "quota" => Reply::Error { code: ErrorCode::Quota, definite: true },
@@ -489,7 +503,8 @@ impl Teller {
             Row { address: address(tenant, "pay", b"k"), view }
         });
         let next = words.contains(&"more").then(|| address("shop", "pay", b"k"));
-        Reply::Page { rows: listed.into_iter().collect(), next }
+        let again = listed.clone().filter(|_| words.contains(&"twice"));
+        Reply::Page { rows: listed.into_iter().chain(again).collect(), next }
     }
 
     fn view(&self, words: &[&str], attempt: u32, kept: (u64, u64)) -> View {
