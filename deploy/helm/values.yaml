@@ -13,7 +13,7 @@ image:
 
 # The number of nodes: 1, or 3 and more. Change it with `helm upgrade`, which drains nodes before it removes them.
 replicas: 3
-# Fixed when the cluster is founded; see docs/operating/sizing.md.
+# The number at the founding; never change it. `hapax cluster set --shards` splits them later: see docs/operating/splits.md.
 shards: 12
 # Whether the installation founds the cluster. With Argo CD, or other tools that use `helm template`, every sync counts as an
 # installation: set it to false after the first one, so that lost volumes never lead to a new, empty cluster.

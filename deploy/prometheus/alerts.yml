@@ -66,6 +66,17 @@ groups:
           action: "`hapax shard list` shows what the new replica lacks."
           runbook: docs/runbooks/move-stuck.md
 
+      - alert: HapaxSplitStuck
+        expr: >
+          max by (job) (hapax_shards_target) - max by (job) (hapax_shards) > 0
+          unless sum by (job) (rate(hapax_split_records_total[5m])) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the shards should split, but no record has moved for 30 minutes"
+          action: "`hapax cluster show` says what each split waits for."
+          runbook: docs/runbooks/split-stuck.md
+
       - alert: HapaxPlannerPaused
         expr: max by (job) (hapax_planner_paused) == 1
         for: 120m

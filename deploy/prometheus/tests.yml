@@ -517,6 +517,24 @@ tests:
               action: "Run `hapax cluster set --paused false` when the maintenance is over."
               runbook: docs/runbooks/cluster-paused.md
 
+  - name: a split is stuck only while no record moves
+    interval: 1m
+    input_series:
+      - {series: 'hapax_shards{job="hapax", instance="a"}', values: "3x100 6x10"}
+      - {series: 'hapax_shards_target{job="hapax", instance="a"}', values: "6x110"}
+      - {series: 'hapax_split_records_total{job="hapax", instance="a", step="copied"}', values: "0+1000x50 50000x60"}
+    alert_rule_test:
+      - {alertname: HapaxSplitStuck, eval_time: 80m, exp_alerts: []}
+      - alertname: HapaxSplitStuck
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: hapax}
+            exp_annotations:
+              summary: "the shards should split, but no record has moved for 30 minutes"
+              action: "`hapax cluster show` says what each split waits for."
+              runbook: docs/runbooks/split-stuck.md
+      - {alertname: HapaxSplitStuck, eval_time: 105m, exp_alerts: []}
+
   - name: the hit rate of an operation covers all nodes and tenants, and survives a restart
     interval: 1m
     input_series:

@@ -4,7 +4,7 @@
 {{- range $key, $value := $fixed }}
 {{- $before := dig "metadata" "annotations" $key $value (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name) }}
 {{- if ne $before $value }}
-{{- fail (printf "clusterId and shards are fixed when a cluster is founded: %s is %s, not %s" $key $before $value) }}
+{{- fail (printf "clusterId and shards are fixed when a cluster is founded: %s is %s, not %s. To get more shards, run `hapax cluster set --shards`" $key $before $value) }}
 {{- end }}
 {{- end }}
 apiVersion: v1

@@ -56,7 +56,7 @@ impl Inner {
         if self.routes.shards() == 0 {
             self.learn_first(until.deadline).await.map_err(|error| error.weakened(*in_doubt))?;
         }
-        let shard = call.request.ask.shard(self.routes.shards());
+        let shard = self.routes.shard_of(&call.request.ask);
         let mut call = Arc::new(call);
         let mut pause = Backoff::new(self.config.retry_backoff);
         let (mut hops, mut tries, mut avoid) = (0, 0, None);

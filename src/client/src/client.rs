@@ -8,7 +8,7 @@ use crate::env::{self, Env, Instant};
 use crate::error::Error;
 use crate::execute::{Marking, Slots};
 use crate::fork::Home;
-use crate::link::{Call, Origin, ask_init};
+use crate::link::{Call, Link, Origin, ask_init};
 use crate::pool::Pool;
 use crate::routes::{Addr, Routes};
 use crate::trace::TraceSource;
@@ -18,7 +18,7 @@ use hapax_wire::ClusterId;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::init::{InitReply, InitRequest};
 use hapax_wire::client::{ShardTable, Welcome};
-use hapax_wire::map::{Change, Map};
+use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -246,11 +246,18 @@ impl Client {
         self.inner().call(self.traced(request), until, &mut false).await.map(|answer| self.shown(answer))
     }
 
-    /// The latest known shard table.
+    /// The latest known table of the shards that the cluster was founded with. Each stands for all that it has split into.
     #[must_use]
     pub fn table(&self) -> Arc<ShardTable> {
         let none_yet = || Arc::new(ShardTable { version: 0, shards: Vec::new(), nodes: Vec::new() });
         self.inner().routes.table().unwrap_or_else(none_yet)
+    }
+
+    /// For the command line: the same, with the shards that splits have added. Their numbers may have gaps.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn whole_table(&self) -> Arc<ShardTable> {
+        self.inner().routes.whole_table().unwrap_or_else(|| self.table())
     }
 
     /// Reloads the shard table.
@@ -298,11 +305,29 @@ impl Client {
     /// # Errors
     /// `forbidden` without the role monitor, or admin for changes; `invalid`, naming the rule, if a change breaks one.
     pub async fn map(&self, changes: Vec<Change>) -> Result<Map, Error> {
+        let changes = &changes;
+        self.ask_for_map(|link, deadline| async move { link.map(changes.clone(), deadline).await }).await
+    }
+
+    /// For the command line: changes what the cluster's splits aim at, and returns its map.
+    ///
+    /// # Errors
+    /// As for [`Client::map`].
+    #[doc(hidden)]
+    pub async fn set_shards(&self, update: ShardsUpdate) -> Result<Map, Error> {
+        self.ask_for_map(|link, deadline| async move { link.set_shards(update, deadline).await }).await
+    }
+
+    /// Asks one node after the other, until one answers or refuses.
+    async fn ask_for_map<F>(&self, ask: impl Fn(Arc<Link>, Instant) -> F) -> Result<Map, Error>
+    where
+        F: Future<Output = Result<Map, Error>>,
+    {
         let deadline = env::after(self.inner().env.now(), self.timeout);
         let mut last = Error::definite(ErrorCode::Unavailable, "no node is known");
         for addr in self.inner().sources() {
             let answer = match self.inner().pool.link(&addr, deadline).await {
-                Ok(link) => link.map(changes.clone(), deadline).await,
+                Ok(link) => ask(link, deadline).await,
                 Err(error) => Err(error),
             };
             match answer {

@@ -3,9 +3,10 @@
 //! There are three sources: the shard table of any node, tables that nodes push when leaders change, and the hints of
 //! `not_leader`. All are only hints: a wrong guess costs a redirect, never a wrong answer.
 
-use hapax_core::LeaderHint;
 use hapax_core::limits::SHARDS;
-use hapax_wire::client::ShardTable;
+use hapax_core::split::Slice;
+use hapax_core::{Ask, LeaderHint};
+use hapax_wire::client::{ChildTable, ShardTable};
 use parking_lot::RwLock;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,6 +23,12 @@ pub(crate) struct Routes {
 #[derive(Debug, Default)]
 struct State {
     table: Option<Arc<ShardTable>>,
+    /// The same with the shards that splits have added.
+    whole: Option<Arc<ShardTable>>,
+    /// As in the [`ChildTable`] that `whole` was made with; 0 without one.
+    modulus: u32,
+    /// The newest such table. It takes effect with the table that follows it.
+    children: Option<Arc<ChildTable>>,
     /// The leaders' addresses by shard.
     leaders: Vec<Option<Addr>>,
     replicas: Vec<Vec<Addr>>,
@@ -54,14 +61,45 @@ impl Routes {
         *state = State::of(table, &state);
     }
 
+    /// Keeps the children for the next table, unless they are older than the known ones or invalid.
+    pub(crate) fn learn_children(&self, children: ChildTable) {
+        let is_valid = (1..=SHARDS).contains(&children.modulus)
+            && children.shards.is_sorted_by(|one, next| one.shard < next.shard)
+            && children.shards.iter().all(|it| it.shard < SHARDS);
+        let mut state = self.state.write();
+        if is_valid && state.children.as_ref().is_none_or(|known| known.version <= children.version) {
+            state.children = Some(Arc::new(children));
+        }
+    }
+
+    /// The table with the shards that splits have added, once there is one.
+    pub(crate) fn whole_table(&self) -> Option<Arc<ShardTable>> {
+        self.state.read().whole.clone()
+    }
+
+    /// The shard whose leader is best asked. Any node passes a call on to the right one.
+    pub(crate) fn shard_of(&self, ask: &Ask) -> u32 {
+        let state = self.state.read();
+        if let Some(range) = ask.range() {
+            return Slice::from_number(range.shard).map_or(range.shard, Slice::shard);
+        }
+        if state.modulus == 0 {
+            return ask.shard(state.founded());
+        }
+
+        let is_known = |shard: &u32| state.replicas.get(*shard as usize).is_some_and(|it| !it.is_empty());
+        let shards = [2 * state.modulus, state.modulus].map(|modulus| ask.shard(modulus));
+        shards.into_iter().find(is_known).unwrap_or_else(|| ask.shard(state.founded()))
+    }
+
     /// The table, once there is one.
     pub(crate) fn table(&self) -> Option<Arc<ShardTable>> {
         self.state.read().table.clone()
     }
 
-    /// The number of data shards; 0 until a table is known.
+    /// The number of data shards at the founding; 0 until a table is known.
     pub(crate) fn shards(&self) -> u32 {
-        u32::try_from(self.state.read().leaders.len()).unwrap_or(0)
+        self.state.read().founded()
     }
 
     /// Incremented with every adopted table.
@@ -127,23 +165,38 @@ impl Routes {
 
 impl State {
     fn of(table: &ShardTable, known: &Self) -> Self {
+        let mut whole = table.clone();
+        let children = known.children.iter().flat_map(|it| &it.shards);
+        whole.shards.extend(children.filter(|it| it.shard as usize >= table.shards.len()).cloned());
+
         let addrs: HashMap<u64, Addr> =
             table.nodes.iter().map(|node| (node.id, node.client_addr.as_str().into())).collect();
-        let leaders = table.shards.iter().enumerate().map(|(at, shard)| {
+        let count = whole.shards.last().map_or(0, |last| last.shard as usize + 1);
+        let mut leaders = vec![None; count];
+        let mut replicas = vec![Vec::new(); count];
+        for shard in &whole.shards {
             // A table without a leader does not override another node's hint.
+            let at = shard.shard as usize;
             let hinted = || known.leaders.get(at).cloned().flatten();
-            shard.leader.and_then(|leader| addrs.get(&leader).cloned()).or_else(hinted)
-        });
-        let replicas = table.shards.iter().map(|shard| {
-            shard.replicas.iter().filter_map(|replica| addrs.get(&replica.node).cloned()).collect()
-        });
+            leaders[at] = shard.leader.and_then(|leader| addrs.get(&leader).cloned()).or_else(hinted);
+            replicas[at] =
+                shard.replicas.iter().filter_map(|replica| addrs.get(&replica.node).cloned()).collect();
+        }
+
         Self {
-            leaders: leaders.collect(),
-            replicas: replicas.collect(),
+            leaders,
+            replicas,
             nodes: table.nodes.iter().filter_map(|node| addrs.get(&node.id).cloned()).collect(),
             table: Some(Arc::new(table.clone())),
+            whole: Some(Arc::new(whole)),
+            modulus: known.children.as_ref().map_or(0, |it| it.modulus),
+            children: known.children.clone(),
             generation: known.generation + 1,
         }
+    }
+
+    fn founded(&self) -> u32 {
+        self.table.as_ref().and_then(|table| u32::try_from(table.shards.len()).ok()).unwrap_or(0)
     }
 }
 
@@ -211,6 +264,45 @@ mod tests {
         routes.not_there(0, &"n3:1".into());
         assert_eq!(leader(&routes, 0), "n1:1");
         routes.hint(7, &LeaderHint { node: 3, client_addr: "n3:1".to_owned() });
+    }
+
+    #[test]
+    fn a_call_goes_to_the_child_that_has_its_address() {
+        let routes = Routes::default();
+        let get_in = |shard| {
+            let address = |n: u32| {
+                let key = hapax_core::Key::new(n.to_string()).unwrap();
+                hapax_core::Address::new(
+                    &hapax_core::Tenant::new("acme").unwrap(),
+                    &hapax_core::Operation::new("pay").unwrap(),
+                    &key,
+                )
+            };
+            let address = (0..).map(address).find(|it| it.shard(4) == shard).unwrap();
+            Ask::Get(hapax_core::request::GetAsk { address, fingerprint: None, wait_ms: 0, stale: false })
+        };
+        let asked = || [0, 1, 2, 3].map(|shard| leader(&routes, routes.shard_of(&get_in(shard))));
+        let children = |version, modulus, shards: &[usize]| ChildTable {
+            version,
+            modulus,
+            shards: shards
+                .iter()
+                .map(|it| table(0, &[None, None, Some(2), Some(3)]).shards.remove(*it))
+                .collect(),
+        };
+
+        routes.learn_children(children(2, 2, &[3]));
+        routes.learn(&table(2, &[Some(1), Some(1)]));
+        assert_eq!(asked(), ["n1:1", "n1:1", "n1:1", "n3:1"]);
+
+        for children in
+            [children(3, 4, &[2, 3]), children(1, 2, &[]), children(4, 0, &[]), children(4, 4, &[3, 2])]
+        {
+            routes.learn_children(children);
+            routes.learn(&table(4, &[Some(1), Some(1)]));
+            assert_eq!(asked(), ["n1:1", "n1:1", "n2:1", "n3:1"]);
+        }
+        assert_eq!((routes.shards(), routes.whole_table().unwrap().shards.len()), (2, 4));
     }
 
     #[test]

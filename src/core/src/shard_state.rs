@@ -229,7 +229,11 @@ fn apply_split<R: Records>(
     // P8.
     if let SplitStep::Open(opening) = &verb.step {
         routes.lift_to(opening.floor, at);
-        routes.table.clone_from(&opening.routes);
+
+        // A recovered child may have had a later table than any `Open`, and waits for the coordinator's.
+        if !routes.table.as_ref().is_some_and(|table| table.is_unknown) {
+            routes.table.clone_from(&opening.routes);
+        }
         effects.0.add(&(3u8, at.position, &*routes));
     }
 

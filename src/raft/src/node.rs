@@ -35,9 +35,9 @@ use hapax_host::stop::StopFlag;
 use hapax_store::disk::Disk;
 use hapax_store::log::Log;
 use hapax_store::records::RecordStore;
-use hapax_wire::client::ShardTable;
+use hapax_wire::client::{ChildTable, ShardTable};
 use hapax_wire::founding::Stage;
-use hapax_wire::map::{Change, Map, MapError, SplitChange};
+use hapax_wire::map::{Change, Map, MapError, ShardsUpdate, SplitChange};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::path::Path;
@@ -120,6 +120,7 @@ impl Node {
             waves: watch::Sender::new(()),
             uncounted: Arc::default(),
             routes: Arc::default(),
+            splits: Mutex::default(),
             hints: Arc::new(|_| None),
             leader_changes: watch::Sender::new(0),
             shards: map.now().founded_shards(),
@@ -239,6 +240,12 @@ impl Node {
         status::table(&self.router)
     }
 
+    /// The same for the shards that splits have added, if there are any.
+    #[must_use]
+    pub fn child_table(&self) -> Option<ChildTable> {
+        status::child_table(&self.router)
+    }
+
     /// The number of leader changes that this node has seen.
     #[must_use]
     pub fn table_changes(&self) -> watch::Receiver<u64> {
@@ -259,15 +266,12 @@ impl Node {
         edit(&self.router, changes, within).await
     }
 
-    /// Orders the shards to split until there are this many. The count before a doubling cancels it, unless a shard has sealed.
+    /// Changes what the splits aim at. The count before a doubling cancels it, unless a shard has sealed.
     ///
     /// # Errors
-    /// [`EditError`], also in a cluster that is a region.
-    pub async fn set_shards(&self, count: u32, within: Duration) -> Result<Arc<Map>, EditError> {
-        if self.context().config.region.is_some() {
-            return Err(MapError::Rule("the shards of a region cannot split".to_owned()).into());
-        }
-        edit_with(&self.router, &|map| map.with_split(SplitChange::Target(count)), within).await
+    /// [`EditError`].
+    pub async fn set_shards(&self, update: ShardsUpdate, within: Duration) -> Result<Arc<Map>, EditError> {
+        edit_with(&self.router, &|map| map.with_split(SplitChange::Set(update)), within).await
     }
 
     /// The newest map of the cluster; if the meta shard does not answer soon, the newest that this node has.

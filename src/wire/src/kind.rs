@@ -41,6 +41,10 @@ pub const INIT_ANSWER: u8 = 18;
 pub const INSPECT_ASK: u8 = 19;
 /// Node to client: the report.
 pub const INSPECT_ANSWER: u8 = 20;
+/// Client to node: changes what the cluster's splits aim at.
+pub const SHARDS_ASK: u8 = 21;
+/// Node to client: the shards that splits have added.
+pub const CHILD_TABLE: u8 = 22;
 
 /// Peers: introduces the node, with its supported versions.
 pub const PEER_HELLO: u8 = 64;

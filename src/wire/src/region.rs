@@ -15,6 +15,7 @@ use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use hapax_core::past::Remembered;
 use hapax_core::regions::{Extension, Gap, Prefix, Route, Vote};
+use hapax_core::split::Slice;
 use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, tagged};
 
 /// The first message of both sides.
@@ -92,7 +93,7 @@ pub enum RegionAsk {
     Vote(Ballot),
     /// To become home by a handover: `Done` once it is.
     TakeOver,
-    /// For the next batch of a feed: `Batch`.
+    /// For the next batch of a feed: `Batch` or `Feeds`.
     Pull(Pull),
     /// To serve calls: `Answers`.
     Calls(Vec<RegionCall>),
@@ -120,10 +121,13 @@ pub enum RegionReply {
     Routes(Memberships),
     /// As `Voted`, from a member that may have forgotten votes at a start at this time. From version 5.
     VotedAfterStart((Report, LogTime)),
+    /// The shard has another slice: these feeds replace all that they overlap. From version 5.
+    Feeds(Vec<Cursor>),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
     6 => Described(Box<Description>), 7 => Routes(Memberships), 8 => VotedAfterStart((Report, LogTime)),
+    9 => Feeds(Vec<Cursor>),
 });
 
 /// The routes of a region that name another one as a member.
@@ -177,7 +181,7 @@ pub struct Report {
     pub is_home: bool,
     /// Whether it is a candidate that serves at the end, drained or not; or a home that may lack something unknown to it.
     pub is_failing_over: bool,
-    /// The number of its data shards.
+    /// The number of data shards that it was founded with.
     pub shards: u32,
     /// The highest generation of the other region of which it has every change. From a witness: 0, or the generation whose
     /// `policies` it passes on.
@@ -216,30 +220,37 @@ pub struct Cursor {
     pub scan: Option<Scan>,
     /// The term and the time of the entry at `index`: another history of the log has other ones. From command format 4.
     pub entry: Option<(u64, LogTime)>,
+    /// The addresses that the feed is for; `None` for those that its shard was founded with. From version 5.
+    pub slice: Option<Slice>,
 }
 
 /// In the byte that says whether a cursor has a scan: it has an entry.
 const HAS_ENTRY: u8 = 2;
+/// The same for a slice.
+const HAS_SLICE: u8 = 4;
 
 impl Encode for Cursor {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
-        let Self { seeded, index, skip, position, scan, entry } = self;
-        let parts = u8::from(scan.is_some()) | entry.map_or(0, |_| HAS_ENTRY);
+        let Self { seeded, index, skip, position, scan, entry, slice } = self;
+        let parts =
+            u8::from(scan.is_some()) | entry.map_or(0, |_| HAS_ENTRY) | slice.map_or(0, |_| HAS_SLICE);
         (seeded, index, skip, position, parts).encode(encoder)?;
         scan.iter().try_for_each(|scan| scan.encode(encoder))?;
-        entry.iter().try_for_each(|entry| entry.encode(encoder))
+        entry.iter().try_for_each(|entry| entry.encode(encoder))?;
+        slice.iter().try_for_each(|slice| slice.encode(encoder))
     }
 }
 
 impl<C> Decode<C> for Cursor {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
         let (seeded, index, skip, position, parts): (_, _, _, _, u8) = Decode::decode(decoder)?;
-        if parts > (1 | HAS_ENTRY) {
+        if parts > (1 | HAS_ENTRY | HAS_SLICE) {
             return Err(DecodeError::Other("scan"));
         }
         let scan = (parts & 1 != 0).then(|| Decode::decode(decoder)).transpose()?;
         let entry = (parts & HAS_ENTRY != 0).then(|| Decode::decode(decoder)).transpose()?;
-        Ok(Self { seeded, index, skip, position, scan, entry })
+        let slice = (parts & HAS_SLICE != 0).then(|| Decode::decode(decoder)).transpose()?;
+        Ok(Self { seeded, index, skip, position, scan, entry, slice })
     }
 }
 

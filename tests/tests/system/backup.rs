@@ -16,7 +16,7 @@ fn text(path: &Path) -> String {
     path.display().to_string()
 }
 
-async fn restored(backup: &str, spec: Spec) -> Result<TestCluster> {
+pub(crate) async fn restored(backup: &str, spec: Spec) -> Result<TestCluster> {
     let cluster = TestCluster::prepare(program!(), spec)?;
     cluster.command().succeeds(&["restore", backup, "--config", &text(&cluster.config_file(0))]).await?;
     cluster.launch_all()?;

@@ -44,6 +44,7 @@ mod security_between_nodes;
 mod seen;
 mod short_of_room;
 mod silent_connections;
+mod splitting;
 mod terminal;
 mod upgrading;
 mod waiting;

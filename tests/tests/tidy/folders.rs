@@ -42,6 +42,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
             "refusals",
             "spawn",
             "rules < refusals",
+            "facts",
             "link",
             "local",
             "leaders",

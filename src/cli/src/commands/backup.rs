@@ -14,11 +14,13 @@ use futures_util::stream::FuturesUnordered;
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
 use hapax_core::regions::Prefix;
+use hapax_core::split::Slice;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -68,12 +70,18 @@ impl BackupArgs {
         }
         let dir = if self.keep.is_some() { self.dir.join(series::name(began_ms)) } else { self.dir.clone() };
         let backup = Backup::create(&dir)?;
-        let count = map.shards();
+        let slices: VecDeque<Slice> = map.slices().collect();
+        let count = u32::try_from(slices.len())?;
         let others =
             (1..count).take(SHARDS_AT_ONCE - 1).map(|_| session.another(globals, map.cluster, founding));
-        let saving =
-            Saving { backup: &backup, patience: globals.timeout, bar: shard_bar(count), bytes: Cell::new(0) };
-        let shards = match saving.save_all(session.client(), others.collect(), count, screen).await {
+        let saving = Saving {
+            backup: &backup,
+            founded: map.founded_shards(),
+            patience: globals.timeout,
+            bar: shard_bar(count),
+            bytes: Cell::new(0),
+        };
+        let shards = match saving.save_all(session.client(), others.collect(), slices, screen).await {
             Ok(shards) => shards,
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
@@ -103,6 +111,8 @@ impl BackupArgs {
 /// The shards of a backup, while they are saved.
 struct Saving<'a> {
     backup: &'a Backup,
+    /// How many shards the cluster was founded with.
+    founded: u32,
     /// How long a shard may be without a leader that answers.
     patience: Duration,
     bar: ProgressBar,
@@ -117,42 +127,51 @@ impl Saving<'_> {
         self,
         first: &Client,
         mut others: FuturesUnordered<impl Future<Output = Option<Client>>>,
-        count: u32,
+        mut waiting: VecDeque<Slice>,
         screen: Screen,
     ) -> anyhow::Result<Vec<ShardFile>> {
-        let (mut waiting, mut running, mut shards) = (0..count, FuturesUnordered::new(), Vec::new());
-        let (this, mut idle) = (&self, Some(first.clone()));
+        let mut running = FuturesUnordered::new();
+        let mut shards = Vec::new();
+        let mut idle = vec![first.clone()];
+        let this = &self;
         loop {
-            if let Some(client) = idle.take()
-                && let Some(shard) = waiting.next()
+            while !waiting.is_empty()
+                && let Some((client, slice)) =
+                    idle.pop().and_then(|client| Some((client, waiting.pop_front()?)))
             {
-                running.push(async move { (shard, this.save(&client, shard).await, client) });
+                running.push(async move { (slice, this.save(&client, slice).await, client) });
             }
             if running.is_empty() {
                 shards.sort_unstable_by_key(|file: &ShardFile| file.shard);
                 return Ok(shards);
             }
             tokio::select! {
-                Some(client) = others.next() => idle = client,
-                Some((shard, saved, client)) = running.next() => {
+                Some(client) = others.next() => idle.extend(client),
+                Some((asked, saved, client)) = running.next() => {
+                    let shard = asked.shard();
                     let file = saved.map_err(|error| anyhow!("shard {shard} was not saved: {error:#}"))?;
+                    waiting.extend(given_away(asked, file.slice(self.founded).unwrap_or(asked)));
+
+                    let count = shards.len() + 1 + running.len() + waiting.len();
+                    self.bar.set_length(count as u64);
                     let line = format!("shard {shard}: {} records ({} of {count})\n", file.records, shards.len() + 1);
                     self.bar.inc(1);
                     self.bar.suspend(|| screen.err(&line))?;
                     shards.push(file);
-                    idle = Some(client);
+                    idle.push(client);
                 }
             }
         }
     }
 
     /// Asks the replicas of a shard in turn until its leader has sent all of it.
-    async fn save(&self, client: &Client, shard: u32) -> anyhow::Result<ShardFile> {
+    async fn save(&self, client: &Client, slice: Slice) -> anyhow::Result<ShardFile> {
+        let shard = slice.shard();
         let (mut failing_since, mut rounds) = (None, 0);
         loop {
             let mut reasons = Vec::new();
             for addr in replicas(client, shard) {
-                match self.download(client, &addr, shard).await {
+                match self.download(client, &addr, slice).await {
                     Ok(file) => return self.sync_and_verify(file, shard).await,
                     Err(error) if is_temporary(&error) => reasons.push(format!("{addr}: {error}")),
                     Err(error) => return Err(error),
@@ -169,14 +188,21 @@ impl Saving<'_> {
         }
     }
 
-    async fn download(&self, client: &Client, addr: &str, shard: u32) -> anyhow::Result<File> {
-        let mut file = self.backup.create_shard(shard)?;
-        let mut request = AdminRequest::Export(shard);
-        while let AdminReply::Part(part) = client.admin(addr, request).await? {
+    async fn download(&self, client: &Client, addr: &str, slice: Slice) -> anyhow::Result<File> {
+        let mut file = self.backup.create_shard(slice.shard())?;
+
+        // Earlier releases know only the first form, which a shard refuses once it has split.
+        let mut reply = match client.admin(addr, AdminRequest::Export(slice.to_request(self.founded))).await {
+            Err(error) if error.code() == ErrorCode::Version => {
+                client.admin(addr, AdminRequest::Export(slice.to_number())).await?
+            }
+            reply => reply?,
+        };
+        while let AdminReply::Part(part) = reply {
             file.write_all(part.as_slice())?;
             self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);
             self.bar.set_message(format!("{} received", HumanBytes(self.bytes.get())));
-            request = AdminRequest::NextPart;
+            reply = client.admin(addr, AdminRequest::NextPart).await?;
         }
         Ok(file)
     }
@@ -192,10 +218,18 @@ impl Saving<'_> {
     }
 }
 
-/// The client addresses of a shard's replicas, the leader first.
+/// P12 of splits: the slices that a shard has given to others, if it has `saved` of the one that it was asked for.
+fn given_away(asked: Slice, saved: Slice) -> impl Iterator<Item = Slice> {
+    let halves = std::iter::successors(asked.halves(), |[kept, _]| kept.halves());
+    halves.map(|[_, given]| given).take_while(move |given| given.modulus() <= saved.modulus())
+}
+
+/// The client addresses of a shard's replicas, the leader first; those of all nodes for a shard that has just opened.
 fn replicas(client: &Client, shard: u32) -> Vec<String> {
-    let table = client.table();
-    let Some(entry) = table.shards.iter().find(|entry| entry.shard == shard) else { return Vec::new() };
+    let table = client.whole_table();
+    let Some(entry) = table.shards.iter().find(|entry| entry.shard == shard) else {
+        return table.nodes.iter().map(|node| node.client_addr.clone()).collect();
+    };
     let mut nodes: Vec<_> =
         table.nodes.iter().filter(|node| entry.replicas.iter().any(|it| it.node == node.id)).collect();
     nodes.sort_by_key(|node| entry.leader != Some(node.id));

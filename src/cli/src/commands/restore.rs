@@ -78,7 +78,7 @@ impl RestoreArgs {
             .worker_threads(SHARDS_AT_ONCE)
             .enable_all()
             .build()?;
-        let progress = Progress { bar: bar("restoring", manifest.bytes().saturating_mul(2)), screen };
+        let progress = Progress { bar: bar("restoring", restore.bytes()), screen };
         let running = runtime.block_on(restore.run(&config, world, progress))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
         let reached_ms = manifest.routes.iter().filter_map(|copy| copy.reached_ms).fold(began_ms, u64::min);

@@ -11,6 +11,7 @@ mod json;
 pub(crate) mod progress;
 pub(crate) mod reports;
 pub(crate) mod sheet;
+pub(crate) mod splits;
 #[cfg(test)]
 mod tests;
 

@@ -29,9 +29,9 @@ use call_slots::CallSlots;
 use hapax_core::{Answer, ErrorCode, Reply, Request, TraceParent};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
-use hapax_wire::map::{Change, Map};
+use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
-use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_TRACES};
+use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS, VERSION_OF_TRACES};
 use pending::{Pending, Waiting};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -52,6 +52,7 @@ enum Outgoing {
     TableAsk { id: u64 },
     StatusAsk { id: u64 },
     MapAsk { id: u64, changes: Vec<Change> },
+    ShardsAsk { id: u64, update: ShardsUpdate },
     AdminAsk { id: u64, request: AdminRequest },
     Ping { nonce: u64 },
 }
@@ -134,7 +135,20 @@ impl Link {
             let text = "the node runs an older version, whose cluster cannot change";
             return Err(Error::definite(ErrorCode::Version, text));
         }
-        match self.ask(Purpose::Question, |id| Outgoing::MapAsk { id, changes }, deadline).await? {
+        self.ask_for_map(|id| Outgoing::MapAsk { id, changes }, deadline).await
+    }
+
+    /// Changes what the cluster's splits aim at, and returns its map.
+    pub(crate) async fn set_shards(&self, update: ShardsUpdate, deadline: Instant) -> Result<Map, Error> {
+        if self.version < VERSION_OF_SPLITS {
+            let text = "the node runs an older version, whose shards cannot split: upgrade all nodes first";
+            return Err(Error::definite(ErrorCode::Version, text));
+        }
+        self.ask_for_map(|id| Outgoing::ShardsAsk { id, update }, deadline).await
+    }
+
+    async fn ask_for_map(&self, make: impl FnOnce(u64) -> Outgoing, deadline: Instant) -> Result<Map, Error> {
+        match self.ask(Purpose::Question, make, deadline).await? {
             ToClient::MapIs(is) => Map::from_bytes(is.map.as_slice())
                 .map_err(|error| Error::definite(ErrorCode::Version, error.to_string())),
             ToClient::Answer(answer) => Err(refused(answer.answer)),

@@ -71,6 +71,7 @@ fn take_all(
 fn sort(shared: &Shared, message: ToClient, answers: &mut Vec<(u64, Result<ToClient, Error>)>) {
     match message {
         ToClient::Table(table) if table.id == 0 => shared.routes.learn(&table.table),
+        ToClient::ChildTable(children) => shared.routes.learn_children(children),
         ToClient::Answer(answer) => answers.push((answer.id, Ok(ToClient::Answer(answer)))),
         ToClient::Table(table) => answers.push((table.id, Ok(ToClient::Table(table)))),
         ToClient::Status(status) => answers.push((status.id, Ok(ToClient::Status(status)))),

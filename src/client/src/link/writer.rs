@@ -5,7 +5,7 @@ use crate::env::Instant;
 use crate::error::Error;
 use bytes::BytesMut;
 use hapax_core::ErrorCode;
-use hapax_wire::client::{AdminAsk, CallsFrame, Cancel, MapAsk, Ping, Push, StatusAsk, TableAsk};
+use hapax_wire::client::{AdminAsk, CallsFrame, Cancel, MapAsk, Ping, Push, ShardsAsk, StatusAsk, TableAsk};
 use hapax_wire::{EncodeFault, Message, limits};
 use std::iter::Peekable;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
@@ -104,6 +104,9 @@ fn put_control(item: &Outgoing, out: &mut BytesMut, shared: &Shared) {
         Outgoing::StatusAsk { id } if shared.pending.send(*id) => StatusAsk { id: *id }.put(out),
         Outgoing::MapAsk { id, changes } if shared.pending.send(*id) => {
             MapAsk { id: *id, changes: changes.clone() }.put(out)
+        }
+        Outgoing::ShardsAsk { id, update } if shared.pending.send(*id) => {
+            ShardsAsk { id: *id, update: *update }.put(out)
         }
         Outgoing::AdminAsk { id, request } if shared.pending.send(*id) => {
             AdminAsk { id: *id, request: *request }.put(out)

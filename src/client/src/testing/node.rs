@@ -85,6 +85,7 @@ impl Calls {
             ToServer::Ping(ping) => ToClient::Pong(wire::Pong { nonce: ping.nonce }),
             ToServer::StatusAsk(ask) => ToClient::Status(wire::Status { id: ask.id, status: status() }),
             ToServer::MapAsk(wire::MapAsk { id, .. })
+            | ToServer::ShardsAsk(wire::ShardsAsk { id, .. })
             | ToServer::AdminAsk(wire::AdminAsk { id, .. })
             | ToServer::InspectAsk(wire::InspectAsk { id, .. }) => {
                 let refusal = Refusal::definite(ErrorCode::Invalid, "the test kit has no cluster");

@@ -346,7 +346,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
             Some(refusal) => tell(ToClient::Error(refusal.into())),
             None => return false,
         },
-        ToServer::MapAsk(_) | ToServer::InspectAsk(_) | ToServer::Error(_) => {}
+        ToServer::MapAsk(_) | ToServer::ShardsAsk(_) | ToServer::InspectAsk(_) | ToServer::Error(_) => {}
         ToServer::Calls(calls) => {
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");
             world.note(Event::Frame { calls: calls.calls.len() });

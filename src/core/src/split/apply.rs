@@ -15,8 +15,8 @@ pub(crate) fn accept(state: &ShardSplit, verb: &SplitVerb, at: At) -> Option<Spl
     }
 
     let before = state.or_whole(verb.attempt.parent);
-    let after =
-        if at.shard == child.shard() { in_child(&before, verb) } else { in_parent(&before, verb, at) }?;
+    let is_child = at.shard == child.shard();
+    let after = if is_child { in_child(&before, verb, at) } else { in_parent(&before, verb, at) }?;
 
     debug_assert!(after.slice.shard() == at.shard, "a shard has its own slice");
     debug_assert!(after.slice.modulus() >= before.slice.modulus(), "a slice only narrows");
@@ -24,7 +24,7 @@ pub(crate) fn accept(state: &ShardSplit, verb: &SplitVerb, at: At) -> Option<Spl
     Some(after)
 }
 
-fn in_child(child: &Split, verb: &SplitVerb) -> Option<Split> {
+fn in_child(child: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
     // P10.
     if child.slice != verb.attempt.child() || child.attempt != verb.attempt.number {
         return None;
@@ -36,7 +36,10 @@ fn in_child(child: &Split, verb: &SplitVerb) -> Option<Split> {
         SplitStep::Fill(fill) if fill.from == *cursor && fill.to > fill.from => {
             Phase::Filling(fill.to.clone())
         }
-        SplitStep::Open(_) => Phase::Whole,
+        // P14: the `Open` of a lost child may reach the one that is filled again.
+        SplitStep::Open(_) if cursor.scan == Scan::Ended => {
+            return Some(Split { phase: Phase::Whole, since: at.index, ..*child });
+        }
         SplitStep::Abandon => Phase::Abandoned,
         _ => return None,
     };
@@ -54,8 +57,9 @@ fn in_parent(parent: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
     }
     let is_running = attempt == parent.attempt;
 
-    let wide = |phase| Some(Split { slice: whole, attempt, phase });
-    let narrow = |phase| Some(Split { slice: whole.kept(), attempt, phase });
+    let wide = |phase| Some(Split { attempt, phase, ..*parent });
+    let since = if is_narrow { parent.since } else { at.index };
+    let narrow = |phase| Some(Split { slice: whole.kept(), attempt, phase, since });
     match (&parent.phase, &verb.step) {
         (Phase::Whole, SplitStep::Begin) if !is_running => {
             wide(Phase::Giving(Giving { changed: at.index, copied: at.index, copied_at: at.time }))

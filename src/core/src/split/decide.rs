@@ -4,7 +4,7 @@
 //! state may be old. Silence is never taken for an answer.
 
 use super::pages::{self, Source};
-use super::state::{Attempt, FillCursor, Giving, Phase, ShardSplit};
+use super::state::{Attempt, FillCursor, Giving, Phase, Scan, ShardSplit};
 use super::verb::{Opening, SplitStep, SplitVerb};
 use crate::regions::ShardRoutes;
 use crate::shard_state::ShardState;
@@ -119,12 +119,22 @@ pub fn next<S: Source>(order: Order, parent: &Parent, child: &Child, source: &S)
     }
 
     Ok(match (&own.phase, child.proves(attempt)) {
-        (Phase::Whole, _) if is_sealed => Next::Done,
+        (Phase::Whole, Proven::Open) if is_sealed => Next::Done,
+
+        // P14: a child that was lost after the seal gets the leftovers, and then opens like any other (P7).
+        (_, Proven::Filling(cursor)) if is_sealed && cursor.is_refill() && cursor.scan != Scan::Ended => {
+            propose(SplitStep::Fill(pages::refill(attempt.child(), cursor, parent.state.time, source)?))
+        }
+        (_, Proven::Filling(_)) if is_sealed => propose(SplitStep::Open(opening(parent))),
+        (Phase::Whole, _) if is_sealed => Next::Wait(WaitsFor::Child),
 
         // P10: a child is discarded only after its attempt has ended in the parent's log.
         (Phase::Whole, _) if is_running => Next::Discard,
         (Phase::Whole | Phase::Giving(_), _) if !order.is_wanted => propose(SplitStep::Cancel),
         (Phase::Whole | Phase::Giving(_), Proven::NeverOpens) => propose(SplitStep::Cancel),
+        (Phase::Whole | Phase::Giving(_), Proven::Filling(it)) if it.is_refill() => {
+            propose(SplitStep::Cancel)
+        }
         (Phase::Giving(_), _) if !is_running => propose(SplitStep::Cancel),
 
         // P6.
@@ -136,12 +146,9 @@ pub fn next<S: Source>(order: Order, parent: &Parent, child: &Child, source: &S)
             copy(attempt, parent, giving, cursor, source)?.map_or(Next::Wait(WaitsFor::Apply), propose)
         }
 
-        // P7.
-        (Phase::Sealed, Proven::Filling(_)) => propose(SplitStep::Open(opening(parent))),
-
         // P11.
         (Phase::Sealed | Phase::Unsure, Proven::Open) => propose(SplitStep::BeginDrop),
-        (Phase::Dropping(cursor), _) => {
+        (Phase::Dropping(cursor), Proven::Open) => {
             propose(SplitStep::Drop(pages::leftovers(attempt.child(), cursor, source)?))
         }
 

@@ -7,7 +7,7 @@ use super::state::{DropCursor, FillCursor, Scan};
 use super::verb::{DropPage, Fill};
 use crate::address::Address;
 use crate::limits;
-use crate::record::Record;
+use crate::record::{Record, State};
 use crate::shard_state::ShardState;
 use crate::time::LogTime;
 use bincode::enc::write::SizeWriter;
@@ -83,6 +83,25 @@ pub(super) fn fill<S: Source>(
     debug_assert!(draft.cursor > *from && draft.cursor.index <= parent.index, "a fill moves its cursor");
     let rows = draft.rows.into_iter().collect();
     Ok(Some(Fill { from: from.clone(), to: draft.cursor, time: parent.time, rows }))
+}
+
+/// The `Fill` of a child that was lost after the seal. It may have completed any claim, so each ends in doubt, not in a second run.
+pub(super) fn refill<S: Source>(
+    child: Slice,
+    from: &FillCursor,
+    time: LogTime,
+    source: &S,
+) -> Result<Fill, S::Error> {
+    let mut page = Page::after(&from.scan, |after| source.records(after))?;
+    for (_, record) in page.rows.iter_mut().filter(|(_, it)| matches!(it.state, State::Claimed(_))) {
+        if let State::Claimed(claimed) = &mut Arc::make_mut(record).state {
+            claimed.marked = true;
+        }
+    }
+
+    let mut draft = Draft { child, time, cursor: from.clone(), rows: BTreeMap::new(), bytes: 0 };
+    draft.add_scanned(page);
+    Ok(Fill { from: from.clone(), to: draft.cursor, time, rows: draft.rows.into_iter().collect() })
 }
 
 /// A `Fill` that is being made. Its cursor passes only what its rows have.

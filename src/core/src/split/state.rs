@@ -99,6 +99,17 @@ pub struct FillCursor {
     pub scan: Scan,
 }
 
+impl FillCursor {
+    /// Where a recovered child begins if no survivor was open. It takes only leftovers, which no entry changes any more.
+    pub(super) const REFILL: Self = Self { index: u64::MAX, commands: 0, scan: Scan::Start };
+
+    /// Whether it is that of such a child.
+    #[must_use]
+    pub fn is_refill(&self) -> bool {
+        self.index == Self::REFILL.index
+    }
+}
+
 /// How far a parent has removed its leftovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct DropCursor {
@@ -158,6 +169,16 @@ pub struct Split {
     pub attempt: u64,
     /// Its phase.
     pub phase: Phase,
+    /// The entry that gave it this slice: a parent's `Seal`, or a child's `Open`. It is 0 if its log has no such entry.
+    pub since: u64,
+}
+
+impl Split {
+    /// Whether it has every record of its slice before the last seal, as it was then.
+    #[must_use]
+    pub fn has_all_leftovers(&self) -> bool {
+        self.phase == Phase::Sealed || self.phase == Phase::Dropping(DropCursor::default())
+    }
 }
 
 /// A shard's [`Split`]. Without one it has the slice that it was founded with, and owns all that is routed to it. Cheap to clone.
@@ -175,13 +196,13 @@ impl ShardSplit {
     #[must_use]
     pub fn of_new_child(attempt: Attempt) -> Self {
         let phase = Phase::Filling(FillCursor::default());
-        Split { slice: attempt.child(), attempt: attempt.number, phase }.into()
+        Split { slice: attempt.child(), attempt: attempt.number, phase, since: 0 }.into()
     }
 
-    /// The state of a parent that is recovered during an attempt, whatever its survivor had (P14).
+    /// The state of a shard that begins with all of a slice.
     #[must_use]
-    pub fn of_recovered_parent(attempt: Attempt) -> Self {
-        Split { slice: attempt.parent, attempt: attempt.number, phase: Phase::Unsure }.into()
+    pub fn of_whole(slice: Slice) -> Self {
+        Self::default().or_whole(slice).into()
     }
 
     /// `None` if the shard has taken part in no attempt.
@@ -192,7 +213,7 @@ impl ShardSplit {
 
     /// The same, with `founded` as the slice of a shard that has taken part in none.
     pub(super) fn or_whole(&self, founded: Slice) -> Split {
-        self.get().cloned().unwrap_or(Split { slice: founded, attempt: 0, phase: Phase::Whole })
+        self.get().cloned().unwrap_or(Split { slice: founded, attempt: 0, phase: Phase::Whole, since: 0 })
     }
 
     /// False for a child before its `Open`.
@@ -205,6 +226,15 @@ impl ShardSplit {
     #[must_use]
     pub fn serves_its_slice(&self) -> bool {
         self.is_open() && self.get().is_none_or(|split| split.phase != Phase::Unsure)
+    }
+
+    /// The slice of this shard, if it serves all of that (P12). The meta shard has none.
+    #[must_use]
+    pub fn served(&self, shard: u32, founded: u32) -> Option<Slice> {
+        match self.get() {
+            None => Slice::new(shard, founded).ok(),
+            Some(split) => self.serves_its_slice().then_some(split.slice),
+        }
     }
 
     /// Whether it may read and change the record of an address. A reserved address stands for the shard itself.

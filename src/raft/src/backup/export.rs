@@ -7,6 +7,7 @@
 use crate::router::Router;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::serve::scheduler::refusals::not_leader;
+use hapax_core::split::{ShardSplit, Slice};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::aside;
 use hapax_store::records::{SnapshotChunks, StoreError};
@@ -22,11 +23,14 @@ const READER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Export(mpsc::Receiver<Result<AdminReply, Refusal>>);
 
 impl Export {
-    /// Begins to export a shard that this node leads.
+    /// Begins to export a shard that this node leads. `number` is its own, or that of a slice which includes the one that it has.
     ///
     /// # Errors
-    /// `not_leader`; `overloaded` if the node runs 16 already; `unavailable` if the records cannot be read.
-    pub async fn begin(router: &Router, shard: u32) -> Result<Self, Refusal> {
+    /// `not_leader`; `overloaded` if the node runs 16 already; `unavailable` if the records cannot be read; `version` if the
+    /// shard has split and no slice is named.
+    pub async fn begin(router: &Router, number: u32) -> Result<Self, Refusal> {
+        let slice = Slice::from_number(number);
+        let shard = slice.map_or(number, Slice::shard);
         let elsewhere = || not_leader(router.leader_hint(shard));
         let replica = router.replicas().of(shard).ok_or_else(elsewhere)?;
         let state = Arc::clone(replica.state());
@@ -35,15 +39,9 @@ impl Export {
         let slot = Arc::clone(&router.exports).try_acquire_owned().map_err(full)?;
         replica.leadership().confirm(lead.term).await.map_err(|_| elsewhere())?;
         state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
-        let chunks = state.records.view().map_err(|error| unreadable(&state, &error))?.chunks();
-
-        // A slice only narrows, so the view has at least what the shard has now.
-        if state.applied.lock().split.get().is_some_and(|it| it.slice.modulus() != state.founded_shards) {
-            return Err(Refusal::definite(
-                ErrorCode::Version,
-                "the shard has split: this backup would lack records",
-            ));
-        }
+        let view = state.records.view().map_err(|error| unreadable(&state, &error))?;
+        check_slice(&state, &view.meta().split, slice)?;
+        let chunks = view.chunks();
         let (parts, export) = mpsc::channel(1);
         hapax_host::task::spawn(async move {
             send(state, chunks, parts).await;
@@ -59,6 +57,22 @@ impl Export {
     pub async fn next(&mut self) -> Result<AdminReply, Refusal> {
         let ended = || Err(Refusal::definite(ErrorCode::Unavailable, "the export has ended or timed out"));
         self.0.recv().await.unwrap_or_else(ended)
+    }
+}
+
+/// P12 of splits: only a reader that names a slice looks for the records that the shard has given away.
+fn check_slice(state: &ReplicaState, split: &ShardSplit, asked: Option<Slice>) -> Result<(), Refusal> {
+    if split.get().is_none() && asked.is_none() {
+        return Ok(());
+    }
+    match (split.served(state.shard, state.founded_shards), asked) {
+        (Some(own), Some(asked)) if asked.includes(own) => Ok(()),
+        (Some(own), None) if own.modulus() == state.founded_shards => Ok(()),
+        (Some(_), None) => Err(Refusal::definite(
+            ErrorCode::Version,
+            "the shard has split, so this backup would lack records: use a newer `hapax`",
+        )),
+        _ => Err(Refusal::definite(ErrorCode::Unavailable, "the shard is being split")),
     }
 }
 

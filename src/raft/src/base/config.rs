@@ -111,6 +111,8 @@ pub struct Timing {
     pub damaged_ms: u64,
     /// A node without a connection for this long is lost, if another one has taken over its name with a new disk.
     pub replaced_ms: u64,
+    /// How long a cluster that splits automatically has a cause to, before its shards double.
+    pub outgrown_ms: u64,
     /// How long a node whose data directory was refused keeps reporting that, before it ends.
     pub refused_ms: u64,
     /// How long a node listens before it founds a cluster: if there is one, its nodes call in that time.
@@ -134,6 +136,7 @@ impl Default for Timing {
             erasure_hour_ms: 3_600_000,
             damaged_ms: 60_000,
             replaced_ms: 10_000,
+            outgrown_ms: 600_000,
             refused_ms: 30_000,
             founding_ms: 0,
         }

@@ -15,4 +15,5 @@ pub mod read_permits;
 pub mod routes;
 pub mod security;
 pub mod served;
+pub mod split_progress;
 pub mod types;

@@ -18,8 +18,20 @@ const SHARD_READS_MAX: usize = 12;
 #[derive(Debug)]
 pub struct ReadPermits {
     node: Arc<Semaphore>,
-    share: usize,
-    shards: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
+    shares: Mutex<Shares>,
+}
+
+#[derive(Debug)]
+struct Shares {
+    /// What each shard should have.
+    size: usize,
+    /// The permits of each shard, and how many there are.
+    shards: BTreeMap<u32, (Arc<Semaphore>, usize)>,
+}
+
+fn share_among(shards: u32) -> usize {
+    let even = NODE_READS_MAX / usize::try_from(shards).unwrap_or(usize::MAX).max(1);
+    even.clamp(SHARD_READS_MIN, SHARD_READS_MAX)
 }
 
 /// The permits that one shard may take.
@@ -40,16 +52,27 @@ impl ReadPermits {
     /// For a node of a cluster with this many data shards.
     #[must_use]
     pub fn new(shards: u32) -> Self {
-        let even = NODE_READS_MAX / usize::try_from(shards).unwrap_or(usize::MAX).max(1);
-        let share = even.clamp(SHARD_READS_MIN, SHARD_READS_MAX);
-        Self { node: Arc::new(Semaphore::new(NODE_READS_MAX)), share, shards: Mutex::default() }
+        let shares = Shares { size: share_among(shards), shards: BTreeMap::new() };
+        Self { node: Arc::new(Semaphore::new(NODE_READS_MAX)), shares: Mutex::new(shares) }
+    }
+
+    /// Follows the number of data shards. Permits that are in use are taken away by a later call.
+    pub fn set_shards(&self, shards: u32) {
+        let mut shares = self.shares.lock();
+        let size = share_among(shards);
+        shares.size = size;
+        for (permits, count) in shares.shards.values_mut() {
+            permits.add_permits(size.saturating_sub(*count));
+            *count = size.max(*count) - permits.forget_permits(count.saturating_sub(size));
+        }
     }
 
     /// The permits of a shard.
     #[must_use]
     pub fn of_shard(&self, shard: u32) -> ShardReadPermits {
-        let mut shards = self.shards.lock();
-        let shard = shards.entry(shard).or_insert_with(|| Arc::new(Semaphore::new(self.share)));
+        let mut shares = self.shares.lock();
+        let size = shares.size;
+        let (shard, _) = shares.shards.entry(shard).or_insert_with(|| (Arc::new(Semaphore::new(size)), size));
         ShardReadPermits { node: Arc::clone(&self.node), shard: Arc::clone(shard) }
     }
 }
@@ -88,6 +111,20 @@ mod tests {
             let mut waiting: Vec<_> = (0..NODE_READS_MAX).map(|_| Box::pin(restarted.acquire())).collect();
             assert!(waiting.iter_mut().all(|read| read.now_or_never().is_none()));
             assert_eq!(take_all(&node.of_shard(1)).len(), share.min(NODE_READS_MAX - share));
+        }
+    }
+
+    #[test]
+    fn a_share_follows_the_number_of_shards() {
+        let node = ReadPermits::new(1);
+        let first = node.of_shard(0);
+        let taken = take_all(&first);
+        node.set_shards(2);
+        drop(taken);
+
+        for (shards, share) in [(4, 4), (2, 8)] {
+            node.set_shards(shards);
+            assert_eq!([take_all(&first).len(), take_all(&node.of_shard(1)).len()], [share; 2]);
         }
     }
 

@@ -57,6 +57,8 @@ pub async fn run(
         context.links.follow(&map);
         peer_state.set_roster(map.to_roster());
         context.founding.follow(&map, Stage::Running);
+        context.disk_reads.set_shards(map.shards());
+        context.group_commit.lock().set_shards(map.slices().map(|_| 1).sum());
         stop_old(&replicas, &map).await;
         is_clean = destroy_unnamed(&replicas, &map).await;
         // One that is replaced on this node makes room for the new one.
@@ -84,6 +86,11 @@ async fn stop_old(replicas: &Replicas, map: &Map) {
         if let Some(old) = replicas.placement(row.shard).filter(|own| row.is_old(own.replica)) {
             replicas.stop(old.log_group()).await;
         }
+    }
+
+    // A child that only a lost version of the map had.
+    for lost in (map.shards()..hapax_core::limits::SHARDS).filter_map(|shard| replicas.placement(shard)) {
+        replicas.stop(lost.log_group()).await;
     }
 }
 

@@ -4,14 +4,15 @@
 //! every node knows about its peers.
 
 use super::map_edit::publish_next;
-use super::plan::{Seen, next_split, plan};
+use super::plan::splits::{self, Obstacle, Sample};
+use super::plan::{Seen, plan};
 use crate::base::config::FJALL_REPLICAS_MAX;
 use crate::router::Router;
 use crate::shard::context::Context;
 use hapax_core::META_SHARD;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
-use hapax_wire::map::Map;
+use hapax_wire::map::{Map, ShardsUpdate, SplitChange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +33,7 @@ pub async fn run(router: Arc<Router>, mut stop: Stopping) {
 
 async fn keep_planning(router: &Arc<Router>) {
     let mut silent_since = BTreeMap::new();
+    let mut outgrown_since = None;
     // The inputs of the last empty plan.
     let mut nothing_to_do: Option<(u64, Seen)> = None;
     loop {
@@ -45,15 +47,17 @@ async fn keep_planning(router: &Arc<Router>) {
         let map = context.map.now();
         let mut seen = look(context, &map);
         find_lost(context, &map, &mut seen, &mut silent_since);
+        let doubling = find_outgrown(router, &map, &mut outgrown_since);
         if !leads {
             continue;
         }
-        if nothing_to_do.as_ref().is_some_and(|(version, before)| *version == map.version && *before == seen)
-        {
+        let is_known = |(version, before): &(u64, Seen)| *version == map.version && *before == seen;
+        if doubling.is_none() && nothing_to_do.as_ref().is_some_and(is_known) {
             continue;
         }
         let changes = plan(&map, &seen);
-        let split = changes.is_empty().then(|| next_split(&map, &seen)).flatten();
+        let split =
+            changes.is_empty().then(|| doubling.or_else(|| splits::next(&map, &seen)?.ok())).flatten();
         if changes.is_empty() && split.is_none() {
             nothing_to_do = Some((map.version, seen));
             continue;
@@ -71,6 +75,37 @@ async fn keep_planning(router: &Arc<Router>) {
             }
         }
     }
+}
+
+/// The order to double, once an automatic cluster has had a cause for long enough.
+fn find_outgrown(router: &Router, map: &Map, since: &mut Option<Instant>) -> Option<SplitChange> {
+    let is_automatic = map.splits_automatically() && !map.settings.paused;
+    if !is_automatic || splits::cause_to_double(map, sample(router)).is_none() {
+        *since = None;
+        return None;
+    }
+
+    let lasted = since.get_or_insert_with(Instant::now).elapsed();
+    let is_due = lasted >= Duration::from_millis(router.context().config.timing.outgrown_ms);
+    is_due.then(|| SplitChange::Set(ShardsUpdate::to(2 * map.shards())))
+}
+
+/// The size of this node's replicas.
+fn sample(router: &Router) -> Sample {
+    let mut replicas = router.replicas().running();
+    replicas.retain(|replica| replica.placement().shard != META_SHARD);
+    Sample {
+        replicas: replicas.len() as u64,
+        records: replicas.iter().map(|it| super::splits::records(it)).sum(),
+        bytes: router.context().records.size_bytes(),
+    }
+}
+
+/// The next shard to split and what it waits for, as this node sees the others.
+#[must_use]
+pub fn split_obstacle(context: &Context, map: &Map) -> Option<(u32, Obstacle)> {
+    map.next_parent()?;
+    splits::next(map, &look(context, map))?.err()
 }
 
 /// The state of the nodes at this moment; none counts as lost.

@@ -8,9 +8,9 @@ use crate::shard::replica::hand_over::is_caught_up;
 use crate::shard::replica::replicas::Replicas;
 use crate::shard::tasks::health_watch::of_group;
 use hapax_store::records::ShardStats;
-use hapax_wire::client::{NodeEntry, ReplicaRef, ShardEntry, ShardTable};
+use hapax_wire::client::{ChildTable, NodeEntry, ReplicaRef, ShardEntry, ShardTable};
 use hapax_wire::ids::ReplicaId;
-use hapax_wire::map::{Map, Standing};
+use hapax_wire::map::{Map, Row, Standing};
 use hapax_wire::status::{EngineStatus, Figure, Match, NodeStatus, ShardRole, ShardStatus};
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
@@ -46,15 +46,7 @@ pub fn table(router: &Router) -> ShardTable {
     let map = context.map.now();
     // Released clients ignore a table with another count of shards.
     let rows = map.rows.iter().filter(|row| row.shard < map.founded_shards());
-    let shards = rows.map(|row| ShardEntry {
-        shard: row.shard,
-        leader: router.shown_leader(row.shard).map(|leader| leader.as_u64()),
-        replicas: row
-            .by_preference()
-            .iter()
-            .map(|replica| ReplicaRef { node: replica.node().as_u64(), replica: replica.as_u64() })
-            .collect(),
-    });
+    let shards = rows.map(|row| entry(router, row));
     let nodes = map.nodes.iter().map(|node| {
         let config = context.links.config_of(node.id);
         NodeEntry {
@@ -65,6 +57,25 @@ pub fn table(router: &Router) -> ShardTable {
         }
     });
     ShardTable { version: map.version, shards: shards.collect(), nodes: nodes.collect() }
+}
+
+/// The replicas and leaders of the shards that splits have added, if there are any.
+#[must_use]
+pub fn child_table(router: &Router) -> Option<ChildTable> {
+    let map = Some(router.context().map.now()).filter(|map| map.grows())?;
+    let rows = map.rows.iter().filter(|row| (map.founded_shards()..map.shards()).contains(&row.shard));
+    let shards = rows.filter(|row| map.unopened(row.shard).is_none()).map(|row| entry(router, row));
+    Some(ChildTable { version: map.version, modulus: map.modulus(), shards: shards.collect() })
+}
+
+fn entry(router: &Router, row: &Row) -> ShardEntry {
+    let replica =
+        |replica: ReplicaId| ReplicaRef { node: replica.node().as_u64(), replica: replica.as_u64() };
+    ShardEntry {
+        shard: row.shard,
+        leader: router.shown_leader(row.shard).map(|leader| leader.as_u64()),
+        replicas: row.by_preference().into_iter().map(replica).collect(),
+    }
 }
 
 /// The status of a node.

@@ -1,4 +1,4 @@
-//! A peer's steps for the child of a split.
+//! The requests of a peer that drives a split.
 //!
 //! Contract: they are answered off the connection's reader, and only for members of the cluster.
 
@@ -7,18 +7,30 @@ use crate::inbound::replies::Replies;
 use crate::router::Router;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::ids::NodeId;
-use hapax_wire::peer::SplitAsk;
+use hapax_wire::peer::{MapReply, SplitAsk, SplitTask};
 use std::sync::Arc;
 
 /// Begins to answer a request of `peer`, or refuses it.
 pub(super) fn take(router: Arc<Router>, peer: NodeId, rpc: u64, ask: SplitAsk, replies: Replies) {
-    if router.context().map.now().node(peer).is_none() {
+    let map = router.context().map.now();
+    if map.node(peer).is_none() {
         let why = "the asking node is not a member of the cluster";
         return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, why));
     }
 
+    let step = match ask.task {
+        SplitTask::Report => None,
+        SplitTask::Commit(step) => Some(*step),
+        SplitTask::ConfirmMap if map.version >= ask.attempt.number() => {
+            return replies.send(rpc, MapReply { map: None });
+        }
+        SplitTask::ConfirmMap => {
+            router.context().map.note(peer, ask.attempt.number());
+            return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, "its map is older"));
+        }
+    };
     hapax_host::task::spawn(async move {
-        match child::answer(&router, ask).await {
+        match child::answer(&router, ask.attempt, step).await {
             Ok(reply) => replies.send(rpc, reply),
             Err(refusal) => replies.refuse(rpc, refusal),
         }

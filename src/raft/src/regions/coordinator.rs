@@ -3,6 +3,7 @@
 //! Contract: a change of the ledger is committed before any task sees it (rule 4). If a commit fails, or its outcome is unknown, the
 //! coordinator ends with all its tasks, and the next one reads the ledger again.
 
+use super::facts::Facts;
 use super::local::{LocalRegion, SCANS_MAX, millis};
 use super::refusals::unavailable;
 use super::register::Register;
@@ -12,7 +13,6 @@ use crate::base::policies::ActivePolicies;
 use hapax_core::regions::RouteTable;
 use hapax_core::{LogTime, META_SHARD, Refusal};
 use hapax_host::stop::StopFlag;
-use hapax_wire::peer::routes::ShardFacts;
 use hapax_wire::region::Report;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,7 +82,7 @@ pub(super) struct Coordinator {
     /// Its table; it changes only when more than its version does.
     table: watch::Sender<Arc<RouteTable>>,
     /// What the data shards have last reported.
-    pub(super) facts: watch::Sender<BTreeMap<u32, ShardFacts>>,
+    pub(super) facts: watch::Sender<Facts>,
     pub(super) live: Mutex<BTreeMap<u64, Live>>,
     /// Notified when a step may be due.
     pub(super) wake: Notify,
@@ -104,7 +104,7 @@ impl Coordinator {
             register: tokio::sync::Mutex::new(register),
             table: watch::Sender::new(Arc::new(ledger.table())),
             ledger: watch::Sender::new(Arc::new(ledger)),
-            facts: watch::Sender::default(),
+            facts: watch::Sender::new(Facts::new(region.context().shards)),
             live: Mutex::default(),
             wake: Notify::new(),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
@@ -256,11 +256,7 @@ impl Coordinator {
     /// Whether all data shards have reported a table with this route.
     pub(super) fn is_in_all_shards(&self, id: u64) -> bool {
         let facts = self.facts.borrow();
-        self.has_all_facts(&facts) && facts.values().all(|it| it.table.by_id(id).is_some())
-    }
-
-    pub(super) fn has_all_facts(&self, facts: &BTreeMap<u32, ShardFacts>) -> bool {
-        u32::try_from(facts.len()) == Ok(self.region.context().shards)
+        facts.is_whole() && facts.values().all(|it| it.table.by_id(id).is_some())
     }
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
@@ -285,7 +281,7 @@ impl Coordinator {
         let known = self.known(&ledger);
         let facts = self.facts.borrow();
         let tables: Vec<&RouteTable> = facts.values().map(|it| &*it.table).collect();
-        let tables = self.has_all_facts(&facts).then_some(tables.as_slice());
+        let tables = facts.is_whole().then_some(tables.as_slice());
         let is_unchecked = |entry: &&Entry| known.must_hold_back(entry, tables);
         ledger.entries().iter().filter(is_unchecked).map(|entry| entry.route().id).collect()
     }
@@ -328,9 +324,7 @@ impl Coordinator {
         holds: impl Fn(&RouteTable) -> bool,
     ) -> bool {
         let mut facts = self.facts.subscribe();
-        let holds = |facts: &BTreeMap<u32, ShardFacts>| {
-            self.has_all_facts(facts) && facts.values().all(|it| holds(&it.table))
-        };
+        let holds = |facts: &Facts| facts.is_whole() && facts.values().all(|it| holds(&it.table));
         self.until(within, async { facts.wait_for(holds).await.is_ok() }).await == Some(true)
     }
 
@@ -338,8 +332,8 @@ impl Coordinator {
     pub(super) async fn wait_for_generation(&self, id: u64, shard: u32) -> Result<(), Refusal> {
         let promised = self.promised(id);
         let mut facts = self.facts.subscribe();
-        let has_heard = |facts: &BTreeMap<u32, ShardFacts>| {
-            facts.get(&shard).and_then(|it| it.table.by_id(id)).is_some_and(|it| it.generation >= promised)
+        let has_heard = |facts: &Facts| {
+            facts.of(shard).and_then(|it| it.table.by_id(id)).is_some_and(|it| it.generation >= promised)
         };
         match self.until(SEAL_TIMEOUT, async { facts.wait_for(has_heard).await.is_ok() }).await {
             Some(true) => Ok(()),

@@ -9,9 +9,11 @@ use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::scheduler::refusals::not_leader;
 use crate::shard::serve::stopwatch::Stopwatch;
 use futures_util::future::BoxFuture;
+use hapax_core::split::{ShardSplit, Slice};
 use hapax_core::{Answer, Command, ErrorCode, Principal, QuotaLimits, Refusal, Reply, Verb};
 use hapax_host::env::aside;
 use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
 use hapax_wire::peer::PeerBody;
 use hapax_wire::peer::routes::{RoutesAsk, RoutesReply, Task};
 use hapax_wire::version::VERSION_OF_REGIONS;
@@ -25,18 +27,25 @@ pub(super) const TASK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause before a task that changes nothing is sent again.
 const TASK_BACKOFF: Duration = Duration::from_millis(100);
 
+/// What comes of a task about a slice.
+pub(super) enum OfSlice {
+    Reply(RoutesReply),
+    Halves([Slice; 2]),
+}
+
 impl LocalRegion {
-    /// Has the leader of a shard carry out a task.
+    /// Has the leader of a shard carry out a task. For some tasks, `number` names the slice that it must have.
     pub(super) fn ask(
         self: &Arc<Self>,
-        shard: u32,
+        number: u32,
         task: Task,
         within: Duration,
     ) -> BoxFuture<'static, Result<RoutesReply, Refusal>> {
-        let (region, ask) = (Arc::clone(self), RoutesAsk { shard, task });
+        let (region, ask) = (Arc::clone(self), RoutesAsk { shard: number, task });
+        let shard = Slice::from_number(number).map_or(number, Slice::shard);
         Box::pin(async move {
             if !region.router.leads(shard) {
-                return region.ask_peer(ask, within).await;
+                return region.ask_peer(shard, ask, within).await;
             }
             let late = || Err(Refusal::indefinite(ErrorCode::Deadline, "the leader did not finish in time"));
             timeout(within, region.ask_here(ask)).await.unwrap_or_else(|_| late())
@@ -54,6 +63,19 @@ impl LocalRegion {
         }
     }
 
+    /// The same for a task about all of a slice. If the map shows that it has split, its halves are returned instead.
+    pub(super) async fn ask_slice(self: &Arc<Self>, slice: Slice, task: Task) -> Result<OfSlice, Refusal> {
+        let mut maps = self.context().map.subscribe();
+        let is_split = |map: &Arc<Map>| map.slices().any(|it| it != slice && slice.includes(it));
+        tokio::select! {
+            biased;
+            true = async { maps.wait_for(is_split).await.is_ok() } => {
+                slice.halves().map(OfSlice::Halves).ok_or_else(unexpected_reply)
+            }
+            reply = self.ask_again(slice.to_request(self.context().shards), task) => reply.map(OfSlice::Reply),
+        }
+    }
+
     async fn ask_here(&self, ask: RoutesAsk) -> Result<RoutesReply, Refusal> {
         match self.router.other_regions().ok_or_else(no_leader)?.answer(ask).await {
             RoutesReply::Refused(refusal) => Err(refusal),
@@ -61,8 +83,7 @@ impl LocalRegion {
         }
     }
 
-    async fn ask_peer(&self, ask: RoutesAsk, within: Duration) -> Result<RoutesReply, Refusal> {
-        let shard = ask.shard;
+    async fn ask_peer(&self, shard: u32, ask: RoutesAsk, within: Duration) -> Result<RoutesReply, Refusal> {
         let node = self.router.leader_node(shard).ok_or_else(no_leader)?;
         let link = self.context().links.get(node).filter(|link| link.speaks(VERSION_OF_REGIONS));
         let size = match &ask.task {
@@ -129,6 +150,14 @@ pub(super) async fn commit_here(
     {
         return Err(unavailable("the cluster has stopped, or a command is not about routes"));
     }
+
+    // These pass no router, and would keep a child from catching up.
+    let map = region.context().map.now();
+    if commands.iter().filter_map(|it| map.owner(&it.address).1).any(|attempt| region.router.is_held(attempt))
+    {
+        return Err(unavailable("the shard is being split"));
+    }
+
     // One tenant may fill half of a queue, and several feeds share that.
     let part_max = (region.context().config.limits.queued_calls_per_shard / 8).max(1);
     let is_single = commands.len() == 1;
@@ -182,6 +211,14 @@ async fn commit_part(
 pub(super) async fn confirm(replica: &Replica) -> Result<(), Refusal> {
     let lead = replica.state().lead().ok_or_else(|| not_leader(None))?;
     replica.leadership().confirm(lead.term).await.map_err(|_| not_leader(None))
+}
+
+/// P12 of splits: the slice that a request's number names, if a replica in this state serves exactly that.
+pub(super) fn check_slice(replica: &Replica, split: &ShardSplit, number: u32) -> Result<Slice, Refusal> {
+    let state = replica.state();
+    let asked = Slice::of_request(number, state.founded_shards);
+    let own = split.served(state.shard, state.founded_shards);
+    own.filter(|own| Some(*own) == asked).ok_or_else(|| unavailable("the shard is being split"))
 }
 
 /// Reads from a replica's records or log without blocking other tasks.

@@ -16,6 +16,7 @@
 
 mod answers;
 mod coordinator;
+mod facts;
 mod leaders;
 mod link;
 mod local;
@@ -35,11 +36,12 @@ use crate::router::{OtherRegions, Router};
 use futures_util::future::BoxFuture;
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_core::regions::{Prefix, RegionVerb};
+use hapax_core::split::Slice;
 use hapax_core::{Access, Address, ErrorCode, META_SHARD, Refusal, Reply, Token};
 use hapax_host::net::TcpListener;
 use hapax_host::stop::StopFlag;
 use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, Task};
-use leaders::TASK_TIMEOUT;
+use leaders::{OfSlice, TASK_TIMEOUT};
 use local::LocalRegion;
 use refusals::{invalid, unexpected_reply};
 use std::sync::Arc;
@@ -129,10 +131,14 @@ impl Regions {
         limit: u32,
     ) -> Result<Vec<Conflict>, Refusal> {
         let mut first = Vec::new();
-        for shard in 0..self.local.context().shards {
-            first.extend(
-                self.conflicts_of(shard, ConflictsAsk::Page((route.clone(), after.cloned(), limit))).await?,
-            );
+        let mut left: Vec<Slice> = self.local.context().map.now().slices().collect();
+        while let Some(slice) = left.pop() {
+            let task = Task::Conflicts(ConflictsAsk::Page((route.clone(), after.cloned(), limit)));
+            match self.local.ask_slice(slice, task).await? {
+                OfSlice::Halves(halves) => left.extend(halves),
+                OfSlice::Reply(RoutesReply::Conflicts(conflicts)) => first.extend(conflicts),
+                OfSlice::Reply(_) => return Err(unexpected_reply()),
+            }
             first.sort_by(|a, b| a.address.cmp(&b.address));
             first.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
         }
@@ -144,14 +150,14 @@ impl Regions {
     /// # Errors
     /// `unavailable`.
     pub async fn conflict(self: &Arc<Self>, address: Address) -> Result<Option<Conflict>, Refusal> {
-        let shard = address.shard(self.local.context().shards);
-        Ok(self.conflicts_of(shard, ConflictsAsk::One(address)).await?.pop())
-    }
-
-    async fn conflicts_of(self: &Arc<Self>, shard: u32, ask: ConflictsAsk) -> Result<Vec<Conflict>, Refusal> {
-        match self.local.ask_again(shard, Task::Conflicts(ask)).await? {
-            RoutesReply::Conflicts(conflicts) => Ok(conflicts),
-            _ => Err(unexpected_reply()),
+        loop {
+            let slice = self.local.context().map.now().slices().find(|slice| slice.contains(&address));
+            let Some(slice) = slice else { return Ok(None) };
+            match self.local.ask_slice(slice, Task::Conflicts(ConflictsAsk::One(address.clone()))).await? {
+                OfSlice::Halves(_) => {}
+                OfSlice::Reply(RoutesReply::Conflicts(mut conflicts)) => return Ok(conflicts.pop()),
+                OfSlice::Reply(_) => return Err(unexpected_reply()),
+            }
         }
     }
 
@@ -175,7 +181,7 @@ impl Regions {
         if self.conflict(address.clone()).await?.is_none() {
             return Ok(false);
         }
-        let shard = address.shard(self.local.context().shards);
+        let shard = self.local.context().map.now().owner(&address).0;
         Ok(self.local.commit(shard, vec![verb.on(address)]).await? == [Reply::Resolved])
     }
 

@@ -244,7 +244,7 @@ impl Guest {
                 }
                 return self.submit(id, &prefix, calls, slot);
             }
-            RegionAsk::Pull(pull) if pull.shard < local.context().shards => {
+            RegionAsk::Pull(pull) if pull.shard < local.context().map.now().shards() => {
                 let (shard, prefix) = (pull.shard, prefix.clone());
                 (
                     shard,

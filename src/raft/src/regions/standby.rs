@@ -137,7 +137,7 @@ impl Frame {
     /// The stored result of a claim's request, with its shard.
     async fn replay(&self, call: &Call) -> Option<(Answer, u32)> {
         let (context, Ask::Claim(claim)) = (self.region.context(), &call.request.ask) else { return None };
-        let shard = claim.address.shard(context.shards);
+        let (shard, _) = context.map.now().owner(&claim.address);
         let state =
             Arc::clone(self.region.router.replicas().of(shard).filter(|_| claim.revision.is_none())?.state());
         let (found, at) = match state.records.look_at(&claim.address) {
@@ -150,6 +150,12 @@ impl Frame {
                 aside(read).await??
             }
         };
+
+        // P2 of splits.
+        if !at.split.owns(&claim.address) {
+            return None;
+        }
+
         let now = self.region.now();
         if !matches!(at.routes.table.as_ref()?.find(&claim.address)?.duty, Duty::Standby(until) if now < until)
         {

@@ -55,13 +55,16 @@ impl Supervisor {
         let region = &coordinator.region;
         let _stop = StopOnDrop(coordinator.stop.clone());
         *self.coordinator.lock() = Some(Arc::clone(&coordinator));
-        for shard in 0..region.context().shards {
-            spawn_until(&coordinator.stop, publish::run(Arc::clone(&coordinator), shard));
-        }
 
         let mut routes = BTreeMap::new();
+        let mut published = 0;
         while !coordinator.stop.is_up() && !region.stop.is_up() && region.router.leads(META_SHARD) {
-            // First, so that no feed begins on a copy that must be dropped.
+            while published < region.context().map.now().shards() {
+                spawn_until(&coordinator.stop, publish::run(Arc::clone(&coordinator), published));
+                published += 1;
+            }
+
+            // Before the tasks of routes, so that no feed begins on a copy that must be dropped.
             if coordinator.apply(Event::Tick).await.is_err() {
                 break;
             }

@@ -58,7 +58,8 @@ pub(crate) async fn run(router: Arc<Router>, mut stop: Stopping) {
 
 async fn find(router: &Router) -> Option<Arc<str>> {
     let context = router.context();
-    let node = majority((0..context.shards).map(|shard| router.shown_leader(shard)))?;
+    let leaders: Vec<_> = context.map.now().slices().map(|it| router.shown_leader(it.shard())).collect();
+    let node = majority(leaders.into_iter())?;
     // This node has no link to itself.
     let link = context.links.get(node).filter(|link| link.speaks(VERSION_OF_HTTP_HINTS))?;
     match link.ask(HttpAsk, 16, HINT_INTERVAL).await {

@@ -147,10 +147,7 @@ impl Router {
 
     /// Hands the calls that may need several shards to a [`Proxy`].
     fn take_split(self: &Arc<Self>, calls: &mut Vec<Call>, caller: &Arc<Caller>, rules: &Rules, map: &Map) {
-        if map.shards().max(map.target_shards()) == map.founded_shards()
-            || !rules.may_forward
-            || rules.turn.is_some()
-        {
+        if !map.grows() || !rules.may_forward || rules.turn.is_some() {
             return;
         }
 

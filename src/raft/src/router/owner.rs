@@ -39,7 +39,11 @@ impl Router {
             return Some(child);
         }
 
-        let is_held = self.held_until.lock().get(&child).is_some_and(|until| Instant::now() < *until);
-        (!is_held).then_some(attempt.parent().shard())
+        (!self.is_held(attempt)).then_some(attempt.parent().shard())
+    }
+
+    /// Whether the changes of an attempt's slice are kept from this node's replica of the parent now.
+    pub(crate) fn is_held(&self, attempt: Attempt) -> bool {
+        self.held_until.lock().get(&attempt.child().shard()).is_some_and(|until| Instant::now() < *until)
     }
 }

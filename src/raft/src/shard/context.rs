@@ -5,6 +5,7 @@ use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
 use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
+use crate::base::split_progress::SplitWatch;
 use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
 use crate::log_time::clock_file::ClockFile;
@@ -74,6 +75,8 @@ pub struct Context {
     pub past: PastFile,
     /// The routes, as the replicas of this node have applied them.
     pub routes: Arc<crate::base::routes::NodeRoutes>,
+    /// How far the splits that this node drives have come.
+    pub splits: SplitWatch,
     /// How many data shards the cluster was founded with.
     pub shards: u32,
 }

@@ -10,12 +10,13 @@ use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::split::Phase;
 use hapax_core::{Address, Ask, ErrorCode, Payload, Reply, StateKind};
 use hapax_raft::backup::export::Export;
+use hapax_wire::map::ShardsUpdate;
 use std::time::Duration;
 
-const EDIT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const EDIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn order(cluster: &Cluster, i: usize, shards: u32) {
-    cluster.node(i).node.set_shards(shards, EDIT_TIMEOUT).await.unwrap();
+pub(crate) async fn order(cluster: &Cluster, i: usize, shards: u32) {
+    cluster.node(i).node.set_shards(ShardsUpdate::to(shards), EDIT_TIMEOUT).await.unwrap();
 }
 
 fn has_shards(cluster: &Cluster, shards: u32) -> bool {
@@ -24,7 +25,7 @@ fn has_shards(cluster: &Cluster, shards: u32) -> bool {
 }
 
 /// Waits for one split after the other.
-async fn grown(cluster: &Cluster, shards: u32) {
+pub(crate) async fn grown(cluster: &Cluster, shards: u32) {
     for count in 1..=shards {
         let has_begun =
             |it: &Cluster| it.nodes.iter().flatten().all(|node| node.node.map().shards() >= count);
@@ -34,11 +35,11 @@ async fn grown(cluster: &Cluster, shards: u32) {
 }
 
 /// Keeps the first child from getting its voters, or lets it.
-fn hold_child(cluster: &Cluster, is_held: bool) {
+pub(crate) fn hold_child(cluster: &Cluster, is_held: bool) {
     (0..3).for_each(|i| cluster.hold_snapshots(i, is_held));
 }
 
-async fn with_held_child() -> Cluster {
+pub(crate) async fn with_held_child() -> Cluster {
     let cluster = Cluster::form_with(Setup { shards: 1, wired: true, ..Setup::of(3) }).await;
     hold_child(&cluster, true);
     order(&cluster, 0, 2).await;
@@ -49,7 +50,7 @@ async fn with_held_child() -> Cluster {
 }
 
 /// Asks the shards of the founding, as a released client does.
-async fn listed(cluster: &Cluster, is_export: bool) -> Vec<Address> {
+pub(crate) async fn listed(cluster: &Cluster, is_export: bool) -> Vec<Address> {
     let mut all = Vec::new();
     for shard in 0..cluster.shards() {
         let Ask::List(first) = list() else { unreachable!() };
@@ -75,7 +76,7 @@ async fn listed(cluster: &Cluster, is_export: bool) -> Vec<Address> {
 }
 
 /// Each has its key as its result, and each replica counts exactly those of its slice.
-async fn check_records(cluster: &Cluster, addresses: &[Address], shards: u32) {
+pub(crate) async fn check_records(cluster: &Cluster, addresses: &[Address], shards: u32) {
     for some in addresses.chunks(64) {
         let replays = some.iter().map(|address| async move {
             let key = str::from_utf8(address.key()).unwrap();
@@ -178,6 +179,18 @@ async fn a_claim_and_its_waiter_move_to_the_child_which_ignores_the_wall_clocks(
     let woken = answer(waiter).await;
     assert!(matches!(woken.reply, Reply::Replayed(_)) && woken.witness.unwrap().shard == 1, "{woken:?}");
     assert!(token_of(&cluster.ask(0, claim(&key_in(1, 2, "next"), 1, 0)).await) > token);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_automatic_cluster_doubles_until_it_has_over_half_as_many_shards_as_nodes() {
+    let mut setup = Setup { shards: 1, ..Setup::of(4) };
+    setup.timing.outgrown_ms = 300;
+    let cluster = Cluster::form_with(setup).await;
+    let update = ShardsUpdate { target: None, is_automatic: Some(true) };
+    cluster.node(0).node.set_shards(update, EDIT_TIMEOUT).await.unwrap();
+
+    grown(&cluster, 4).await;
+    assert_eq!(cluster.node(0).node.map().target_shards(), 4);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -19,6 +19,7 @@ mod founding;
 mod gate;
 mod golden;
 mod growing;
+mod growing_with_losses;
 mod harness;
 mod health;
 mod hostile;

@@ -3,6 +3,8 @@
 //! Contract: a backup is a directory with one file for each shard, the file `map`, and `manifest.json`, which is written last
 //! and has the SHA-256 of every other file. Without it the backup is incomplete. A shard's file holds the chunks of a snapshot,
 //! each after its length (u32, little-endian). Only the owner may read those files: they contain every result.
+//!
+//! The files' slices have each address exactly once. They need not fit the map, since shards may split while they are saved.
 
 pub mod parallel;
 pub mod routes;
@@ -11,6 +13,7 @@ pub mod series;
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
+use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
@@ -27,7 +30,9 @@ use std::path::{Path, PathBuf};
 const MANIFEST: &str = "manifest.json";
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
 const MAP: &str = "map";
-const FORMAT: u32 = 1;
+/// The format of a backup in which a shard has split. Earlier releases read only the other one.
+const FORMAT: u32 = 2;
+const FORMAT_UNSPLIT: u32 = 1;
 
 /// The contents of a complete backup.
 #[derive(Debug, Deserialize, Serialize)]
@@ -54,6 +59,12 @@ impl Manifest {
         self.shards.iter().map(|file| file.records).fold(0, u64::saturating_add)
     }
 
+    /// The slice of each file, in a cluster that was founded with this many shards; `None` unless they cover all addresses.
+    pub fn slices(&self, founded: u32) -> Option<Vec<Slice>> {
+        let slices = self.shards.iter().map(|file| file.slice(founded)).collect::<Option<Vec<_>>>()?;
+        Slice::cover(slices.iter().copied(), founded).then_some(slices)
+    }
+
     /// The size of the files of all shards.
     pub fn bytes(&self) -> u64 {
         self.shards.iter().map(|file| file.bytes).fold(0, u64::saturating_add)
@@ -65,7 +76,10 @@ impl Manifest {
 pub struct ShardFile {
     /// The shard.
     pub shard: u32,
-    /// The number of its records.
+    /// It has the addresses whose hash, divided by this, leaves the shard's number. Absent unless it has taken part in a split.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    modulus: Option<u32>,
+    /// The number of its records, without those that it has given to another shard.
     pub records: u64,
     /// The size of the file.
     pub bytes: u64,
@@ -74,6 +88,13 @@ pub struct ShardFile {
     log_time_ms: u64,
     pub(crate) epoch: u8,
     sha256: String,
+}
+
+impl ShardFile {
+    /// Its addresses, in a cluster that was founded with this many shards.
+    pub fn slice(&self, founded: u32) -> Option<Slice> {
+        Slice::new(self.shard, self.modulus.unwrap_or(founded)).ok()
+    }
 }
 
 /// The directory of a backup.
@@ -131,9 +152,13 @@ impl Backup {
 
     fn read_shard_with(&self, shard: u32, progress: impl Fn(u64)) -> anyhow::Result<ShardFile> {
         let (mut reader, mut hash, mut bytes) = (SnapshotReader::new(shard), Sha256::new(), 0);
+        let mut records = 0;
         for chunk in self.chunks(shard, progress)? {
             let chunk = chunk?;
-            reader.read(&chunk)?;
+            let rows = reader.read(&chunk)?;
+            if let Some(meta) = reader.meta() {
+                records += rows.iter().filter(|(address, _)| meta.split.owns(address)).count() as u64;
+            }
             for part in [u32::try_from(chunk.len())?.to_le_bytes().as_slice(), &chunk] {
                 hash.update(part);
                 bytes += part.len() as u64;
@@ -141,9 +166,11 @@ impl Backup {
         }
         let meta = reader.finish()?;
         ensure!(meta.format <= hapax_core::command::FORMAT, "a newer version of Hapax wrote these records");
-        let (records, index) = (reader.records(), meta.position.map_or(0, |position| position.index));
+        ensure!(meta.split.serves_its_slice(), "the shard did not serve when it was saved");
+        let index = meta.position.map_or(0, |position| position.index);
         Ok(ShardFile {
             shard,
+            modulus: meta.split.get().map(|split| split.slice.modulus()),
             records,
             bytes,
             index,
@@ -166,7 +193,12 @@ impl Backup {
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
-        let manifest = Manifest { format: FORMAT, cluster, founding, began_ms, map_sha256, shards, routes };
+        let format = if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT };
+        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes };
+        ensure!(
+            manifest.slices(map.founded_shards()).is_some(),
+            "the saved shards do not have each key once"
+        );
         replace_file(&RealDisk, &self.0.join(MANIFEST), &serde_json::to_vec_pretty(&manifest)?)?;
         self.0.parent().map_or(Ok(()), |parent| RealDisk.sync_dir(parent))?;
         Ok(manifest)
@@ -193,7 +225,7 @@ impl Backup {
         };
         let manifest: Manifest = serde_json::from_slice(&text).context(MANIFEST)?;
         ensure!(
-            manifest.format == FORMAT,
+            (FORMAT_UNSPLIT..=FORMAT).contains(&manifest.format),
             "the backup has format {}; this program reads {FORMAT}",
             manifest.format
         );
@@ -201,10 +233,7 @@ impl Backup {
         ensure!(sha256(&bytes) == manifest.map_sha256, "the file {MAP} does not match {MANIFEST}");
         let map = Map::from_bytes(&bytes)?;
         map.whole_policy_table()?;
-        ensure!(
-            manifest.shards.iter().map(|file| file.shard).eq(0..map.shards()),
-            "{MANIFEST} does not list every shard"
-        );
+        ensure!(manifest.slices(map.founded_shards()).is_some(), "{MANIFEST} does not list every shard");
         Ok((manifest, map))
     }
 

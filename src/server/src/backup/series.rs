@@ -6,7 +6,9 @@
 use super::{Backup, MANIFEST, Manifest};
 use crate::text::times::utc;
 use anyhow::Context as _;
+use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk};
+use hapax_wire::map::Map;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -39,11 +41,11 @@ pub struct Pruned {
 
 /// Deletes backups that the complete one of `newest_ms` replaces, until `keep` are left with it.
 pub fn prune(parent: &Path, newest_ms: u64, keep: u32) -> anyhow::Result<Pruned> {
-    let (newest, _) = Backup::at(&parent.join(name(newest_ms))).open()?;
+    let newest = Backup::at(&parent.join(name(newest_ms))).open()?;
     let (mut kept, mut pruned) = (1, Pruned::default());
     for dir in before(parent, newest_ms)?.into_iter().rev().filter(|dir| dir.join(MANIFEST).exists()) {
         let backup = Backup::at(&dir);
-        if !backup.open().is_ok_and(|(old, _)| replaces(&newest, &old) && backup.check_sizes(&old).is_ok()) {
+        if !backup.open().is_ok_and(|old| replaces(&newest, &old) && backup.check_sizes(&old.0).is_ok()) {
             pruned.spared.push(dir);
         } else if kept < keep {
             kept += 1;
@@ -69,10 +71,20 @@ pub fn delete_abandoned(parent: &Path, now_ms: u64) -> anyhow::Result<Vec<PathBu
 }
 
 /// Whether the cluster has lost no records between two backups. A new founding begins empty, and a new epoch follows a
-/// restore or a recovery.
-fn replaces(new: &Manifest, old: &Manifest) -> bool {
-    let epochs = |manifest: &Manifest| Vec::from_iter(manifest.shards.iter().map(|file| file.epoch));
-    (&new.cluster, &new.founding, epochs(new)) == (&old.cluster, &old.founding, epochs(old))
+/// restore or a recovery. A split keeps the epoch.
+fn replaces(new: &(Manifest, Map), old: &(Manifest, Map)) -> bool {
+    let epochs = |(manifest, map): &(Manifest, Map)| {
+        let slices = manifest.slices(map.founded_shards()).unwrap_or_default();
+        Vec::from_iter(slices.into_iter().zip(manifest.shards.iter().map(|file| file.epoch)))
+    };
+    let earlier = epochs(old);
+    let is_kept =
+        |(slice, epoch): (Slice, u8)| earlier.iter().all(|it| !it.0.overlaps(slice) || it.1 == epoch);
+
+    let origin = |(manifest, map): &(Manifest, Map)| {
+        (manifest.cluster.clone(), manifest.founding.clone(), map.founded_shards())
+    };
+    origin(new) == origin(old) && epochs(new).into_iter().all(is_kept)
 }
 
 /// The directories of the series that began before this time, the oldest first.
@@ -93,7 +105,6 @@ mod tests {
     use hapax_wire::ClusterId;
     use hapax_wire::founding::FoundingId;
     use hapax_wire::ids::NodeId;
-    use hapax_wire::map::Map;
 
     const HOUR_MS: u64 = 3_600_000;
 
@@ -105,6 +116,7 @@ mod tests {
         backup.create_shard(0).unwrap();
         let file = ShardFile {
             shard: 0,
+            modulus: None,
             records: 0,
             bytes: 0,
             index: 0,
@@ -113,6 +125,28 @@ mod tests {
             sha256: String::new(),
         };
         backup.finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new()).unwrap();
+    }
+
+    #[test]
+    fn epochs_are_compared_by_slice() {
+        let dir = tempfile::tempdir().unwrap();
+        complete(dir.path(), (1, 1, 1));
+        let saved = |files: &[(u32, u32, u8)]| {
+            let (mut manifest, map) = Backup::at(dir.path()).open().unwrap();
+            let first = manifest.shards.remove(0);
+            let file = |&(shard, modulus, epoch)| ShardFile {
+                shard,
+                modulus: Some(modulus),
+                epoch,
+                ..first.clone()
+            };
+            manifest.shards = files.iter().map(file).collect();
+            (manifest, map)
+        };
+
+        let old = saved(&[(0, 2, 1), (1, 2, 3)]);
+        assert!(replaces(&saved(&[(0, 2, 1), (1, 4, 3), (3, 4, 3)]), &old));
+        assert!(!replaces(&saved(&[(0, 2, 1), (1, 4, 3), (3, 4, 4)]), &old), "the child was recovered");
     }
 
     #[test]

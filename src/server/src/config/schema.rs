@@ -98,8 +98,8 @@ pub struct ClusterSection {
     /// This id identifies the cluster: 32 hex digits, not all zero. Generate it once, with `openssl rand -hex 16`. The
     /// node rejects nodes and clients with another id.
     pub id: String,
-    /// The key space is divided into this many shards, 1 to 1024; by default, one for each node. The number is fixed
-    /// when the cluster is founded. With `fjall`, a node holds at most 480 replicas.
+    /// The cluster is founded with this many shards, 1 to 1024; by default, one for each node. Never change it:
+    /// `hapax cluster set --shards` splits them. With `fjall`, a node holds at most 480 replicas.
     pub shards: u32,
     /// Each shard starts with this many replicas: an odd number, at most the number of nodes. The default is 3, or 1
     /// with fewer than three nodes. `hapax cluster set` changes it in a running cluster.

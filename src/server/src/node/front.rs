@@ -14,10 +14,10 @@ use hapax_raft::base::config::NodeConfig;
 use hapax_raft::cluster::founding::exchange::{self, ANSWER_TIMEOUT};
 use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::Node;
-use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::init::{Identity, InitReply, InitRequest, Report};
-use hapax_wire::map::Change;
+use hapax_wire::client::{ChildTable, ShardTable};
+use hapax_wire::map::{Change, ShardsUpdate};
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -135,6 +135,10 @@ impl Service for Front {
         self.service().map_or_else(none, Service::table)
     }
 
+    fn child_table(&self) -> Option<ChildTable> {
+        self.service().ok()?.child_table()
+    }
+
     fn table_changes(&self) -> watch::Receiver<u64> {
         // Clients keep no connection to a node that does not run yet.
         self.service().map_or_else(|_| watch::channel(0).1, Service::table_changes)
@@ -156,6 +160,13 @@ impl Service for Front {
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
         match self.service() {
             Ok(service) => service.map(changes, caller),
+            Err(why) => Box::pin(std::future::ready(Err(why))),
+        }
+    }
+
+    fn set_shards(&self, update: ShardsUpdate, caller: &Arc<Caller>) -> MapChange {
+        match self.service() {
+            Ok(service) => service.set_shards(update, caller),
             Err(why) => Box::pin(std::future::ready(Err(why))),
         }
     }

@@ -3,14 +3,17 @@
 //! Contract: nothing is written before the whole backup is verified, and only into an empty directory. The map comes
 //! last, and a node refuses a directory with replicas but no map: a part of a backup is never served. Each restore is a
 //! founding of its own, so that at most one of several restores continues to serve.
+//!
+//! All shards get the narrowest slice that a file has, so a doubling that had begun is finished, and no split is under way.
 
 use super::World;
 use super::health::NodeHealth;
 use super::storage::Storage;
 use crate::backup::parallel::run_all;
-use crate::backup::{Backup, Manifest, is_empty};
+use crate::backup::{Backup, Manifest, ShardFile, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
+use hapax_core::split::{ShardSplit, Slice};
 use hapax_core::{LogTime, META_SHARD, shard_name};
 use hapax_host::env::blocking;
 use hapax_host::stop::StopFlag;
@@ -37,7 +40,7 @@ pub struct Restore<'a> {
     pub now: LogTime,
 }
 
-/// The progress of a restore. It reads the files of all shards twice: to verify them, and to write their records.
+/// The progress of a restore. It reads the files of all shards to verify them, and again to write their records.
 pub trait RestoreProgress: Clone + Send + Sync + 'static {
     /// This many further bytes of the files have been read.
     fn advance(&self, bytes: u64);
@@ -46,6 +49,21 @@ pub trait RestoreProgress: Clone + Send + Sync + 'static {
 }
 
 impl Restore<'_> {
+    /// The bytes that it reads: each file once to verify it, and once for each shard that it becomes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let founded = self.map.founded_shards();
+        let reads = |file: &ShardFile| 1 + file.slice(founded).map_or(1, |it| self.shards() / it.modulus());
+        let bytes = self.manifest.shards.iter().map(|file| file.bytes.saturating_mul(reads(file).into()));
+        bytes.fold(0, u64::saturating_add)
+    }
+
+    /// How many data shards the new cluster has.
+    fn shards(&self) -> u32 {
+        let slices = self.manifest.shards.iter().filter_map(|file| file.slice(self.map.founded_shards()));
+        slices.map(Slice::modulus).max().unwrap_or(0)
+    }
+
     /// Writes the data directory of a node with this configuration; returns the number of running claims. Several shards
     /// are written at once if the runtime has several threads.
     pub async fn run(
@@ -68,7 +86,8 @@ impl Restore<'_> {
         let (id, name) = (storage.node(), config.node.name.clone());
         let node = MapNode { id, name, site: Some(site), standing: Standing::Serves };
         let epoch = self.manifest.shards.iter().map(|file| file.epoch).fold(self.epoch, u8::max);
-        let map = self.map.restored(ClusterId(config.cluster_id()), node, epoch, self.now)?;
+        let map =
+            self.map.restored_with(self.shards(), ClusterId(config.cluster_id()), node, epoch, self.now)?;
         // The meta shard first: it is empty, so the directory has a replica at once.
         let (meta, data) = map.rows.split_last().context("the map has no shards")?;
         let (mut running, mut restored) = (self.write(&storage, meta, progress.clone()).await?, 0);
@@ -93,8 +112,11 @@ impl Restore<'_> {
 
     /// Checks that the configuration fits the backup; returns where the node is.
     fn check(&self, config: &Config) -> anyhow::Result<Site> {
-        let (shards, dir) = (self.map.shards(), &config.node.data_dir);
-        ensure!(config.cluster.shards == shards, "cluster.shards: the backup has {shards} shards");
+        let (shards, dir) = (self.shards(), &config.node.data_dir);
+        let founded = self.map.founded_shards();
+        let split =
+            if shards == founded { String::new() } else { format!(", which have split into {shards}") };
+        ensure!(config.cluster.shards == founded, "cluster.shards: the backup has {founded} shards{split}");
         ensure!(
             ClusterId(config.cluster_id()) != self.map.cluster,
             "cluster.id: a restored cluster needs a new id, so that no node of the old one can take part (`openssl rand \
@@ -123,12 +145,24 @@ impl Restore<'_> {
     ) -> impl Future<Output = anyhow::Result<usize>> + Send + use<P> {
         let (log, records, backup) = (storage.log.clone(), storage.records.clone(), self.backup.clone());
         let (shard, seed, now) = (row.shard, row.lineage.seed, self.now);
+        let founded = self.map.founded_shards();
+        let slice = Slice::new(shard, self.shards()).ok();
+        let mut saved = self.manifest.shards.iter().filter_map(|file| file.slice(founded));
+        let source = slice.and_then(|slice| saved.find(|it| it.includes(slice)));
         async move {
             let seed = seed.context("a restored shard has a seed")?;
             let writer = blocking(|| SeedWriter::begin(&log, &records, shard, seed))?;
             let mut writer = writer.with_context(|| format!("shard {} exists already", shard_name(shard)))?;
             if shard != META_SHARD {
-                writer.copy(backup.chunks(shard, move |bytes| progress.advance(bytes))?).await?;
+                let (slice, source) = slice.zip(source).context("the backup has no file with these keys")?;
+                let chunks = backup.chunks(source.shard(), move |bytes| progress.advance(bytes))?;
+                if slice.modulus() == founded {
+                    writer.copy(chunks).await?;
+                    writer.set_split(ShardSplit::default());
+                } else {
+                    writer.copy_part(source.shard(), slice, chunks).await?;
+                    writer.set_split(ShardSplit::of_whole(slice));
+                }
             }
             Ok(writer.finish(Some(now)).await?)
         }

@@ -10,11 +10,11 @@ use crate::telemetry::report::Question;
 use hapax_core::{Answer, Ask, Blob, ErrorCode, Refusal, Reply, TraceParent};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
-use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::init::{Identity, InitReply, InitRequest};
+use hapax_wire::client::{ChildTable, ShardTable};
 use hapax_wire::founding::FoundingId;
-use hapax_wire::map::{Change, Map};
+use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -33,12 +33,20 @@ pub trait Service: Send + Sync + 'static {
     fn cancel(&self, caller: &Arc<Caller>, id: u64);
     /// The locations of the shards.
     fn table(&self) -> ShardTable;
+    /// The same for the shards that splits have added, if there are any.
+    fn child_table(&self) -> Option<ChildTable> {
+        None
+    }
     /// Notifies of changes to the table.
     fn table_changes(&self) -> watch::Receiver<u64>;
     /// The node's status.
     fn status(&self) -> NodeStatus;
     /// Applies `changes` to the cluster's map, if there are any, and returns the map. The caller is already authorised.
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange;
+    /// Changes what the cluster's splits aim at, and returns the map. The caller is already authorised.
+    fn set_shards(&self, _: ShardsUpdate, _: &Arc<Caller>) -> MapChange {
+        Box::pin(std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no shards"))))
+    }
     /// Which cluster the node serves.
     fn identity(&self) -> Identity {
         Identity { founding: Some(FoundingId::FIRST), unavailable: None }

@@ -14,13 +14,14 @@ use hapax_raft::backup::recovery;
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::cluster::map_edit::{EditError, MAP_CHANGE_TIMEOUT, check_at_leader};
 use hapax_raft::node::Node;
-use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
-use hapax_wire::map::{Change, Map};
+use hapax_wire::client::{ChildTable, ShardTable};
+use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -136,6 +137,10 @@ impl Service for NodeService {
         self.node.table()
     }
 
+    fn child_table(&self) -> Option<ChildTable> {
+        self.node.child_table()
+    }
+
     fn table_changes(&self) -> watch::Receiver<u64> {
         self.node.table_changes()
     }
@@ -184,9 +189,25 @@ impl Service for NodeService {
                 // A removed node gets no further maps, so a caller that waits for one must ask another node.
                 let removed =
                     || Refusal::definite(ErrorCode::Unavailable, "this node was removed from the cluster");
-                return map.node(node.context().config.node).map(|_| map.as_founded()).ok_or_else(removed);
+                return map.node(node.context().config.node).map(|_| Map::clone(&map)).ok_or_else(removed);
             }
-            let changed = change_map(&node, &principal, &changes).await;
+            let changed = change_map(&node, &principal, |within| node.edit(&changes, within)).await;
+            if let Some(audit) = &audit {
+                audit.note(Entry::changed(&entry, changed.as_ref()));
+            }
+            changed
+        })
+    }
+
+    fn set_shards(&self, update: ShardsUpdate, caller: &Arc<Caller>) -> MapChange {
+        let Self { node, audit } = self.clone();
+        let principal = caller.principal().clone();
+        let entry = Entry::changes(&principal, caller.origin(), &[], vec![update.to_string()]);
+        Box::pin(async move {
+            if let Some(audit) = &audit {
+                audit.first(vec![entry.clone()]).await?;
+            }
+            let changed = change_map(&node, &principal, |within| node.set_shards(update, within)).await;
             if let Some(audit) = &audit {
                 audit.note(Entry::changed(&entry, changed.as_ref()));
             }
@@ -195,13 +216,21 @@ impl Service for NodeService {
     }
 }
 
-async fn change_map(node: &Node, client: &Principal, changes: &[Change]) -> Result<Map, Refusal> {
+/// Makes an edit for a client, which gets the time that is left.
+async fn change_map<F>(
+    node: &Node,
+    client: &Principal,
+    edit: impl FnOnce(Duration) -> F,
+) -> Result<Map, Refusal>
+where
+    F: Future<Output = Result<Arc<Map>, EditError>>,
+{
     let deadline = Instant::now() + MAP_CHANGE_TIMEOUT;
     if !node.context().config.security.access().is_open() {
         check_at_leader(node.router(), client, deadline).await?;
     }
-    match node.edit(changes, deadline.saturating_duration_since(Instant::now())).await {
-        Ok(map) => Ok(map.as_founded()),
+    match edit(deadline.saturating_duration_since(Instant::now())).await {
+        Ok(map) => Ok(Map::clone(&map)),
         Err(error) => Err(refusal_of(&error)),
     }
 }

@@ -5,6 +5,7 @@ use crate::ids::{NodeId, ReplicaId};
 use crate::message::message;
 use crate::position::Position;
 use bincode::{Decode, Encode};
+use hapax_core::split::Slice;
 use hapax_core::{Blob, LogTime, shard_name, tagged};
 
 /// The most bytes in one [`AdminReply::Part`].
@@ -34,6 +35,7 @@ message!(AdminAnswer, ADMIN_ANSWER, CLIENT_FRAME_BYTES, id, reply);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdminRequest {
     /// Begins to export a shard that the node leads, and ends this connection's previous export. Returns the first part.
+    /// A shard that has split refuses with `version`, unless it is asked for [a slice](Slice::to_number) that includes its own.
     Export(u32),
     /// Returns the next part of this connection's export.
     NextPart,
@@ -49,7 +51,13 @@ tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => Rec
 impl std::fmt::Display for AdminRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Export(shard) => write!(f, "export shard {}", shard_name(*shard)),
+            Self::Export(number) => {
+                write!(
+                    f,
+                    "export shard {}",
+                    shard_name(Slice::from_number(*number).map_or(*number, Slice::shard))
+                )
+            }
             Self::NextPart => f.write_str("continue the export"),
             Self::Inventory => f.write_str("list the replicas"),
             Self::Halted => f.write_str("list the halted replicas"),

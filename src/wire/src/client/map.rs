@@ -1,6 +1,6 @@
 //! The map of the cluster, for operators.
 
-use crate::map::Change;
+use crate::map::{Change, ShardsUpdate};
 use crate::message::message;
 use hapax_core::Blob;
 
@@ -17,7 +17,17 @@ pub struct MapAsk {
 }
 message!(MapAsk, MAP_ASK_OF_CLIENT, CLIENT_FRAME_BYTES, id, changes);
 
-/// The answer to a [`MapAsk`]; a refusal comes as an [`super::Answer`].
+/// Changes what the cluster's splits aim at. Only to a node that speaks version 5.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShardsAsk {
+    /// Names the question, among this connection's calls and questions in flight.
+    pub id: u64,
+    /// The change.
+    pub update: ShardsUpdate,
+}
+message!(ShardsAsk, SHARDS_ASK, CLIENT_FRAME_BYTES, id, update);
+
+/// The answer to a [`MapAsk`] or a [`ShardsAsk`]; a refusal comes as an [`super::Answer`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MapIs {
     /// The question's.

@@ -28,10 +28,10 @@ pub use error::Error;
 pub use hello::Hello;
 pub use init::{InitAnswer, InitAsk};
 pub use inspect::{InspectAnswer, InspectAsk};
-pub use map::{CHANGES, MapAsk, MapIs};
+pub use map::{CHANGES, MapAsk, MapIs, ShardsAsk};
 pub use ping::{Ping, Pong};
 pub use status::{Status, StatusAsk};
-pub use table::{NodeEntry, ReplicaRef, ShardEntry, ShardTable, Table, TableAsk};
+pub use table::{ChildTable, NodeEntry, ReplicaRef, ShardEntry, ShardTable, Table, TableAsk};
 pub use welcome::{Limits, Welcome};
 
 pub(crate) use calls::{put_call, take_call};
@@ -53,6 +53,8 @@ pub enum ToServer {
     StatusAsk(StatusAsk),
     /// Asks for the map of the cluster, or changes it.
     MapAsk(MapAsk),
+    /// Changes the number of shards.
+    ShardsAsk(ShardsAsk),
     /// A step of a backup or a recovery.
     AdminAsk(AdminAsk),
     /// Asks about the founding of the cluster, or orders it.
@@ -71,6 +73,7 @@ message_set!(ToServer {
     TableAsk,
     StatusAsk,
     MapAsk,
+    ShardsAsk,
     AdminAsk,
     InitAsk,
     InspectAsk,
@@ -87,6 +90,8 @@ pub enum ToClient {
     Answer(Answer),
     /// The shard table.
     Table(Table),
+    /// The shards that splits have added.
+    ChildTable(ChildTable),
     /// The node's status.
     Status(Status),
     /// The map of the cluster.
@@ -106,6 +111,7 @@ message_set!(ToClient {
     Welcome,
     Answer,
     Table,
+    ChildTable,
     Status,
     MapIs,
     AdminAnswer,

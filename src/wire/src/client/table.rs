@@ -28,12 +28,25 @@ message!(Table, TABLE, CLIENT_FRAME_BYTES, id, table);
 pub struct ShardTable {
     /// Increases with every change of placement (but not of leaders).
     pub version: u64,
-    /// Every data shard, by number.
+    /// Every data shard of the founding, by number. A node passes calls on to the shards that these have split into.
     pub shards: Vec<ShardEntry>,
     /// Every node named above.
     pub nodes: Vec<NodeEntry>,
 }
 fields!(ShardTable { version, shards: GROUPS, nodes: NODES });
+
+/// The shards that splits have added. It comes before each [`Table`] of such a cluster, from version 5.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChildTable {
+    /// As in the table.
+    pub version: u64,
+    /// An address is in the shard `hash % (2 * modulus)` if that is known, and otherwise in `hash % modulus`.
+    pub modulus: u32,
+    /// Those that serve, by number.
+    pub shards: Vec<ShardEntry>,
+}
+fields!(ChildTable { version, modulus, shards: GROUPS });
+message!(ChildTable, CHILD_TABLE, CLIENT_FRAME_BYTES);
 
 /// One shard.
 #[derive(Clone, Debug, PartialEq, Eq)]

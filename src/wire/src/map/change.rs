@@ -261,10 +261,7 @@ impl Map {
             Change::Join { id, name, site } => self.join(*id, name, site),
             Change::Stand { id, standing } => self.stand(*id, *standing)?,
             Change::Lost { id } => self.lose(*id),
-            Change::Recover { shard, seed } => {
-                self.check_unsplit()?;
-                self.row_mut(*shard)?.recover(*seed)?;
-            }
+            Change::Recover { shard, seed } => self.row_mut(*shard)?.recover(*seed)?,
             Change::DropOld { shard, seed } => self.row_mut(*shard)?.drop_old(*seed)?,
             Change::Leave { id } => self.leave(*id)?,
             Change::Move { shard, from, to } => self.exchange(*shard, *from, *to)?,

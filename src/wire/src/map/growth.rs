@@ -3,11 +3,12 @@
 //! Contract: only the logs say who owns an address; the map hears of it afterwards. Shards split in the order of their numbers,
 //! so the rows stay dense. One doubling ends before the next begins, and no replica id is used twice.
 
+use super::recovery::INCARNATIONS_SKIPPED;
 use super::{Lineage, Map, MapError, Member, Row, Seed, rule};
 use crate::ids::{NodeId, ReplicaId};
 use crate::version::{VERSION_OF_REGIONS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
-use hapax_core::split::{Attempt, Order, Slice};
+use hapax_core::split::{Attempt, Order, Place, Slice};
 use hapax_core::{Address, LogTime, META_SHARD, limits, tagged};
 
 /// What a map has once a split was ordered. The encoding is frozen.
@@ -23,6 +24,10 @@ pub(super) struct Growth {
     splits: Vec<(u64, SplitStage)>,
     /// The first incarnation of a new row. Those below it were of cancelled children.
     incarnation: u16,
+    /// The first incarnation of each range that a recovery has skipped. Lost versions of the map may have had such children.
+    skipped: Vec<u16>,
+    /// Whether the planner raises the target.
+    is_automatic: bool,
 }
 
 /// What the map has heard of an attempt. The tags are frozen.
@@ -48,11 +53,36 @@ pub struct MapSplit {
     pub stage: SplitStage,
 }
 
+/// New values for what a cluster's splits aim at. The others are left alone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct ShardsUpdate {
+    /// How many data shards the cluster shall have.
+    pub target: Option<u32>,
+    /// Whether their number doubles by itself.
+    pub is_automatic: Option<bool>,
+}
+
+impl ShardsUpdate {
+    /// Only a new target.
+    #[must_use]
+    pub fn to(target: u32) -> Self {
+        Self { target: Some(target), is_automatic: None }
+    }
+}
+
+impl std::fmt::Display for ShardsUpdate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let target = self.target.map(|it| format!("shards = {it}"));
+        let is_automatic = self.is_automatic.map(|it| format!("auto_split = {it}"));
+        write!(f, "settings: {}", Vec::from_iter(target.into_iter().chain(is_automatic)).join(", "))
+    }
+}
+
 /// A change of the map that concerns splits. Released programs match on all of [`super::Change`], so that cannot have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SplitChange {
-    /// The cluster shall have this many shards.
-    Target(u32),
+    /// An order of an operator, or of the planner.
+    Set(ShardsUpdate),
     /// A shard gets an empty child.
     Start {
         /// The shard.
@@ -65,6 +95,27 @@ pub enum SplitChange {
 }
 
 impl Growth {
+    /// That of a map in which no split was ordered, or only in versions that it has lost.
+    fn of_unsplit(map: &Map) -> Self {
+        let shards = map.shards();
+        let mut growth = Self {
+            founded: shards,
+            modulus: shards,
+            target: shards,
+            splits: Vec::new(),
+            incarnation: 1,
+            skipped: Vec::new(),
+            is_automatic: false,
+        };
+        map.recoveries.iter().for_each(|_| growth.skip_incarnations());
+        growth
+    }
+
+    fn skip_incarnations(&mut self) {
+        self.skipped.push(self.incarnation);
+        self.incarnation = self.incarnation.saturating_add(INCARNATIONS_SKIPPED);
+    }
+
     fn has_opened(&self) -> bool {
         self.splits.iter().any(|(_, stage)| *stage >= SplitStage::Open)
     }
@@ -147,6 +198,51 @@ impl Map {
         self.growth().map_or(self.shards(), |it| it.target)
     }
 
+    /// Whether that number doubles by itself.
+    #[must_use]
+    pub fn splits_automatically(&self) -> bool {
+        self.growth().is_some_and(|it| it.is_automatic)
+    }
+
+    /// Whether it has or shall have more shards than at its founding.
+    #[must_use]
+    pub fn grows(&self) -> bool {
+        self.shards().max(self.target_shards()) > self.founded_shards()
+    }
+
+    /// The slices of the shards that are known to serve. Each may have split further.
+    pub fn slices(&self) -> impl Iterator<Item = Slice> {
+        Slice::all(self.modulus()).flat_map(|slice| match self.split_of(slice.shard()) {
+            Some(MapSplit { stage: SplitStage::Open | SplitStage::Done, order }) => {
+                vec![order.attempt.kept(), order.attempt.child()]
+            }
+            _ => vec![slice],
+        })
+    }
+
+    /// What a recovery of this shard must know of splits.
+    #[must_use]
+    pub fn place(&self, shard: u32) -> Place {
+        let is_child = shard >= self.modulus();
+        let Some(split) = self.split_of(if is_child { shard - self.modulus() } else { shard }) else {
+            let slice = Slice::new(shard, self.modulus()).ok();
+            return slice
+                .filter(|it| it.modulus() > self.founded_shards())
+                .map_or(Place::Founded, Place::Whole);
+        };
+
+        let attempt = split.order.attempt;
+        match (is_child, split.stage) {
+            (false, SplitStage::Filling) => Place::Giving(attempt),
+            (false, SplitStage::Discarded) => Place::Whole(attempt.parent()),
+            (false, SplitStage::Open) => Place::Dropping(attempt),
+            (false, SplitStage::Done) => Place::Whole(attempt.kept()),
+            (true, SplitStage::Filling | SplitStage::Open) => Place::Child(attempt),
+            (true, SplitStage::Discarded) => Place::Discarded(attempt),
+            (true, SplitStage::Done) => Place::Whole(attempt.child()),
+        }
+    }
+
     /// The split of this parent in the running doubling.
     #[must_use]
     pub fn split_of(&self, parent: u32) -> Option<MapSplit> {
@@ -182,8 +278,10 @@ impl Map {
     /// Whether a replica was of a child whose row is gone.
     #[must_use]
     pub fn was_cancelled(&self, shard: u32, replica: ReplicaId) -> bool {
-        (self.shards()..limits::SHARDS).contains(&shard)
-            && self.growth().is_some_and(|it| replica.incarnation() < it.incarnation)
+        let is_known = |it: &Growth| {
+            replica.incarnation() < it.incarnation && !super::recovery::was_skipped(&it.skipped, replica)
+        };
+        (self.shards()..limits::SHARDS).contains(&shard) && self.growth().is_some_and(is_known)
     }
 
     /// The map for programs that know no splits: only the rows of the founding, at a level that they read.
@@ -203,16 +301,17 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] says why it cannot be made.
     pub fn with_split(&self, change: SplitChange) -> Result<Option<Self>, MapError> {
-        let shards = self.shards();
-        let unsplit =
-            Growth { founded: shards, modulus: shards, target: shards, splits: Vec::new(), incarnation: 1 };
+        let unsplit = Growth::of_unsplit(self);
         let before = self.growth().unwrap_or(&unsplit);
         let mut growth = before.clone();
         let mut next =
             Self { version: self.version + 1, level: self.level.max(VERSION_OF_SPLITS), ..self.clone() };
 
         match change {
-            SplitChange::Target(target) => growth.set_target(target)?,
+            SplitChange::Set(update) => {
+                update.target.map_or(Ok(()), |target| growth.set_target(target))?;
+                growth.is_automatic = update.is_automatic.unwrap_or(growth.is_automatic);
+            }
             SplitChange::Start { parent, node } => next.start_split(&mut growth, parent, node)?,
             SplitChange::Reached(attempt, stage) => growth.note(attempt, stage),
         }
@@ -253,7 +352,10 @@ impl Map {
             arrived: first,
             repaired_ms: None,
             changed: self.version,
-            lineage: Lineage::of_child(seed),
+            lineage: Lineage::of_child(
+                seed,
+                self.row(shard).map_or(&growth.skipped, |it| &it.lineage.skipped),
+            ),
         };
         self.rows.retain(|discarded| discarded.shard != shard);
         self.rows.insert(shard as usize, row);
@@ -281,9 +383,18 @@ impl Map {
         }
     }
 
-    /// Refuses a recovery or a restore: its seeds would not know their slices.
-    pub(super) fn check_unsplit(&self) -> Result<(), MapError> {
-        self.growth().map_or(Ok(()), |_| Err(rule("a cluster whose shards split cannot be recovered")))
+    /// Leaves the replica ids that lost versions may have given to children unused.
+    pub(super) fn skip_children(&mut self) {
+        let mut growth = self.growth().cloned();
+        growth.iter_mut().for_each(Growth::skip_incarnations);
+        self.set_growth(growth);
+    }
+
+    /// What a cluster that is restored with this many equal shards keeps of this one's splits. One that was wanted begins again.
+    pub(super) fn restored_growth(&self, shards: u32) -> Option<Growth> {
+        let before = self.growth().cloned();
+        let before = before.or_else(|| (shards != self.shards()).then(|| Growth::of_unsplit(self)))?;
+        Some(Growth { modulus: shards, target: before.target.max(shards), splits: Vec::new(), ..before })
     }
 }
 
@@ -311,6 +422,10 @@ mod tests {
         assert_eq!(Map::from_bytes(&map.to_bytes().unwrap()).as_ref(), Ok(&*map));
     }
 
+    fn target(count: u32) -> SplitChange {
+        SplitChange::Set(ShardsUpdate::to(count))
+    }
+
     fn start(map: &mut Map) -> Attempt {
         let parent = map.next_parent().unwrap();
         change(map, SplitChange::Start { parent, node: node() });
@@ -320,11 +435,11 @@ mod tests {
     #[test]
     fn the_count_only_doubles_and_one_doubling_ends_before_the_next() {
         let mut map = founded(3);
-        let refusal = map.with_split(SplitChange::Target(9)).unwrap_err().to_string();
+        let refusal = map.with_split(target(9)).unwrap_err().to_string();
         assert!(refusal.ends_with("3, 6, 12, 24, 48, 96, 192, 384, 768"), "{refusal}");
-        assert_eq!(map.with_split(SplitChange::Target(3)), Ok(None));
+        assert_eq!(map.with_split(target(3)), Ok(None));
 
-        change(&mut map, SplitChange::Target(12));
+        change(&mut map, target(12));
         for attempt in [(); 3].map(|()| start(&mut map)) {
             assert_eq!((map.modulus(), map.next_parent()), (3, None));
             change(&mut map, SplitChange::Reached(attempt, Done));
@@ -338,33 +453,71 @@ mod tests {
     #[test]
     fn a_seal_overrules_a_cancellation() {
         let mut map = founded(2);
-        change(&mut map, SplitChange::Target(4));
+        change(&mut map, target(4));
         let [first, second] = [(); 2].map(|()| start(&mut map));
-        change(&mut map, SplitChange::Target(2));
+        change(&mut map, target(2));
         change(&mut map, SplitChange::Reached(first, Discarded));
         change(&mut map, SplitChange::Reached(second, Open));
 
         assert_eq!((map.target_shards(), map.next_parent()), (4, Some(0)));
-        assert!(map.with_split(SplitChange::Target(2)).is_err());
+        assert!(map.with_split(target(2)).is_err());
     }
 
     #[test]
     fn a_new_attempt_has_new_replicas_and_takes_no_report_of_the_last() {
         for is_cancelled in [false, true] {
             let mut map = founded(1);
-            change(&mut map, SplitChange::Target(2));
+            change(&mut map, target(2));
             let discarded = SplitChange::Reached(start(&mut map), Discarded);
             let old = map.rows[1].members[0].replica;
             change(&mut map, discarded);
             if is_cancelled {
-                change(&mut map, SplitChange::Target(1));
+                change(&mut map, target(1));
                 assert!(map.shards() == 1 && map.was_cancelled(1, old));
-                change(&mut map, SplitChange::Target(2));
+                change(&mut map, target(2));
             }
 
             start(&mut map);
             assert!(!map.rows[1].keeps(old));
             assert_eq!(map.with_split(discarded), Ok(None));
+        }
+    }
+
+    #[test]
+    fn a_child_that_only_a_lost_map_had_is_kept_and_its_id_is_not_reused() {
+        for was_ordered in [false, true] {
+            let mut known = founded(1);
+            let mut lost = known.with_split(target(2)).unwrap().unwrap();
+            if was_ordered {
+                known = lost.clone();
+            }
+            start(&mut lost);
+            let unknown = lost.rows[1].members[0].replica;
+
+            let mut map = known.recovered(node(), LogTime(5), 7).unwrap();
+            map = map.with_split(target(2)).unwrap().unwrap_or(map);
+            assert!(!map.was_cancelled(1, unknown));
+            start(&mut map);
+            assert!(map.rows[1].keeps(unknown) && map.rows[1].is_old(unknown));
+        }
+    }
+
+    #[test]
+    fn a_restore_has_equal_shards_and_keeps_the_target() {
+        let mut map = founded(3);
+        let restore = |map: &Map, shards| {
+            map.restored_with(shards, ClusterId([2; 16]), map.nodes[0].clone(), 0, LogTime(5))
+        };
+        assert_eq!(restore(&map, 3).unwrap().growth(), None);
+        assert_eq!(restore(&map, 6).unwrap().place(4), Place::Whole(Slice::new(4, 6).unwrap()));
+        assert!(restore(&map, 4).is_err());
+
+        change(&mut map, target(12));
+        start(&mut map);
+        for shards in [3, 6] {
+            let restored = restore(&map, shards).unwrap();
+            assert_eq!((restored.shards(), restored.founded_shards()), (shards, 3));
+            assert_eq!((restored.target_shards(), restored.next_parent()), (12, Some(0)));
         }
     }
 }

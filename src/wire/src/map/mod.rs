@@ -11,7 +11,7 @@ mod recovery;
 mod settings;
 
 pub use change::Change;
-pub use growth::{MapSplit, SplitChange, SplitStage};
+pub use growth::{MapSplit, ShardsUpdate, SplitChange, SplitStage};
 pub use policies::{MapPolicies, POLICY_BYTES_MAX, PackedPolicies};
 pub use recovery::{Lineage, Seed};
 pub use settings::{Settings, SettingsUpdate};

@@ -8,12 +8,12 @@ use super::growth::Growth;
 use super::{Map, MapError, MapNode, Member, Row, Standing, rule};
 use crate::ClusterId;
 use crate::ids::{NodeId, ReplicaId};
-use crate::version::VERSION_OF_MAPS;
+use crate::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
 use hapax_core::{LogTime, META_SHARD, Token, shard_name};
 
 /// Incarnations that a recovery of the meta shard skips in each row: lost versions of the map may have used them.
-const INCARNATIONS_SKIPPED: u16 = 100;
+pub(super) const INCARNATIONS_SKIPPED: u16 = 100;
 /// Versions that it skips at least, for the same reason.
 const VERSIONS_SKIPPED: u64 = 1 << 32;
 
@@ -25,16 +25,23 @@ pub struct Lineage {
     /// Replicas of earlier groups.
     pub old: Vec<ReplicaId>,
     /// The first incarnation of each range that was skipped.
-    skipped: Vec<u16>,
+    pub(super) skipped: Vec<u16>,
     /// In the row of the meta shard: the splits of the cluster. Released programs name every field of a map and a row.
     pub(super) growth: Option<Box<Growth>>,
 }
 hapax_core::fields_except!(Lineage { seed, old, skipped } growth);
 
 impl Lineage {
-    pub(super) fn of_child(seed: Seed) -> Self {
-        Self { seed: Some(seed), ..Self::default() }
+    pub(super) fn of_child(seed: Seed, skipped: &[u16]) -> Self {
+        Self { seed: Some(seed), skipped: skipped.to_vec(), ..Self::default() }
     }
+}
+
+/// Whether a replica is in one of the ranges that begin at these incarnations.
+pub(super) fn was_skipped(firsts: &[u16], replica: ReplicaId) -> bool {
+    firsts
+        .iter()
+        .any(|first| (*first..first.saturating_add(INCARNATIONS_SKIPPED)).contains(&replica.incarnation()))
 }
 
 /// The first replica of a group that was recovered or restored.
@@ -72,12 +79,9 @@ impl Row {
     /// Whether a node must keep the data of a replica: the row names it, or knows nothing about it.
     #[must_use]
     pub fn keeps(&self, replica: ReplicaId) -> bool {
-        let was_skipped = |first: &u16| {
-            (*first..first.saturating_add(INCARNATIONS_SKIPPED)).contains(&replica.incarnation())
-        };
         self.members.iter().any(|member| member.replica == replica)
             || self.lineage.old.contains(&replica)
-            || self.lineage.skipped.iter().any(was_skipped)
+            || was_skipped(&self.lineage.skipped, replica)
     }
 
     pub(super) fn recover(&mut self, seed: Seed) -> Result<(), MapError> {
@@ -147,8 +151,8 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] if the map does not have the node, or ids or epochs are exhausted.
     pub fn recovered(&self, node: NodeId, at: LogTime, random: u64) -> Result<Self, MapError> {
-        self.check_unsplit()?;
         let mut next = self.beginning(random);
+        next.skip_children();
         for row in &mut next.rows {
             row.lineage.skipped.push(row.next);
             row.use_incarnations(INCARNATIONS_SKIPPED)?;
@@ -172,7 +176,21 @@ impl Map {
         epoch: u8,
         at: LogTime,
     ) -> Result<Self, MapError> {
-        self.check_unsplit()?;
+        self.restored_with(self.modulus(), cluster, node, epoch, at)
+    }
+
+    /// The same with this many data shards.
+    ///
+    /// # Errors
+    /// [`MapError::Rule`], also if the cluster cannot have grown to that number.
+    pub fn restored_with(
+        &self,
+        shards: u32,
+        cluster: ClusterId,
+        node: MapNode,
+        epoch: u8,
+        at: LogTime,
+    ) -> Result<Self, MapError> {
         let epoch = self.rows.iter().map(Row::epoch).fold(epoch, u8::max).saturating_add(1);
         let seed = Seed { replica: node.id.replica(1), from: None, epoch, at };
         // Node ids are random.
@@ -180,10 +198,22 @@ impl Map {
         (next.cluster, next.nodes) = (cluster, vec![node]);
         // Paused, it would stay at one replica.
         next.settings.paused = false;
-        for row in &mut next.rows {
-            (row.members, row.next, row.lineage) =
-                (Vec::new(), seed.replica.incarnation(), Lineage::default());
-            row.begin_with(seed)?;
+
+        let empty = |shard| Row {
+            shard,
+            members: Vec::new(),
+            next: seed.replica.incarnation(),
+            arrived: 0,
+            repaired_ms: self.row(shard).and_then(|row| row.repaired_ms),
+            changed: next.version,
+            lineage: Lineage::default(),
+        };
+        next.rows = (0..shards).chain([META_SHARD]).map(empty).collect();
+        next.rows.iter_mut().try_for_each(|row| row.begin_with(seed))?;
+
+        if let Some(growth) = self.restored_growth(shards) {
+            next.level = next.level.max(VERSION_OF_SPLITS);
+            next.set_growth(Some(growth));
         }
         next.check()?;
         Ok(next)

@@ -62,7 +62,7 @@ pub use refused::Refused;
 pub use roster::{RosterAsk, RosterReply};
 pub use sites::{NodeSite, SitesAsk, SitesReply};
 pub use snapshot::{SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply};
-pub use split::{SplitAsk, SplitReply};
+pub use split::{SplitAsk, SplitReply, SplitTask};
 pub use status::{PeerStatus, PeerStatusAsk};
 pub use telemetry::{TelemetryAsk, TelemetryReply};
 pub use transfer::{Transfer, TransferReply};

@@ -7,13 +7,14 @@ use crate::region::{FeedBatch, Pull, RegionReply, RouteRequest};
 use bincode::{Decode, Encode};
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_core::regions::{Prefix, RouteTable, Run};
+use hapax_core::split::Slice;
 use hapax_core::{Address, Command, Refusal, Reply, Token, tagged};
 use std::sync::Arc;
 
 /// A request for the leader of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RoutesAsk {
-    /// The shard.
+    /// The shard. For a sweep and for conflicts, the [slice](Slice::to_request) that it must have.
     pub shard: u32,
     /// What its leader is asked.
     pub task: Task,
@@ -25,9 +26,9 @@ body!(RoutesAsk, ROUTES_ASK);
 pub enum Task {
     /// To commit commands about routes: `Replies`.
     Commit(Vec<Command>),
-    /// To take this table, if there is one: `Facts`.
+    /// To take this table, if there is one: `Facts` or `SliceFacts`.
     Publish(Option<Arc<RouteTable>>),
-    /// For a batch of a feed: `Batch`.
+    /// For a batch of a feed: `Batch` or `Region`.
     Pull(FeedPull),
     /// To work on a page of a route's records: `Swept`.
     Sweep(Sweep),
@@ -74,11 +75,13 @@ pub enum RoutesReply {
     Refused(Refusal),
     /// The ids of routes.
     Unchecked(Vec<u64>),
+    /// What a shard has whose slice is not that of the founding. From version 5.
+    SliceFacts((Slice, ShardFacts)),
 }
 tagged!(RoutesReply {
     1 => Replies(Vec<Reply>), 2 => Facts(ShardFacts), 3 => Batch(FeedBatch), 4 => Swept((bool, Option<Address>)),
     5 => Conflicts(Vec<Conflict>), 6 => Region(RegionReply), 7 => Status(RegionStatus), 8 => Refused(Refusal),
-    9 => Unchecked(Vec<u64>),
+    9 => Unchecked(Vec<u64>), 10 => SliceFacts((Slice, ShardFacts)),
 });
 body!(RoutesReply, ROUTES_REPLY);
 

@@ -23,7 +23,7 @@ use hapax_wire::map::{Change, Map, PackedPolicies};
 use hapax_wire::peer::routes::{
     Chore, Conflict, ConflictsAsk, FeedPull, RoutesAsk, RoutesReply, ShardFacts, Sweep, Task,
 };
-use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame, SplitAsk, SplitReply};
+use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame, SplitAsk, SplitReply, SplitTask};
 use hapax_wire::region::{
     Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Memberships, Pull, RegionAsk, RegionCall,
     RegionHello, RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
@@ -61,11 +61,12 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     let attempt = Attempt::new(Slice::new(1, 3).unwrap(), 7).unwrap();
     all.push(peer(
         "peer_split_ask".to_owned(),
-        SplitAsk { attempt, step: Some(Box::new(SplitStep::Abandon)) }.into(),
+        SplitAsk { attempt, task: SplitTask::Commit(Box::new(SplitStep::Abandon)) }.into(),
     ));
     all.push(peer(
         "peer_split_reply".to_owned(),
-        SplitReply { split: ShardSplit::of_new_child(attempt), has_voters: true }.into(),
+        SplitReply { split: ShardSplit::of_new_child(attempt), has_voters: true, epoch: 2, records: 900 }
+            .into(),
     ));
     all
 }
@@ -100,6 +101,7 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("described", RegionReply::Described(Box::new(description()))),
         ("routes", RegionReply::Routes(Memberships { present: vec![prefix()], former: vec![Prefix::ALL] })),
         ("voted_after_start", RegionReply::VotedAfterStart((report(), TIME))),
+        ("feeds", RegionReply::Feeds(vec![Cursor { slice: Slice::new(4, 6).ok(), ..cursor_with_entry() }])),
     ]
 }
 
@@ -160,6 +162,7 @@ fn results() -> Vec<(&'static str, RoutesReply)> {
     let conflict = Conflict { address: address(), kept: record().run(), others: conflicts() };
     vec![
         ("replies", RoutesReply::Replies(vec![Reply::Ignored, Reply::Imported(StateKind::Open)])),
+        ("slice_facts", RoutesReply::SliceFacts((Slice::new(4, 6).unwrap(), facts.clone()))),
         ("facts", RoutesReply::Facts(facts)),
         ("unchecked", RoutesReply::Unchecked(vec![9])),
         ("batch", RoutesReply::Batch(batch(Vec::new()))),
@@ -267,7 +270,7 @@ fn report() -> Report {
 
 fn cursor() -> Cursor {
     let scan = Some(Scan { after: Some(address()), position: token(6) });
-    Cursor { seeded: LogTime(11), index: 900, skip: 12, position: token(5), scan, entry: None }
+    Cursor { seeded: LogTime(11), index: 900, skip: 12, position: token(5), scan, entry: None, slice: None }
 }
 
 fn pull() -> Pull {

@@ -19,12 +19,12 @@ use hapax_core::{
 };
 use hapax_wire::client::admin::{AdminAnswer, AdminAsk, AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_wire::client::{
-    Answer, Call, Calls, Cancel, Error, Hello, InspectAnswer, InspectAsk, Limits, MapAsk, MapIs, NodeEntry,
-    Ping, Pong, ReplicaRef, ShardEntry, ShardTable, Status, StatusAsk, Table, TableAsk, ToClient, ToServer,
-    Welcome,
+    Answer, Call, Calls, Cancel, ChildTable, Error, Hello, InspectAnswer, InspectAsk, Limits, MapAsk, MapIs,
+    NodeEntry, Ping, Pong, ReplicaRef, ShardEntry, ShardTable, ShardsAsk, Status, StatusAsk, Table, TableAsk,
+    ToClient, ToServer, Welcome,
 };
 use hapax_wire::ids::NodeId;
-use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, Site, Standing};
+use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, ShardsUpdate, Site, Standing};
 use hapax_wire::peer::{
     Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, BootRecord,
     BootReport, BootReportAsk, BootReportReply, Channel, Clock, ClockReply, DigestPoint, Digests, DigestsAsk,
@@ -129,6 +129,13 @@ fn to_server() -> Vec<(&'static str, ToServer)> {
         ("table_ask", ToServer::TableAsk(TableAsk { id: 8 })),
         ("status_ask", ToServer::StatusAsk(StatusAsk { id: 9 })),
         ("map_ask", ToServer::MapAsk(MapAsk { id: 11, changes: changes() })),
+        (
+            "shards_ask",
+            ToServer::ShardsAsk(ShardsAsk {
+                id: 15,
+                update: ShardsUpdate { target: Some(6), is_automatic: Some(true) },
+            }),
+        ),
         ("admin_ask", ToServer::AdminAsk(AdminAsk { id: 12, request: AdminRequest::Export(3) })),
         ("init_ask", ToServer::InitAsk(founding::ask())),
         ("inspect_ask", ToServer::InspectAsk(InspectAsk { id: 14, question: r#"{"ask":"top"}"#.into() })),
@@ -140,6 +147,7 @@ fn to_client() -> Vec<(&'static str, ToClient)> {
     vec![
         ("welcome", ToClient::Welcome(welcome())),
         ("table", ToClient::Table(Table { id: 8, table: table() })),
+        ("child_table", ToClient::ChildTable(ChildTable { version: 4, modulus: 3, shards: table().shards })),
         ("status", ToClient::Status(Status { id: 9, status: status() })),
         ("map_is", ToClient::MapIs(MapIs { id: 11, map: map().to_bytes().unwrap().into() })),
         ("admin_answer", ToClient::AdminAnswer(AdminAnswer { id: 12, reply: inventory() })),

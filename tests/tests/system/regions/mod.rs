@@ -11,6 +11,7 @@ mod policies;
 mod removal;
 mod security;
 mod set_back;
+mod splits;
 mod standby;
 mod wiped;
 

@@ -31,6 +31,7 @@ pub(super) struct Answers {
     /// Only if the cluster is a region.
     pub(super) routes: Option<Routes>,
     table: Arc<ShardTable>,
+    map: Result<hapax_client::map::Map, String>,
     statuses: Vec<NodeReport>,
     own: Nodes,
     /// Each node's attempt to reach all its peers, by its client address.
@@ -55,7 +56,7 @@ impl Answers {
     pub(super) async fn ask(globals: &Globals, screen: Screen) -> Result<Self, Error> {
         let session = Session::open(globals, screen).await?;
         let (client, config) = (session.client(), client_config(globals));
-        let table = client.table();
+        let table = client.whole_table();
         let addrs: BTreeSet<String> = table.nodes.iter().map(|node| node.client_addr.clone()).collect();
         let addrs = Vec::from_iter(addrs);
         let (statuses, own, surveys, state) = tokio::join!(
@@ -70,7 +71,8 @@ impl Answers {
         let routes = if is_region { Some(Box::pin(Routes::ask(&session)).await) } else { None };
         let figures = state.map(|state| state.nodes).map_err(|error| format!("{error:#}"));
         let founding = session.founding().await.ok().flatten();
-        Ok(Self { cluster: client.cluster(), founding, routes, table, statuses, own, surveys, figures })
+        let map = client.map(Vec::new()).await.map_err(|error| error.text().to_owned());
+        Ok(Self { cluster: client.cluster(), map, founding, routes, table, statuses, own, surveys, figures })
     }
 
     /// All checks.
@@ -84,6 +86,7 @@ impl Answers {
             self.certificates(),
             replicas(&self.table),
             zones(&self.table),
+            super::shards::check(self.map.as_ref().map_err(String::as_str), &self.statuses),
             clocks(figures),
             log_syncs(figures),
         ]

@@ -8,6 +8,7 @@ mod check;
 mod cluster;
 mod machine;
 mod regions;
+mod shards;
 #[cfg(test)]
 mod tests;
 

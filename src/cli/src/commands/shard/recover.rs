@@ -12,6 +12,7 @@ use clap::Args;
 use hapax_client::Client;
 use hapax_client::admin::AdminRequest;
 use hapax_client::map::{Change, Map, Row};
+use hapax_core::split::Place;
 use hapax_core::{META_SHARD, shard_name};
 use hapax_server::text::times::utc;
 use hapax_wire::client::CHANGES;
@@ -158,6 +159,7 @@ impl RecoverArgs {
     fn choose(&self, survey: &Survey, print: Option<Print<'_>>) -> anyhow::Result<Sources> {
         let mut rows = self.shard.rows(&survey.map)?;
         rows.retain(|row| !survey.is_led(row) && (self.shard != Shards::All || !survey.has_quorum(row)));
+        rows.retain(|row| !matches!(survey.map.place(row.shard), Place::Discarded(_)));
         match self.shard {
             _ if !rows.is_empty() => {}
             Shards::All => bail!(
@@ -200,6 +202,11 @@ impl RecoverArgs {
                 ),
             },
             (None, None) if self.empty && (self.shard != Shards::All || usable.is_empty()) => Ok(None),
+            (None, None) if usable.is_empty() && matches!(survey.map.place(shard), Place::Child(_)) => bail!(
+                "no replica of shard {shard} is left. Its split has not ended, so --empty fills it with what shard {} still \
+                 has; what it has served itself is then lost",
+                shard - survey.map.modulus()
+            ),
             (None, None) if usable.is_empty() => bail!(
                 "no replica of shard {shard} is left: restore a backup, or give up its records with --empty"
             ),

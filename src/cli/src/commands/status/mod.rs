@@ -58,7 +58,7 @@ impl StatusArgs {
                 .and_then(|error| Some(error.downcast_ref::<hapax_client::Error>()?.code()));
             let is_older = code == Some(hapax_client::ErrorCode::Version);
             let state = state.map_err(|error| format!("{error:#}"));
-            let found = Findings { reports, table: session.client().table(), own, state, is_older };
+            let found = Findings { reports, table: session.client().whole_table(), own, state, is_older };
             if screen.json {
                 screen.json(&json::as_json(&found))?;
             } else {

@@ -7,6 +7,7 @@ use crate::render::grid::Column::{Figure, Text};
 use crate::render::grid::Grid;
 use crate::render::reports::{self, Commands};
 use crate::render::sheet::{Sheet, Span, Tone};
+use crate::render::splits;
 use hapax_server::telemetry::report::{ClusterState, Condition, Doubts};
 
 /// The most reasons that are shown for a node that is not ready.
@@ -29,6 +30,10 @@ pub(super) fn as_text(found: &Findings, commands: &Commands, now_ms: u64) -> She
     }
     tables::add_nodes(&mut sheet, found);
     tables::add_shards(&mut sheet, found, now_ms);
+    if let Some(state) = found.state.as_ref().ok().filter(|state| !state.splits.is_empty()) {
+        sheet.blank();
+        state.splits.iter().for_each(|split| sheet.say(splits::line(split)));
+    }
     add_troubles(&mut sheet, found);
     sheet
 }

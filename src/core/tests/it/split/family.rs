@@ -3,7 +3,7 @@
 use crate::world::{Map, address_of};
 use hapax_core::regions::ShardRoutes;
 use hapax_core::split::{
-    self, Attempt, Child, Next, Order, Page, Parent, ShardSplit, Slice, Source, SplitVerb,
+    self, Attempt, Child, Next, Order, Page, Parent, Place, ShardSplit, Slice, Source, SplitVerb,
 };
 use hapax_core::{Address, Batch, LogTime, Record, Reply, ShardState, StateKind, apply_entry};
 use std::collections::BTreeMap;
@@ -152,7 +152,14 @@ impl Family {
     /// Begins the parent again from a survivor, in the next epoch.
     pub(super) fn recover(&mut self, survivor: &Group) {
         let state = ShardState { epoch: self.parent.state.epoch + 1, ..survivor.state };
-        let split = ShardSplit::of_recovered_parent(self.order.attempt);
+        let split = Place::Giving(self.order.attempt).recover(&survivor.split);
         self.parent = Group { state, split, log: BTreeMap::new(), ..survivor.clone() };
+    }
+
+    /// The same for the child.
+    pub(super) fn recover_child(&mut self, survivor: &Group) {
+        let state = ShardState { epoch: self.child.state.epoch + 1, ..survivor.state };
+        let split = Place::Child(self.order.attempt).recover(&survivor.split);
+        self.child = Group { state, split, log: BTreeMap::new(), ..survivor.clone() };
     }
 }

@@ -6,7 +6,7 @@
 use super::family::{Family, Group, address_in};
 use crate::world::{self, Map};
 use hapax_core::command::ForgetMode;
-use hapax_core::split::{self, Child, Next, Order, Slice, SplitStep, SplitVerb};
+use hapax_core::split::{self, Child, Next, Order, Phase, Slice, SplitStep, SplitVerb};
 use hapax_core::{Address, At, Batch, Change, Command, LogTime, Outcome, Records, Reply, Token, transition};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -31,6 +31,8 @@ enum Event {
     Purge,
     Cancel,
     Recover(usize),
+    /// The child begins again from its state of this age.
+    RecoverChild(usize),
 }
 
 fn event() -> impl Strategy<Value = Event> {
@@ -46,6 +48,7 @@ fn event() -> impl Strategy<Value = Event> {
         1 => Just(Event::Purge),
         1 => Just(Event::Cancel),
         1 => age().prop_map(Event::Recover),
+        1 => age().prop_map(Event::RecoverChild),
     ]
 }
 
@@ -94,6 +97,8 @@ struct History {
     keys: Vec<Address>,
     truth: Truth,
     parents: Vec<Group>,
+    /// The earlier states of the present child.
+    children: Vec<Group>,
     answers: Vec<(Order, Child)>,
     steps: Vec<SplitVerb>,
     calls: u8,
@@ -109,6 +114,7 @@ impl History {
             keys: (0..KEYS).zip(quarters).map(|(n, slice)| address_in(slice, &n.to_string())).collect(),
             truth: Truth::default(),
             parents: Vec::new(),
+            children: Vec::new(),
             answers: Vec::new(),
             steps: Vec::new(),
             calls: 0,
@@ -118,6 +124,9 @@ impl History {
 
     fn happen(&mut self, event: Event) {
         self.parents.push(self.family.parent.clone());
+        let attempt = |group: &Group| group.split.get().map(|it| it.attempt);
+        self.children.retain(|earlier| attempt(earlier) == attempt(&self.family.child));
+        self.children.push(self.family.child.clone());
         self.answers.push((self.family.order, self.family.answer()));
         match event {
             Event::Calls(calls) => self.call(&calls),
@@ -149,6 +158,14 @@ impl History {
                 // A leader proposes in its own group, so no `Drop` of the lost one reaches this one.
                 self.steps.retain(|verb| !matches!(verb.step, SplitStep::Drop(_)));
             }
+            Event::RecoverChild(age) => {
+                self.family.recover_child(aged(&self.children, age));
+                self.truth.accept_loss(&self.family.child, &self.keys);
+
+                // Recoveries are not seconds apart: nothing of an earlier refill is still on its way.
+                self.children.clear();
+                self.steps.retain(|verb| !matches!(&verb.step, SplitStep::Fill(it) if it.from.is_refill()));
+            }
             Event::Deliver(_) | Event::TickChild => {}
         }
         self.check();
@@ -169,7 +186,17 @@ impl History {
     }
 
     fn deliver(&mut self, verb: &SplitVerb) -> bool {
+        let phase = self.family.child.split.get().map(|it| &it.phase);
+        let is_refilled = matches!(phase, Some(Phase::Filling(cursor)) if cursor.is_refill());
         let is_taken = self.family.propose(verb);
+        if is_taken && is_refilled && matches!(verb.step, SplitStep::Open(_)) {
+            let Family { parent, child, .. } = &self.family;
+            let leftovers = parent.records.0.iter().filter(|(address, _)| child.split.owns(address));
+            for (address, record) in leftovers.filter(|(_, it)| it.settle(self.family.now).is_some()) {
+                assert_eq!(child.records.0.get(address).map(|it| it.token), Some(record.token));
+            }
+            self.truth.accept_loss(child, &self.keys);
+        }
         if is_taken && verb.step == SplitStep::Resume {
             self.truth.accept_loss(&self.family.parent, &self.keys);
         }

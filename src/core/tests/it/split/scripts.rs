@@ -10,6 +10,7 @@
 //! | `hold NAME`, `deliver NAME` | it decides a step, which arrives later, and any number of times |
 //! | `cancel`, `purge` | the split is no longer wanted; the parent's leader loses its log |
 //! | `save`, `recover` | a replica of the parent stops; the parent begins again from it |
+//! | `lose` | the child begins again without records |
 //! | `child: tick`, `child: show` | an entry at the present time; the applied state |
 
 use super::family::{Family, Group, address_in};
@@ -75,6 +76,7 @@ impl Story {
             ("purge", None) => family.parent.log.clear(),
             ("save", None) => self.saved = Some(family.parent.clone()),
             ("recover", None) => family.recover(self.saved.as_ref().ok_or("nothing is saved")?),
+            ("lose", None) => family.recover_child(&Group::new(4, Default::default())),
             ("until", Some(end)) => return self.until(end),
             ("step", how) => {
                 let next = family.next(&match how {
@@ -150,7 +152,7 @@ impl Runner for Story {
 fn every_script_of_splits() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/split_scripts");
     let paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
-    assert!(paths.len() >= 9, "only {} scripts", paths.len());
+    assert!(paths.len() >= 12, "only {} scripts", paths.len());
     for path in paths {
         let mut story =
             Story { language: Script::new(), family: Family::new(), held: BTreeMap::new(), saved: None };

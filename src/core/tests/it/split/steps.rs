@@ -3,7 +3,7 @@
 use super::family::{Family, address_in};
 use crate::world::{self, granted};
 use hapax_core::regions::{RegionVerb, RouteTable};
-use hapax_core::split::{self, Attempt, Next, Slice, SplitStep, SplitVerb};
+use hapax_core::split::{self, Attempt, Next, Place, Slice, SplitStep, SplitVerb};
 use hapax_core::{Address, Batch, Command, LogTime, Outcome, Reply, Token, limits};
 use std::sync::Arc;
 
@@ -106,4 +106,30 @@ fn only_a_slice_whose_halves_fit_into_a_cluster_has_an_attempt() {
     };
     assert!(decodes((511, 512, 1)));
     assert_eq!([(0, 513, 1), (0, 0, 1), (3, 3, 1), (0, u32::MAX, 1), (0, 1, 0)].map(decodes), [false; 5]);
+}
+
+#[test]
+fn slices_cover_only_if_they_have_each_address_once() {
+    let cover = |all: &[(u32, u32)]| Slice::cover(all.iter().map(|it| Slice::new(it.0, it.1).unwrap()), 2);
+    assert!(cover(&[(0, 2), (1, 2)]) && cover(&[(3, 8), (0, 2), (1, 4), (7, 8)]));
+    for wrong in
+        [&[(0, 2)][..], &[(0, 2), (1, 4)], &[(0, 2), (1, 2), (3, 4)], &[(0, 2), (1, 2), (1, 2)], &[(0, 1)]]
+    {
+        assert!(!cover(wrong), "{wrong:?}");
+    }
+}
+
+#[test]
+fn a_survivor_is_cut_to_the_slice_of_the_map_unless_a_drop_follows() {
+    let mut family = Family::new();
+    let attempt = family.order.attempt;
+    let cuts = |family: &Family| {
+        [Place::Giving(attempt), Place::Dropping(attempt), Place::Whole(attempt.kept())]
+            .map(|place| place.cut(&family.parent.split, 3))
+    };
+    assert_eq!(cuts(&family), [None, None, Some(attempt.kept())]);
+    until(&mut family, |step| matches!(step, SplitStep::Drop(_)));
+    assert_eq!(cuts(&family), [None, None, Some(attempt.kept())]);
+    until(&mut family, |_| false);
+    assert_eq!(cuts(&family), [None; 3]);
 }

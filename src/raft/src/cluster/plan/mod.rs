@@ -7,6 +7,7 @@
 
 mod draft;
 mod even;
+pub mod splits;
 #[cfg(test)]
 mod tests;
 
@@ -15,7 +16,7 @@ pub use draft::Seen;
 use draft::{Draft, stays};
 use hapax_core::META_SHARD;
 use hapax_wire::ids::{NodeId, ReplicaId};
-use hapax_wire::map::{Change, Map, MapNode, Row, SplitChange, SplitStage, Standing};
+use hapax_wire::map::{Change, Map, MapNode, Row, SplitStage, Standing};
 use std::collections::BTreeMap;
 
 /// The minimum interval between two repairs of a shard, ms. Damage that returns sooner needs an operator.
@@ -46,22 +47,6 @@ pub fn plan(map: &Map, seen: &Seen) -> Vec<Change> {
     let empty = leaving.filter(|node| map.replicas_on(node.id).next().is_none());
     draft.changes.extend(empty.map(|node| Change::Leave { id: node.id }));
     draft.changes
-}
-
-/// The split that may begin now: its parent is whole, and enough nodes can take a replica of its child. About one child is
-/// filled on each node at a time.
-#[must_use]
-pub fn next_split(map: &Map, seen: &Seen) -> Option<SplitChange> {
-    let parent = map.row(map.next_parent()?).filter(|row| !row.is_moving() && !map.settings.paused)?;
-    let draft = Draft::new(map, seen);
-    let filling = map.splits().filter(|split| split.stage == SplitStage::Filling).count();
-    let has_room = (filling + 1) * stays(parent).count() <= draft.usable().len();
-    if !has_room || stays(parent).any(|it| seen.is_away(it.node())) {
-        return None;
-    }
-
-    let receivers = draft.usable().into_iter().filter(|node| draft.can_receive(*node));
-    Some(SplitChange::Start { parent: parent.shard, node: receivers.min_by_key(|node| draft.load(*node))? })
 }
 
 /// The changes that replace `damaged` replicas, given by shard, on their own nodes. `now_ms` is the wall clock.

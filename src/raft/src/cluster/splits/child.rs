@@ -4,10 +4,10 @@
 
 use crate::router::{Router, no_leader};
 use crate::shard::replica::split_step;
-use hapax_core::split::SplitVerb;
+use hapax_core::split::{Attempt, SplitStep, SplitVerb};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_store::codec::batch::BATCH_BYTES_MAX;
-use hapax_wire::peer::{PeerBody, SplitAsk, SplitReply};
+use hapax_wire::peer::{PeerBody, SplitAsk, SplitReply, SplitTask};
 use hapax_wire::version::VERSION_OF_SPLITS;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -15,15 +15,22 @@ use tokio::time::timeout;
 /// How long the child may take to commit a step.
 const CHILD_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) async fn ask(router: &Router, ask: SplitAsk) -> Result<SplitReply, Refusal> {
-    let shard = ask.attempt.child().shard();
+pub(super) async fn ask(
+    router: &Router,
+    attempt: Attempt,
+    step: Option<SplitStep>,
+) -> Result<SplitReply, Refusal> {
+    let shard = attempt.child().shard();
     if router.leads(shard) {
-        return answer(router, ask).await;
+        return answer(router, attempt, step).await;
     }
 
     let node = router.leader_node(shard).ok_or_else(no_leader)?;
     let link = router.context().links.get(node).filter(|link| link.speaks(VERSION_OF_SPLITS));
-    let why = match link.ok_or_else(no_leader)?.ask(ask, BATCH_BYTES_MAX, CHILD_TIMEOUT).await {
+    let size = if step.is_some() { BATCH_BYTES_MAX } else { 64 };
+    let ask =
+        SplitAsk { attempt, task: step.map_or(SplitTask::Report, |it| SplitTask::Commit(Box::new(it))) };
+    let why = match link.ok_or_else(no_leader)?.ask(ask, size, CHILD_TIMEOUT).await {
         Ok(PeerBody::SplitReply(reply)) => {
             router.note_leader(shard, node);
             return Ok(reply);
@@ -39,13 +46,16 @@ pub(super) async fn ask(router: &Router, ask: SplitAsk) -> Result<SplitReply, Re
 ///
 /// # Errors
 /// `unavailable` if this node does not lead it, or cannot commit the step.
-pub async fn answer(router: &Router, ask: SplitAsk) -> Result<SplitReply, Refusal> {
-    let SplitAsk { attempt, step } = ask;
+pub async fn answer(
+    router: &Router,
+    attempt: Attempt,
+    step: Option<SplitStep>,
+) -> Result<SplitReply, Refusal> {
     let shard = attempt.child().shard();
     let child = router.replicas().of(shard).filter(|_| router.leads(shard)).ok_or_else(no_leader)?;
 
     if let Some(step) = step {
-        let commit = split_step::commit(router.context(), &child, SplitVerb { attempt, step: *step });
+        let commit = split_step::commit(router.context(), &child, SplitVerb { attempt, step });
         let committed = timeout(CHILD_TIMEOUT, commit).await.unwrap_or(Err(split_step::StepError::NotLeader));
         committed.map_err(|error| Refusal::indefinite(ErrorCode::Unavailable, error.to_string()))?;
     }
@@ -56,6 +66,7 @@ pub async fn answer(router: &Router, ask: SplitAsk) -> Result<SplitReply, Refusa
         let needed = parent.staying().len().min(map.settings.replication.into());
         !own.is_moving() && own.staying().len() >= needed
     });
-    let split = child.state().applied.lock().split.clone();
-    Ok(SplitReply { split, has_voters })
+    let records = super::records(&child);
+    let applied = child.state().applied.lock();
+    Ok(SplitReply { split: applied.split.clone(), has_voters, epoch: applied.state.epoch, records })
 }

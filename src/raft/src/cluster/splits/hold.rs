@@ -24,6 +24,11 @@ impl Hold {
         self.0 = Some((now + length, length));
         now + length
     }
+
+    /// When the last hold began.
+    pub(super) fn began(&self) -> Option<Instant> {
+        self.0.map(|(end, length)| end - length)
+    }
 }
 
 #[cfg(test)]

@@ -9,15 +9,28 @@ use super::entry::WantedFeeds;
 use super::known::FeedProgress;
 use bincode::{Decode, Encode};
 use hapax_core::LogTime;
+use hapax_core::split::Slice;
 use hapax_wire::region::{Cursor, FeedEnd};
+use std::collections::BTreeMap;
 
 /// What outlasts a coordinator. The encoding is frozen.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct SavedCursors {
     /// The number of the copy.
     copy: u64,
-    /// By source shard.
+    /// In the order of the source shards. Each shard of the founding has one, so the place of a cursor without a slice is its shard.
     cursors: Vec<Cursor>,
+}
+
+/// The slice of a cursor of this source shard.
+fn slice_of(shard: u32, cursor: &Cursor, founded: u32) -> Option<Slice> {
+    cursor.slice.or_else(|| Slice::new(shard, founded).ok())
+}
+
+/// P12 of splits: whether these feeds have each address of the source exactly once.
+fn cover(feeds: &BTreeMap<u32, Feed>, founded: u32) -> bool {
+    let slices = feeds.iter().map(|(shard, feed)| slice_of(*shard, &feed.cursor, founded));
+    slices.collect::<Option<Vec<_>>>().is_some_and(|slices| Slice::cover(slices, founded))
 }
 
 /// What one feed has committed.
@@ -40,7 +53,9 @@ pub(crate) struct Save {
 #[derive(Debug)]
 pub(crate) struct FeedCursors {
     /// By source shard.
-    committed: Vec<Feed>,
+    committed: BTreeMap<u32, Feed>,
+    /// How many data shards the source was founded with.
+    founded: u32,
     saved: SavedCursors,
     /// The seal that all saved cursors are past.
     saved_seal: u64,
@@ -49,28 +64,59 @@ pub(crate) struct FeedCursors {
 impl FeedCursors {
     /// Continues from what was saved for the same feeds, or else from their beginning.
     pub(crate) fn resume(wanted: WantedFeeds, saved: Option<SavedCursors>) -> Self {
-        let shards = wanted.shards.min(hapax_core::limits::SHARDS) as usize;
-        let beginning = || SavedCursors { copy: wanted.copy, cursors: vec![Cursor::default(); shards] };
-        let saved =
-            saved.filter(|it| it.copy == wanted.copy && it.cursors.len() == shards).unwrap_or_else(beginning);
+        let founded = wanted.shards.min(hapax_core::limits::SHARDS);
+        let feeds = |saved: &SavedCursors| {
+            let feed = |(place, cursor): (u32, &Cursor)| {
+                (cursor.slice.map_or(place, Slice::shard), Feed { cursor: cursor.clone(), ..Feed::default() })
+            };
+            (0..).zip(&saved.cursors).map(feed).collect::<BTreeMap<_, _>>()
+        };
 
-        let feed = |cursor: &Cursor| Feed { cursor: cursor.clone(), ..Feed::default() };
-        Self { committed: saved.cursors.iter().map(feed).collect(), saved, saved_seal: 0 }
+        let beginning =
+            || SavedCursors { copy: wanted.copy, cursors: vec![Cursor::default(); founded as usize] };
+        let saved =
+            saved.filter(|it| it.copy == wanted.copy && cover(&feeds(it), founded)).unwrap_or_else(beginning);
+        Self { committed: feeds(&saved), founded, saved, saved_seal: 0 }
     }
 
     /// The source shards.
     pub(crate) fn shards(&self) -> Vec<u32> {
-        (0..).take(self.committed.len()).collect()
+        self.committed.keys().copied().collect()
     }
 
     pub(crate) fn of(&self, shard: u32) -> &Feed {
-        &self.committed[shard as usize]
+        &self.committed[&shard]
+    }
+
+    /// Replaces the feed of a shard that has another slice, and all that the new ones overlap. Returns false, and changes nothing,
+    /// if an address would be left without a feed.
+    pub(crate) fn replace(&mut self, shard: u32, cursors: Vec<Cursor>) -> bool {
+        let founded = self.founded;
+        let old = self.of(shard).clone();
+        let mut feeds = self.committed.clone();
+        for cursor in cursors {
+            let Some(new) = cursor.slice else { return false };
+
+            // Only a part of a feed has come as far as that feed.
+            let is_part = slice_of(shard, &old.cursor, founded).is_some_and(|it| it.includes(new));
+            let feed = Feed { cursor, ..if is_part { old.clone() } else { Feed::default() } };
+            feeds.retain(|shard, it| {
+                !slice_of(*shard, &it.cursor, founded).is_some_and(|it| it.overlaps(new))
+            });
+            feeds.insert(new.shard(), feed);
+        }
+
+        let is_whole = cover(&feeds, founded);
+        if is_whole {
+            self.committed = feeds;
+        }
+        is_whole
     }
 
     /// Notes that all records of a batch, which was asked for at `asked_at`, have committed.
     pub(crate) fn commit(&mut self, shard: u32, next: Cursor, end: Option<FeedEnd>, asked_at: LogTime) {
-        let feed = &mut self.committed[shard as usize];
-        feed.cursor = next;
+        let Some(feed) = self.committed.get_mut(&shard) else { return };
+        feed.cursor = Cursor { slice: feed.cursor.slice, ..next };
         if let Some(end) = end {
             feed.sealed = end.sealed;
             feed.reached = asked_at.after(end.held_ms);
@@ -83,7 +129,7 @@ impl FeedCursors {
     }
 
     pub(crate) fn begin_save(&self) -> Save {
-        let cursors = self.committed.iter().map(|feed| feed.cursor.clone()).collect();
+        let cursors = self.committed.values().map(|feed| feed.cursor.clone()).collect();
         let now = SavedCursors { copy: self.saved.copy, cursors };
         Save { cursors: (now != self.saved).then_some(now), sealed: self.committed_seal() }
     }
@@ -100,11 +146,11 @@ impl FeedCursors {
         FeedProgress {
             copy: self.saved.copy,
             sealed: self.committed_seal().min(self.saved_seal),
-            reached: self.committed.iter().map(|feed| feed.reached).min().unwrap_or_default(),
+            reached: self.committed.values().map(|feed| feed.reached).min().unwrap_or_default(),
         }
     }
 
     fn committed_seal(&self) -> u64 {
-        self.committed.iter().map(|feed| feed.sealed).min().unwrap_or(0)
+        self.committed.values().map(|feed| feed.sealed).min().unwrap_or(0)
     }
 }

@@ -12,6 +12,7 @@ mod copies;
 mod cursors;
 mod entry;
 mod event;
+pub(super) mod fork;
 mod invariants;
 mod known;
 mod ledger;

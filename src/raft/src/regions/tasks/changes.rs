@@ -81,7 +81,7 @@ async fn add(
     let id = region.context().env.random_u64() | 1;
     let route = Route { id, prefix: prefix.clone(), regions: [own.name.clone(), standby], witness, settings };
     route.other_voters(Side::First).try_for_each(|name| region.peer(name, prefix).map(drop))?;
-    if !coordinator.has_all_facts(&coordinator.facts.borrow()) {
+    if !coordinator.facts.borrow().is_whole() {
         return Err(unavailable("not all shards have a leader"));
     }
     reach_members(coordinator, &route, Side::First).await?;
@@ -115,6 +115,15 @@ async fn reach_members(coordinator: &Coordinator, route: &Route, side: Side) -> 
 async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal> {
     // Before the shards have the route, so that no record is copied without its newest fields.
     descriptions::learn(coordinator, entry).await?;
+
+    // P13 of splits.
+    let format = coordinator.entry(entry.route().id).map_or(0, |it| it.format());
+    if coordinator.region.context().map.now().grows() && format < hapax_core::split::FORMAT {
+        return Err(Refusal::definite(
+            ErrorCode::Version,
+            "the shards of this region split: upgrade the standby first",
+        ));
+    }
 
     let route = entry.route();
     let ledger = coordinator.committed();

@@ -10,7 +10,7 @@ use crate::regions::local::LocalRegion;
 use crate::regions::refusals::{unavailable, unexpected_reply};
 use crate::regions::register::Register;
 use crate::regions::rules::{Entry, Event, Feed, FeedCursors, Ledger, SavedCursors, WantedFeeds};
-use futures_util::future::{join, join_all};
+use futures_util::future::{join, join_all, select_all};
 use hapax_core::regions::verb::Merge;
 use hapax_core::regions::{RegionVerb, Route};
 use hapax_core::{Address, Command, LogTime, Record, Refusal, Reply};
@@ -62,12 +62,11 @@ async fn follow_all(coordinator: &Coordinator, entry: &Entry, wanted: WantedFeed
     let from = route.region(entry.side().ok_or_else(unexpected_reply)?.other());
     let (register, saved) = Register::read(&coordinator.region, &register_name(route.id)).await?;
     let cursors = FeedCursors::resume(wanted, saved);
-    let shards = cursors.shards();
 
     let feeds = Feeds { coordinator, route, from, cursors: Mutex::new(cursors), must_save: Notify::new() };
     tokio::select! {
         failed = feeds.save(register) => failed,
-        _never = join_all(shards.into_iter().map(|shard| feeds.follow(shard))) => Ok(()),
+        () = feeds.follow_all() => Ok(()),
     }
 }
 
@@ -83,6 +82,19 @@ struct Feeds<'a> {
 
 /// A batch, and when it was asked for.
 type Pulled = (FeedBatch, LogTime);
+
+/// Why a feed does not go on.
+enum Break {
+    Failed(Refusal),
+    /// Its shard has another slice, for which these are the cursors.
+    Replaced(Vec<Cursor>),
+}
+
+impl From<Refusal> for Break {
+    fn from(refusal: Refusal) -> Self {
+        Self::Failed(refusal)
+    }
+}
 
 impl Feeds<'_> {
     /// Saves the cursors until that fails.
@@ -108,9 +120,28 @@ impl Feeds<'_> {
         }
     }
 
+    /// Follows all feeds. When some are replaced, the others continue from what they have committed.
+    async fn follow_all(&self) {
+        loop {
+            let shards = self.cursors.lock().shards();
+            select_all(shards.into_iter().map(|shard| Box::pin(self.follow(shard)))).await;
+            self.coordinator.live.lock().entry(self.route.id).or_default().feed_errors.clear();
+            self.report();
+        }
+    }
+
+    /// Follows one feed until it is replaced.
     async fn follow(&self, shard: u32) {
         loop {
-            let Err(refusal) = Box::pin(self.follow_until_failure(shard)).await;
+            let refusal = match Box::pin(self.follow_until_break(shard)).await {
+                Err(Break::Failed(refusal)) => refusal,
+                Err(Break::Replaced(cursors)) => {
+                    if self.cursors.lock().replace(shard, cursors) {
+                        return;
+                    }
+                    unexpected_reply()
+                }
+            };
             self.coordinator
                 .live
                 .lock()
@@ -123,7 +154,7 @@ impl Feeds<'_> {
     }
 
     /// Pulls each batch while the one before it commits.
-    async fn follow_until_failure(&self, shard: u32) -> Result<Infallible, Refusal> {
+    async fn follow_until_break(&self, shard: u32) -> Result<Infallible, Break> {
         let Feed { cursor, mut sealed, .. } = self.cursors.lock().of(shard).clone();
         let mut seeded = cursor.seeded;
         let mut scan = None;
@@ -150,7 +181,7 @@ impl Feeds<'_> {
         cursor: Cursor,
         sealed: u64,
         scan: &mut Option<OwnedSemaphorePermit>,
-    ) -> Result<Pulled, Refusal> {
+    ) -> Result<Pulled, Break> {
         let (coordinator, route) = (self.coordinator, self.route);
         if cursor.scan.is_none() {
             *scan = None;
@@ -163,7 +194,8 @@ impl Feeds<'_> {
         let asked_at = coordinator.region.now();
         match coordinator.region.links_to(self.from, &route.prefix)?.feed.ask(request, PULL_TIMEOUT).await? {
             RegionReply::Batch(batch) => Ok((batch, asked_at)),
-            _ => Err(unexpected_reply()),
+            RegionReply::Feeds(cursors) => Err(Break::Replaced(cursors)),
+            _ => Err(unexpected_reply().into()),
         }
     }
 
@@ -198,6 +230,9 @@ impl Feeds<'_> {
         let (region, route) = (&self.coordinator.region, self.route);
         let bytes: usize = records.iter().map(size_bytes).sum();
         region.context().routes.count(&route.prefix, RouteCount::FeedBytes, bytes as u64);
+
+        // If a split has moved an address, the batch fails, and comes again under a newer map.
+        let map = region.context().map.now();
         let mut by_shard: BTreeMap<u32, Vec<Command>> = BTreeMap::new();
         for (address, record) in records {
             if !route.prefix.covers(&address)
@@ -208,7 +243,7 @@ impl Feeds<'_> {
                 ));
             }
             let merge = RegionVerb::Merge(Merge { route: route.id, record: Box::new(record) });
-            by_shard.entry(address.shard(region.context().shards)).or_default().push(merge.on(address));
+            by_shard.entry(map.owner(&address).0).or_default().push(merge.on(address));
         }
         let commit = async |(shard, commands)| {
             // Rule 15: a shard that still takes itself for the home would merge what only the new home may.

@@ -2,16 +2,18 @@
 //!
 //! Contract: the source keeps nothing about a feed but the log that it may need. A batch has the current record of each address
 //! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
-//! every change before that is sent.
+//! every change before that is sent. A feed for another slice than the shard has is [forked](crate::regions::rules::fork).
 
 use crate::base::codec::decode_payload;
 use crate::base::types::Payload;
 use crate::regions::leaders;
 use crate::regions::local::{LocalRegion, millis};
 use crate::regions::refusals::unavailable;
+use crate::regions::rules::fork::{self, Fork};
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
+use hapax_core::split::{self, ShardSplit, Slice};
 use hapax_core::{
     Address, Batch, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
 };
@@ -19,8 +21,8 @@ use hapax_store::address_map::AddressSet;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupLog, LogEntry, LogError};
 use hapax_store::records::{AppliedMeta, PageSize};
-use hapax_wire::peer::routes::{FeedPull, Task};
-use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, Scan};
+use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
+use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, RegionReply, Scan};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -48,14 +50,19 @@ pub(in crate::regions) async fn batch(
     region: &Arc<LocalRegion>,
     replica: &Replica,
     ask: FeedPull,
-) -> Result<FeedBatch, Refusal> {
+) -> Result<RoutesReply, Refusal> {
     let (began, state) = (Instant::now(), Arc::clone(replica.state()));
     let pull = &ask.pull;
+    let founded = state.founded_shards;
+    let asked = pull.cursor.slice.or_else(|| Slice::new(pull.shard, founded).ok());
+    let asked = asked.filter(|it| it.shard() == state.shard);
+    let asked = asked.ok_or_else(|| Refusal::definite(ErrorCode::Invalid, "the shard has no such slice"))?;
     while began.elapsed() < IDLE_INTERVAL && pull.cursor.scan.is_none() {
         let meta = state.records.applied();
         let waiting = index_of(&meta).saturating_sub(pull.cursor.index);
         let is_due = waiting > COLLECT_ENTRIES_MAX
             || pull.cursor.skip > 0
+            || meta.split.served(state.shard, founded) != Some(asked)
             || (waiting > 0 && began.elapsed() >= COLLECT_INTERVAL);
         if route_in(&meta, &ask).is_ok_and(|route| is_due || route.reported_seal() > pull.sealed) {
             break;
@@ -68,30 +75,60 @@ pub(in crate::regions) async fn batch(
     let route = route_in(&meta, &ask)?.clone();
     let seeded = region.seeded(state.shard).max(route.set_back_at.unwrap_or_default());
 
-    let (generation, end) = (route.generation, FeedEnd { held_ms, sealed: route.reported_seal() });
+    let own =
+        meta.split.served(state.shard, founded).ok_or_else(|| unavailable("the shard is being split"))?;
+    let fork = fork::fork(asked, &pull.cursor, own, meta.split.get(), seeded);
+    if fork != Fork::Own && route.format < split::FORMAT {
+        return Err(Refusal::definite(ErrorCode::Version, "the shards have split: upgrade the standby"));
+    }
+
+    let generation = route.generation;
+    let end = FeedEnd { held_ms, sealed: route.reported_seal() };
     let log = region.context().log.group(replica.placement().log_group());
-    let source = Source { state: Arc::clone(&state), log, meta, route, seeded };
-    let is_fresh = pull.cursor.index == 0 || pull.cursor.seeded != seeded;
-    let cursor = if is_fresh { source.scan_from(Token::NONE) } else { pull.cursor.clone() };
+    let source = Source { state: Arc::clone(&state), log, meta, route, seeded, asked };
+    let cursor = source.placed(&pull.cursor);
+    let is_scan = fork == Fork::Own && cursor.scan.is_some() && pull.may_scan;
+    let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
+
     // With the entry at the cursor, which shows its history.
     state.retained_log.feed(ask.route, cursor.index.saturating_sub(1));
+    let part = leaders::read(move || source.part_after(cursor, fork, is_scan)).await?;
 
-    let is_scan = cursor.scan.is_some() && pull.may_scan;
-    let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
-    let part = leaders::read(move || source.part_after(cursor, is_scan)).await?;
-
-    // Rule 20.
-    let Some((records, next, is_all)) = part else {
-        if region.context().links.format() >= 4 {
-            region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
+    match part {
+        Part::Records { records, next, is_all } => {
+            // P13 of splits: a record that was read after a `Drop` would pass for absent.
+            if !has_records_of(&state.records.applied().split, asked) {
+                return Err(unavailable("the shard has just split"));
+            }
+            if is_scan {
+                let bytes: usize = records.iter().map(size_bytes).sum();
+                sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;
+            }
+            let next = Cursor { slice: pull.cursor.slice, ..next };
+            Ok(RoutesReply::Batch(FeedBatch { generation, records, next, end: is_all.then_some(end) }))
         }
-        return Err(unavailable("the shard was set back to a copy of its disk"));
-    };
-    if is_scan {
-        let bytes: usize = records.iter().map(size_bytes).sum();
-        sleep(Duration::from_millis(bytes as u64 * 1000 / SCAN_BYTES_PER_S)).await;
+        Part::Feeds(cursors) => {
+            let by_scan = cursors.iter().any(|it| it.scan.is_some());
+            tracing::info!(shard = state.shard, route = %ask.prefix, by_scan, "a feed follows a split");
+            Ok(RoutesReply::Region(RegionReply::Feeds(cursors)))
+        }
+
+        // Rule 20.
+        Part::SetBack => {
+            if region.context().links.format() >= 4 {
+                region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
+            }
+            Err(unavailable("the shard was set back to a copy of its disk"))
+        }
     }
-    Ok(FeedBatch { generation, records, next, end: is_all.then_some(end) })
+}
+
+/// Whether a shard has dropped no record of a slice that it has had.
+fn has_records_of(split: &ShardSplit, slice: Slice) -> bool {
+    split.get().is_none_or(|it| {
+        it.slice == slice
+            || (it.has_all_leftovers() && slice.halves().is_some_and(|[kept, _]| kept == it.slice))
+    })
 }
 
 fn index_of(meta: &AppliedMeta) -> u64 {
@@ -124,7 +161,20 @@ fn batch_of(entry: &LogEntry) -> Result<Batch, String> {
 }
 
 /// Records, the cursor after them, and whether nothing is left.
-type Part = (Vec<(Address, Record)>, Cursor, bool);
+type Changes = (Vec<(Address, Record)>, Cursor, bool);
+
+/// The next part of a feed.
+enum Part {
+    Records {
+        records: Vec<(Address, Record)>,
+        next: Cursor,
+        is_all: bool,
+    },
+    /// Other feeds replace it.
+    Feeds(Vec<Cursor>),
+    /// Its cursor is beyond the end of the log, or on another history of it.
+    SetBack,
+}
 
 /// A shard as of one applied position. Its records may be newer, which does no harm.
 struct Source {
@@ -133,6 +183,8 @@ struct Source {
     meta: AppliedMeta,
     route: ShardRoute,
     seeded: LogTime,
+    /// The addresses that the feed is for.
+    asked: Slice,
 }
 
 impl Source {
@@ -143,26 +195,48 @@ impl Source {
     /// The cursor of a scan for the changes from `position` on. The log has what changes while it runs.
     fn scan_from(&self, position: Token) -> Cursor {
         let scan = Some(Scan { after: None, position: self.next_position() });
-        Cursor { seeded: self.seeded, index: index_of(&self.meta), skip: 0, position, scan, entry: None }
+        Cursor { seeded: self.seeded, index: index_of(&self.meta), position, scan, ..Cursor::default() }
     }
 
-    /// The next part of the feed; `None` if the cursor is beyond the end of the log, or on another history of it.
-    fn part_after(&self, cursor: Cursor, is_scan: bool) -> Result<Option<Part>, String> {
+    /// The cursor on this shard's log.
+    fn placed(&self, cursor: &Cursor) -> Cursor {
+        let opened_at = self.meta.split.get().filter(|it| it.slice == self.asked).map_or(0, |it| it.since);
+        match cursor {
+            Cursor { seeded, .. } if *seeded != self.seeded => self.scan_from(Token::NONE),
+            Cursor { index: 1.., .. } => cursor.clone(),
+            Cursor { scan: None, position, .. } if opened_at > 0 && !position.is_none() => {
+                Cursor { index: opened_at, ..cursor.clone() }
+            }
+            Cursor { position, .. } => self.scan_from(*position),
+        }
+    }
+
+    fn part_after(&self, cursor: Cursor, fork: Fork, is_scan: bool) -> Result<Part, String> {
         if cursor.index > index_of(&self.meta) {
-            return Ok(None);
+            return Ok(Part::SetBack);
         }
         let (index, own) = (cursor.index, self.entry_at(cursor.index)?);
         if cursor.entry.zip(own).is_some_and(|(theirs, own)| theirs != own) {
-            return Ok(None);
+            return Ok(Part::SetBack);
         }
 
-        let (records, mut next, is_all) = match cursor.scan {
-            None => self.follow_log(cursor)?,
-            Some(_) if is_scan => self.scan(cursor)?,
-            Some(_) => (Vec::new(), cursor, false),
+        let (records, mut next, is_all) = match (fork, &cursor.scan) {
+            (Fork::SetBack, _) => return Ok(Part::SetBack),
+            (Fork::Feeds(cursors), _) => return Ok(Part::Feeds(cursors)),
+
+            // P13 of splits: the child's tokens and seals are its own.
+            (Fork::Leftovers, _) => match (self.follow_log(cursor.clone())?, self.asked.halves()) {
+                ((_, Cursor { scan: Some(_), .. }, _), Some(halves)) => {
+                    return Ok(Part::Feeds(fork::scans(&cursor, halves)));
+                }
+                ((records, next, _), _) => (records, Cursor { position: cursor.position, ..next }, false),
+            },
+            (Fork::Own, None) => self.follow_log(cursor)?,
+            (Fork::Own, Some(_)) if is_scan => self.scan(cursor)?,
+            (Fork::Own, Some(_)) => (Vec::new(), cursor, false),
         };
         next.entry = if next.index == index { own } else { self.entry_at(next.index)? };
-        Ok(Some((records, next, is_all)))
+        Ok(Part::Records { records, next, is_all })
     }
 
     /// The term and the time of an entry; `None` if it is purged, or the other region cannot take them (rule 19).
@@ -188,7 +262,7 @@ impl Source {
         self.route.outgoing(record)
     }
 
-    fn scan(&self, cursor: Cursor) -> Result<Part, String> {
+    fn scan(&self, cursor: Cursor) -> Result<Changes, String> {
         let Some(Scan { after, position }) = &cursor.scan else { return Ok((Vec::new(), cursor, false)) };
         let page = self.state.records.scan_page(
             &self.route.route.prefix.ranges(),
@@ -200,7 +274,8 @@ impl Source {
         let changed = |(address, record): (Address, Arc<Record>)| {
             Some((address, self.changed_since(&record, cursor.position)?))
         };
-        let records = page.rows.into_iter().filter_map(changed).collect();
+        let rows = page.rows.into_iter().filter(|(address, _)| self.asked.contains(address));
+        let records = rows.filter_map(changed).collect();
         let next = match page
             .next
             .as_deref()
@@ -216,10 +291,10 @@ impl Source {
 
     fn may_change(&self, command: &Command) -> bool {
         let is_own = !matches!(command.verb, Verb::Region(RegionVerb::Drop(_))) && !protect::is_note(command);
-        is_own && self.route.route.prefix.covers(&command.address)
+        is_own && self.route.route.prefix.covers(&command.address) && self.asked.contains(&command.address)
     }
 
-    fn follow_log(&self, mut cursor: Cursor) -> Result<Part, String> {
+    fn follow_log(&self, mut cursor: Cursor) -> Result<Changes, String> {
         let last = index_of(&self.meta);
         let entries = match (cursor.index < last)
             .then(|| self.log.read(cursor.index + 1, last + 1, LOG_BYTES_MAX))

@@ -103,7 +103,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
 /// The records of a route in doubt and with a conflict, if all shards have reported them.
 pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
     let facts = coordinator.facts.borrow();
-    coordinator.has_all_facts(&facts).then_some(())?;
+    facts.is_whole().then_some(())?;
     facts.values().try_fold((0, 0), |(doubts, conflicts), facts| {
         let counts = facts.counts.get(facts.table.routes.iter().position(|it| it.route.id == id)?)?;
         Some((doubts + counts.0, conflicts + counts.1))

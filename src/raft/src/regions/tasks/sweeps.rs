@@ -4,12 +4,13 @@
 //! notes the end only after all shards; an interrupted sweep begins again.
 
 use crate::regions::coordinator::Coordinator;
-use crate::regions::leaders;
+use crate::regions::leaders::{self, OfSlice};
 use crate::regions::local::LocalRegion;
 use crate::regions::refusals::{unavailable, unexpected_reply};
 use crate::regions::rules::{Entry, Event};
 use crate::shard::replica::Replica;
 use hapax_core::regions::{Duty, Prefix, RegionVerb};
+use hapax_core::split::Slice;
 use hapax_core::{Address, Refusal};
 use hapax_store::records::PageSize;
 use hapax_wire::peer::routes::{Chore, RoutesReply, Sweep, Task};
@@ -45,21 +46,18 @@ pub(super) async fn has_records(region: &Arc<LocalRegion>, prefix: &Prefix) -> R
 /// Works through all shards; returns whether there was a record to work on.
 async fn sweep(region: &Arc<LocalRegion>, prefix: &Prefix, chore: Chore) -> Result<bool, Refusal> {
     let mut has_found = false;
-    for shard in 0..region.context().shards {
-        let mut after = None;
-        loop {
-            let task = Task::Sweep(Sweep { prefix: prefix.clone(), after, chore });
-            let RoutesReply::Swept((found, next)) = region.ask_again(shard, task).await? else {
-                return Err(unexpected_reply());
-            };
-            has_found |= found;
-            if has_found && chore == Chore::Find {
-                return Ok(true);
+    let mut left: Vec<(Slice, Option<Address>)> =
+        region.context().map.now().slices().map(|it| (it, None)).collect();
+    while let Some((slice, after)) = left.pop() {
+        let task = Task::Sweep(Sweep { prefix: prefix.clone(), after: after.clone(), chore });
+        match region.ask_slice(slice, task).await? {
+            OfSlice::Halves(halves) => left.extend(halves.map(|half| (half, after.clone()))),
+            OfSlice::Reply(RoutesReply::Swept((true, _))) if chore == Chore::Find => return Ok(true),
+            OfSlice::Reply(RoutesReply::Swept((found, next))) => {
+                has_found |= found;
+                left.extend(next.map(|next| (slice, Some(next))));
             }
-            after = next;
-            if after.is_none() {
-                break;
-            }
+            OfSlice::Reply(_) => return Err(unexpected_reply()),
         }
     }
     Ok(has_found)
@@ -69,6 +67,7 @@ async fn sweep(region: &Arc<LocalRegion>, prefix: &Prefix, chore: Chore) -> Resu
 pub(in crate::regions) async fn sweep_page(
     region: &LocalRegion,
     replica: &Replica,
+    number: u32,
     Sweep { prefix, after, chore }: Sweep,
 ) -> Result<(bool, Option<Address>), Refusal> {
     leaders::confirm(replica).await?;
@@ -83,8 +82,9 @@ pub(in crate::regions) async fn sweep_page(
     })
     .await?;
     let route = |id| meta.routes.table.as_ref()?.by_id(id);
-    let (rows, next) =
-        (page.rows.into_iter(), page.next.as_deref().map(Address::from_canonical).transpose()?);
+    let slice = leaders::check_slice(replica, &meta.split, number)?;
+    let rows = page.rows.into_iter().filter(|(address, _)| slice.contains(address));
+    let next = page.next.as_deref().map(Address::from_canonical).transpose()?;
     let commands: Vec<_> = match chore {
         Chore::Find => {
             let now = replica.state().stamp().unwrap_or(meta.time);

@@ -72,6 +72,12 @@ impl RetainedLog {
         self.1.lock().insert(route, (index, Instant::now()));
     }
 
+    /// That index, if the feed was pulled recently.
+    pub fn of_feed(&self, route: u64) -> Option<u64> {
+        let (index, pulled_at) = *self.1.lock().get(&route)?;
+        (pulled_at.elapsed() < FEED_TIMEOUT).then_some(index)
+    }
+
     /// The index up to which a log that ends at `last` may be purged for the feeds' sake, if `kept` entries are kept in any case.
     pub fn purgeable_for_feeds(&self, last: u64, kept: u64) -> u64 {
         let mut feeds = self.1.lock();

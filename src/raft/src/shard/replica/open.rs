@@ -51,12 +51,13 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
     if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
         let may_have_routes = context.config.region.is_some() && id.shard != META_SHARD;
         let counting = context.counting(id.shard);
-        match map.unopened(id.shard) {
+        let is_first_group = map.row(id.shard).is_some_and(|row| row.lineage.old.is_empty());
+        match map.unopened(id.shard).filter(|_| is_first_group) {
             Some(attempt) => {
                 seed::begin_child(&context.log, &context.records, attempt, seed, counting).await?
             }
             None => {
-                seed::recover(&context.log, &context.records, id.shard, seed, may_have_routes, counting)
+                seed::recover(&context.log, &context.records, &map, id.shard, seed, may_have_routes, counting)
                     .await?
             }
         }

@@ -10,13 +10,13 @@
 use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
-use hapax_core::split::{Attempt, ShardSplit, SplitVerb};
+use hapax_core::split::{Attempt, ShardSplit, Slice, SplitVerb};
 use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
-use hapax_store::records::{AppliedMeta, Counting, RecordStore, ShardRecords, StoreError};
-use hapax_wire::map::Seed;
+use hapax_store::records::{AppliedMeta, Counting, RecordStore, ShardRecords, SnapshotSink, StoreError};
+use hapax_wire::map::{Map, Seed};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -74,9 +74,40 @@ impl SeedWriter {
     /// [`SeedError`].
     pub async fn copy<C: AsRef<[u8]>, E: Into<SeedError>>(
         &mut self,
-        mut chunks: impl Iterator<Item = Result<C, E>>,
+        chunks: impl Iterator<Item = Result<C, E>>,
+    ) -> Result<(), SeedError> {
+        self.install(self.records.install()?, chunks).await
+    }
+
+    /// The same with only those of a slice, from a snapshot of the shard `source`.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn copy_part<C: AsRef<[u8]>, E: Into<SeedError>>(
+        &mut self,
+        source: u32,
+        slice: Slice,
+        chunks: impl Iterator<Item = Result<C, E>>,
     ) -> Result<(), SeedError> {
         let mut sink = self.records.install()?;
+        sink.take_part(source, slice);
+        self.install(sink, chunks).await
+    }
+
+    /// Sets which addresses it owns.
+    pub fn set_split(&mut self, split: ShardSplit) {
+        let meta = self.records.applied();
+        if split != meta.split {
+            let format = meta.format.max(hapax_core::split::FORMAT);
+            self.records.begin().commit(AppliedMeta { split, format, ..meta });
+        }
+    }
+
+    async fn install<C: AsRef<[u8]>, E: Into<SeedError>>(
+        &mut self,
+        mut sink: SnapshotSink,
+        mut chunks: impl Iterator<Item = Result<C, E>>,
+    ) -> Result<(), SeedError> {
         while let Some(chunk) = blocking(|| chunks.next()).transpose().map_err(Into::into)? {
             let note = |address: &Address, record: &Record| {
                 if matches!(record.state, State::Claimed(_)) {
@@ -235,12 +266,11 @@ pub async fn begin_child(
     seed: Seed,
     counting: Counting,
 ) -> Result<(), SeedError> {
-    let Some(writer) = SeedWriter::begin(log, store, attempt.child().shard(), seed)? else { return Ok(()) };
+    let Some(mut writer) = SeedWriter::begin(log, store, attempt.child().shard(), seed)? else {
+        return Ok(());
+    };
     writer.records.count_quotas(counting);
-
-    let split = ShardSplit::of_new_child(attempt);
-    let meta = AppliedMeta { split, format: hapax_core::split::FORMAT, ..writer.records.applied() };
-    writer.records.begin().commit(meta);
+    writer.set_split(ShardSplit::of_new_child(attempt));
     writer.finish(None).await.map(drop)
 }
 
@@ -252,6 +282,7 @@ pub async fn begin_child(
 pub async fn recover(
     log: &Log,
     store: &RecordStore,
+    map: &Map,
     shard: u32,
     seed: Seed,
     may_have_routes: bool,
@@ -268,6 +299,16 @@ pub async fn recover(
             writer.replay(&old).await?;
         }
     }
+
+    // P14 of splits.
+    let place = map.place(shard);
+    let survivor = if seed.from.is_some() { writer.records.applied().split } else { ShardSplit::default() };
+    if let Some(slice) = place.cut(&survivor, map.founded_shards()).filter(|_| seed.from.is_some()) {
+        writer.records.flush().await?;
+        writer.copy_part(shard, slice, writer.records.view()?.chunks()).await?;
+    }
+    writer.set_split(place.recover(&survivor));
+
     if may_have_routes {
         let mut meta = writer.records.applied();
         let table = meta.routes.table.as_deref().cloned().unwrap_or_default();

@@ -216,9 +216,14 @@ impl GroupCommit {
         Self { cluster_shards, ..Self::default() }
     }
 
+    /// Follows the number of data shards that serve.
+    pub fn set_shards(&mut self, cluster_shards: u32) {
+        self.cluster_shards = cluster_shards;
+    }
+
     /// Notes a shard's backlog, and decides whether the wait is over.
     pub fn report(&mut self, shard: u32, backlog: Backlog, now: Instant) -> Advice {
-        self.members.extend(Some(shard).filter(|shard| *shard < self.cluster_shards));
+        self.members.extend(Some(shard).filter(|shard| *shard != hapax_core::META_SHARD));
         let leads_all = self.members.len() > 1 && self.members.len() == self.cluster_shards as usize;
         let wave = Wave { callers: self.callers, waits_for_all: leads_all && !self.backoff.is_on() };
         let is_due = self.set(shard, backlog);

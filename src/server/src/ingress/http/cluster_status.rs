@@ -63,7 +63,9 @@ pub(super) async fn serve(State(api): State<Arc<Api>>, Extension(caller): Extens
         Err(refusal) => return api.refuse(&refusal),
     };
     let (node, not_ready) = (service.status().name, api.backend.not_ready());
-    let status = Status::of(service.table(), node, not_ready);
+    let mut table = service.table();
+    table.shards.extend(service.child_table().into_iter().flat_map(|children| children.shards));
+    let status = Status::of(table, node, not_ready);
     api.room.respond(status_codes::Rendered {
         status: 200,
         retry_after_s: None,

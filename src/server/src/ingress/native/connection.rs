@@ -4,7 +4,7 @@ use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
 use crate::security::Identified;
-use crate::service::{Service, Watches};
+use crate::service::{MapChange, Service, Watches};
 use crate::telemetry::inspect;
 use hapax_core::{Answer, ErrorCode, Refusal};
 use hapax_host::listener::arrivals::Arrival;
@@ -17,9 +17,10 @@ use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_tls::Port;
 use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
-use hapax_wire::client::{CHANGES, Calls, InspectAsk, MapAsk, ToServer};
+use hapax_wire::client::{CHANGES, Calls, InspectAsk, ToServer};
 use hapax_wire::founding::VERSION_OF_FOUNDINGS;
 use hapax_wire::map::Change;
+use hapax_wire::version::VERSION_OF_SPLITS;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -72,6 +73,7 @@ pub(super) async fn run<S: Service>(
     let mut reader = Reader {
         shared,
         decoder,
+        version,
         caller: Arc::clone(&caller),
         outbox: Arc::clone(&outbox),
         half_sent,
@@ -207,6 +209,8 @@ fn sink<S: Service>(outbox: &Arc<Outbox>, shared: &Arc<Shared<S>>) -> Sink {
 struct Reader<'a, S> {
     shared: &'a Shared<S>,
     decoder: Decoder,
+    /// The protocol version of the connection.
+    version: u16,
     caller: Arc<Caller>,
     outbox: Arc<Outbox>,
     /// Partly received frames, counted against the limit of the client.
@@ -279,6 +283,7 @@ impl<S: Service> Reader<'_, S> {
         let counted = match &message {
             ToServer::StatusAsk(ask) => Some(ask.id),
             ToServer::MapAsk(ask) => Some(ask.id),
+            ToServer::ShardsAsk(ask) => Some(ask.id),
             ToServer::InspectAsk(ask) => Some(ask.id),
             // The next part of an export waits for the rate: a refusal would end the export.
             ToServer::AdminAsk(ask) if !matches!(ask.request, AdminRequest::NextPart) => Some(ask.id),
@@ -324,7 +329,13 @@ impl<S: Service> Reader<'_, S> {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
-                    Ok(()) => self.change_map(ask, is_admin),
+                    Ok(()) => self.change_map(ask.id, is_admin, |it| it.map(ask.changes, &self.caller)),
+                    Err(refusal) => self.deny(ask.id, refusal),
+                }
+            }
+            ToServer::ShardsAsk(ask) => {
+                match self.shared.settings.security.access().check_cluster(self.caller.principal()) {
+                    Ok(()) => self.change_map(ask.id, true, |it| it.set_shards(ask.update, &self.caller)),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
             }
@@ -450,23 +461,25 @@ impl<S: Service> Reader<'_, S> {
         });
     }
 
-    fn change_map(&self, ask: MapAsk, is_admin: bool) {
+    fn change_map(&self, id: u64, is_admin: bool, change: impl FnOnce(&S) -> MapChange) {
         let Ok(slot) = Arc::clone(&self.map_asks).try_acquire_owned() else {
             return self
-                .refuse(ask.id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
+                .refuse(id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
         };
-        let changed = self.shared.service.map(ask.changes, &self.caller);
+        let changed = change(&self.shared.service);
+        let knows_splits = self.version >= VERSION_OF_SPLITS;
         let outbox = Arc::clone(&self.outbox);
         hapax_host::task::spawn(async move {
             let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
+            let changed = changed.map(|map| if knows_splits { map } else { map.as_founded() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),
             });
             drop(slot);
             outbox.put(match changed {
-                Ok(map) => Item::Map(ask.id, map),
-                Err(refusal) => Item::Answer(ask.id, Answer::refused(refusal)),
+                Ok(map) => Item::Map(id, map),
+                Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });
     }

@@ -8,6 +8,7 @@ use hapax_core::Reply;
 use hapax_raft::transport::connection::write_out;
 use hapax_wire::Message as _;
 use hapax_wire::client::{AdminAnswer, Answer, InitAnswer, InspectAnswer, MapIs, Pong, Status, Table};
+use hapax_wire::version::VERSION_OF_SPLITS;
 use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
@@ -79,7 +80,12 @@ fn encode<S: Service>(item: Item, service: &S, version: u16, buffer: &mut BytesM
                 (Answer { id, answer: hapax_core::Answer { reply, witness } }).put(buffer)
             })
         }
-        Item::Table(id) => (Table { id, table: service.table() }).put(buffer),
+        Item::Table(id) => {
+            let children = service.child_table().filter(|_| version >= VERSION_OF_SPLITS);
+            children
+                .map_or(Ok(()), |it| it.put(buffer))
+                .and((Table { id, table: service.table() }).put(buffer))
+        }
         Item::Status(id, status) => (Status { id, status: *status }).put(buffer),
         Item::Map(id, map) => (MapIs { id, map }).put(buffer),
         Item::Admin(id, reply) => (AdminAnswer { id, reply }).put(buffer),

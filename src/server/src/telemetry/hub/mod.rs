@@ -19,6 +19,7 @@ pub(super) mod fit;
 mod labels;
 pub(super) mod parts;
 pub(super) mod peers;
+mod splits;
 mod syncs;
 
 pub(super) use doubts::PairDoubts;

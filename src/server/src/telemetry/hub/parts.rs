@@ -3,8 +3,8 @@
 //! Contract: they travel between nodes as JSON, so a released field keeps its name and meaning, and a new one needs a default.
 //! Keys are shown: the node that was asked by the client hides them. Each answer fits a frame, and says if it was cut for that.
 
-use super::{Hub, PairDoubts, clocks, fit, not_running};
-use crate::telemetry::report::{Alarm, Heavy, Pair, WatchFilter, Watched};
+use super::{Hub, PairDoubts, clocks, fit, not_running, splits};
+use crate::telemetry::report::{Alarm, Heavy, Pair, SplitRow, WatchFilter, Watched};
 use crate::telemetry::traffic::TrafficReport;
 use crate::text::values;
 use hapax_core::{Address, Blob, ErrorCode, Key, Operation, Refusal, Tenant};
@@ -52,6 +52,8 @@ pub(crate) struct StatePart {
     pub(crate) doubts: Vec<PairDoubts>,
     /// The active ones.
     pub(crate) alarms: Vec<Alarm>,
+    #[serde(default)]
+    pub(crate) splits: Vec<SplitRow>,
     pub(crate) is_cut: bool,
 }
 
@@ -160,6 +162,7 @@ impl Hub {
             heavy: self.alarms.heavy(now),
             doubts: self.doubts.read(node).iter().take(DOUBTS_MAX).cloned().collect(),
             alarms,
+            splits: splits::rows(node),
             is_cut: false,
         }
     }

@@ -7,12 +7,13 @@ use super::reports::was_cut;
 use crate::telemetry::hub::parts::{DOUBTS_MAX, StatePart};
 use crate::telemetry::hub::peers::Absence;
 use crate::telemetry::report::{
-    ClusterState, Condition, Doubts, HeavyKey, Missing, NodeRow, NodeState, Pair, ReplicaRow, ShardRow, Top,
+    ClusterState, Condition, Doubts, HeavyKey, Missing, NodeRow, NodeState, Pair, ReplicaRow, ShardRow,
+    SplitRow, Top,
 };
 use crate::telemetry::{anomaly, traffic};
 use hapax_core::META_SHARD;
 use hapax_wire::ids::{NodeId, ReplicaId};
-use hapax_wire::map::{Map, MapNode, Row};
+use hapax_wire::map::{Map, MapNode, Row, SplitStage};
 use hapax_wire::status::{NodeStatus, ShardRole, ShardStatus};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -44,14 +45,18 @@ type Leaders<'a> = BTreeMap<u32, (&'a MapNode, &'a ShardStatus)>;
 pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (ClusterState, Top) {
     let mut nodes: Vec<(&MapNode, &Heard)> = map.nodes.iter().zip(heard).collect();
     nodes.sort_by_key(|(node, _)| &node.name);
-    let leaders = leaders(&nodes);
+
+    // The records of a child that is not open are also its parent's.
+    let mut leaders = leaders(&nodes);
+    leaders.retain(|shard, _| map.unopened(*shard).is_none());
+
     let parts = || heard.iter().filter_map(|it| it.part.as_ref().ok());
     let reports: Vec<_> = parts().map(|it| it.traffic.clone()).collect();
     let heavy: Vec<_> = parts().map(|it| it.heavy.clone()).collect();
     let traffic = traffic::merge(&reports, &heavy);
     let missing: Vec<Missing> = nodes.iter().filter_map(|(node, heard)| missing(node, heard)).collect();
     let roles = heard.iter().flat_map(Heard::replicas).map(|it| ((it.shard, it.replica), it.role)).collect();
-    let rows = map.rows.iter().filter(|row| row.shard != META_SHARD);
+    let rows = map.rows.iter().filter(|row| row.shard != META_SHARD && map.unopened(row.shard).is_none());
     let mut state = ClusterState {
         at_ms,
         node: me,
@@ -66,6 +71,7 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
         pairs: traffic.pairs.iter().take(PAIRS_MAX).cloned().collect(),
         nodes: nodes.iter().map(|(node, heard)| node_row(node, heard, &leaders)).collect(),
         shards: rows.map(|row| shard_row(row, &nodes, &roles, &leaders)).collect(),
+        splits: splits(map, &nodes, &leaders),
         missing: missing.clone(),
         regions: None,
         regions_error: None,
@@ -89,6 +95,31 @@ fn leaders<'a>(nodes: &Nodes<'a>) -> Leaders<'a> {
 
 fn leads(leaders: &Leaders<'_>, node: NodeId, shard: u32) -> bool {
     leaders.get(&shard).is_some_and(|(leader, _)| leader.id == node)
+}
+
+/// Each running split as its leader sees it, and the next one if that waits.
+fn splits(map: &Map, nodes: &Nodes<'_>, leaders: &Leaders<'_>) -> Vec<SplitRow> {
+    let reported = |shard: u32, is_driven: bool| {
+        let mut rows = nodes.iter().flat_map(|(node, heard)| {
+            let rows = heard.part.iter().flat_map(|part| &part.splits);
+            rows.filter(move |_| !is_driven || leads(leaders, node.id, shard))
+        });
+        rows.find(|row| row.shard == shard && row.activity.is_some() == is_driven).cloned()
+    };
+
+    let running = map.splits().filter(|it| matches!(it.stage, SplitStage::Filling | SplitStage::Open));
+    let running = running.map(|split| {
+        let shard = split.order.attempt.parent().shard();
+        reported(shard, true).unwrap_or_else(|| SplitRow {
+            shard,
+            child: split.order.attempt.child().shard(),
+            activity: None,
+            percent: None,
+            left_ms: None,
+            waits_for: Some("its leader".to_owned()),
+        })
+    });
+    running.chain(map.next_parent().and_then(|shard| reported(shard, false))).collect()
 }
 
 fn missing(node: &MapNode, heard: &Heard) -> Option<Missing> {

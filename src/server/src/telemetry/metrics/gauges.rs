@@ -17,14 +17,21 @@ use std::time::Duration;
 pub fn of_node(node: &Node) -> Families {
     let mut families = Families::new();
     let context = node.context();
-    let groups: Vec<GroupStats> =
+    let mut groups: Vec<GroupStats> =
         node.replicas().running().iter().map(|group| group_stats(context, group)).collect();
-    let stopped: Vec<u32> = node.troubles().into_iter().map(|(placement, _)| placement.shard).collect();
+    let mut stopped: Vec<u32> = node.troubles().into_iter().map(|(placement, _)| placement.shard).collect();
+
+    // No caller needs a child that is not open, and its records are also its parent's.
+    let map = node.map();
+    groups.retain(|it| map.unopened(it.status.shard).is_none());
+    stopped.retain(|shard| map.unopened(*shard).is_none());
+
     of_leaders(&mut families, &groups, &stopped);
     of_shards(&mut families, &groups);
     of_filters(&mut families, &groups);
     of_health(&mut families, &context.health);
     of_map(&mut families, node);
+    super::splits::of_node(&mut families, node);
     of_founding(&mut families, &context.founding);
     of_protocol(&mut families, &groups);
     of_log(&mut families, &node.context().log.stats());
@@ -117,7 +124,9 @@ fn of_map(families: &mut Families, node: &Node) {
         "Is 1 while a replica joins or leaves the shard's group.",
         moving,
     );
-    let missing = node.replicas().running().into_iter().filter_map(|replica| {
+    let open =
+        node.replicas().running().into_iter().filter(|it| map.unopened(it.placement().shard).is_none());
+    let missing = open.filter_map(|replica| {
         Some((label(replica.placement().shard), float(missing_replicas(&map, &replica)? as u64)))
     });
     let help = "Shows, on the leader, how many voters the shard should have beyond those that answer and \

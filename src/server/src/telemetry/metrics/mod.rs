@@ -11,6 +11,7 @@ mod gauges;
 mod operations;
 pub mod regions;
 mod runtime;
+mod splits;
 #[cfg(test)]
 mod tests;
 

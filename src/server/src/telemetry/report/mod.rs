@@ -14,7 +14,7 @@ mod traffic;
 pub use alarms::{Alarm, AlarmKind, Anomalies, ClientCount, Example, Heavy, HeavyKey, HeavyPair, Unit};
 pub use answers::{AnswerLine, Explanation, Lines, Reach, WatchFilter, Watched};
 pub use regions::{ConflictPage, ConflictRow, RegionQuestion, RunRow};
-pub use state::{ClusterState, Condition, NodeRow, NodeState, ReplicaRow, ShardRow};
+pub use state::{ClusterState, Condition, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow};
 pub use traffic::{Amount, Day, Doubts, OperationRow, PairRow, Top};
 
 use hapax_core::Address;

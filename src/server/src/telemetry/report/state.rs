@@ -31,8 +31,11 @@ pub struct ClusterState {
     pub pairs: Vec<PairRow>,
     /// All nodes of the map.
     pub nodes: Vec<NodeRow>,
-    /// All data shards.
+    /// All data shards that serve.
     pub shards: Vec<ShardRow>,
+    /// The splits that are under way, and the next one if it waits; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub splits: Vec<SplitRow>,
     /// The nodes whose part is missing from all figures.
     pub missing: Vec<Missing>,
     /// The routes; absent unless the cluster is a region, and while they are not known.
@@ -107,6 +110,23 @@ pub struct ShardRow {
     pub lag: Option<u64>,
     /// Its claims in doubt.
     pub in_doubt: Option<u64>,
+}
+
+/// A shard that gives half of its keys to a new one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SplitRow {
+    /// The shard.
+    pub shard: u32,
+    /// The new one.
+    pub child: u32,
+    /// `preparing`, `copying`, `switching` or `dropping`; `None` unless its leader has said so.
+    pub activity: Option<String>,
+    /// How much of that is done.
+    pub percent: Option<u8>,
+    /// How long the rest of it takes at the rate so far, ms.
+    pub left_ms: Option<u64>,
+    /// What it waits for, such as "the replicas of the new shard".
+    pub waits_for: Option<String>,
 }
 
 /// One replica of a shard.

@@ -14,6 +14,7 @@ use crate::records::removal::{Fresh, Replacement};
 use crate::records::snapshot::SnapshotReader;
 use crate::records::tally::Tally;
 use bytes::Bytes;
+use hapax_core::split::Slice;
 use hapax_core::{Address, Quotas, Record};
 use std::sync::Arc;
 
@@ -23,6 +24,8 @@ pub struct SnapshotSink {
     /// The new space; `None` once it has replaced the old one.
     fresh: Option<Fresh>,
     reader: SnapshotReader,
+    /// Set if only these records are kept.
+    slice: Option<Slice>,
     tally: Tally,
     counts: StoredQuotas,
     config: RecordConfig,
@@ -65,6 +68,7 @@ impl SnapshotSink {
             shard,
             fresh: Some(fresh),
             reader,
+            slice: None,
             tally,
             counts,
             config,
@@ -73,6 +77,12 @@ impl SnapshotSink {
             records,
             doubtful,
         }
+    }
+
+    /// Before the first chunk: expects a snapshot of the shard `source`, and keeps only the records of `slice`.
+    pub fn take_part(&mut self, source: u32, slice: Slice) {
+        self.reader = SnapshotReader::new(source);
+        self.slice = Some(slice);
     }
 
     /// Adds the next chunk. Blocks on the engine.
@@ -94,7 +104,8 @@ impl SnapshotSink {
         mut observe: impl FnMut(&Address, &Record),
     ) -> Result<(), StoreError> {
         self.shard.check_room(self.space()?.merge_bytes())?;
-        let records = self.reader.read(chunk)?;
+        let mut records = self.reader.read(chunk)?;
+        records.retain(|(address, _)| self.slice.is_none_or(|slice| slice.contains(address)));
         if let Some(meta) = self.reader.meta() {
             self.tally.advance(meta.time);
             self.counts.quotas.iter_mut().for_each(|quotas| quotas.advance(meta.time));

@@ -16,7 +16,7 @@ use anyhow::{Context as _, Result, ensure};
 use std::path::{Path, PathBuf};
 
 /// The alerts that each drill must see silent, then firing from their real cause, then silent again.
-const PROVOKED: [(&str, &[&str]); 12] = [
+const PROVOKED: [(&str, &[&str]); 13] = [
     (
         "outage",
         &[
@@ -30,6 +30,7 @@ const PROVOKED: [(&str, &[&str]); 12] = [
     ),
     ("misconfiguration", &["HapaxOpen", "HapaxSettingsDiffer", "HapaxAnomaly"]),
     ("stuck move", &["HapaxMoveStuck"]),
+    ("stuck split", &["HapaxSplitStuck"]),
     ("second cluster", &["HapaxSecondCluster"]),
     (
         "full disks",

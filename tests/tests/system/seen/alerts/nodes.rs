@@ -95,6 +95,21 @@ mod long {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run full"]
+    async fn a_split_is_ordered_in_a_paused_cluster() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+        let mut prometheus = Prometheus::start(&cluster, None).await?;
+        let stuck = ["HapaxSplitStuck"];
+        prometheus.silent(&stuck).await?;
+        cluster.command().succeeds(&["cluster", "set", "--paused", "true", "--shards", "2"]).await?;
+        prometheus.firing(&stuck).await?;
+        cluster.command().succeeds(&["cluster", "set", "--paused", "false"]).await?;
+        prometheus.silent(&stuck).await?;
+        prometheus.finish("stuck split").await?;
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
     async fn a_wiped_founder_founds_a_second_cluster() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(1).joining(2).shards(1)).await?;
         (1..3).try_for_each(|i| cluster.launch(i))?;

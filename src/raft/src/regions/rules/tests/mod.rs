@@ -1,6 +1,7 @@
 //! The rules, without a cluster.
 
 mod cursors;
+mod forks;
 mod homes;
 mod invariants;
 mod starts;

@@ -1,0 +1,89 @@
+//! Feeds of shards that split (P13 of splits).
+
+use crate::regions::rules::fork::{Fork, fork, scans};
+use crate::regions::rules::{FeedCursors, WantedFeeds};
+use hapax_core::split::{DropCursor, Phase, Scan, Slice, Split};
+use hapax_core::{LogTime, Token};
+use hapax_wire::region::{self, Cursor, FeedEnd};
+
+const SEEDED: LogTime = LogTime(7);
+const SEAL: u64 = 100;
+
+fn slice(shard: u32, modulus: u32) -> Slice {
+    Slice::new(shard, modulus).unwrap()
+}
+
+fn at(index: u64) -> Cursor {
+    Cursor { seeded: SEEDED, index, position: Token::from(50), ..Cursor::default() }
+}
+
+/// The answer of shard 1 of 2, after it has split.
+fn after_seal(cursor: &Cursor, phase: Phase) -> Fork {
+    let split = Split { slice: slice(1, 4), attempt: 1, phase, since: SEAL };
+    fork(slice(1, 2), cursor, split.slice, Some(&split), SEEDED)
+}
+
+#[test]
+fn a_feed_that_keeps_up_reads_to_the_seal_and_forks_without_a_scan() {
+    for phase in [Phase::Sealed, Phase::Dropping(DropCursor::default())] {
+        assert_eq!(after_seal(&at(SEAL - 1), phase), Fork::Leftovers);
+    }
+
+    let kept = Cursor { slice: Some(slice(1, 4)), ..at(SEAL) };
+    let given = Cursor { slice: Some(slice(3, 4)), ..at(0) };
+    assert_eq!(after_seal(&at(SEAL), Phase::Whole), Fork::Feeds(vec![kept, given]));
+}
+
+#[test]
+fn any_other_feed_forks_into_scans_from_its_position() {
+    let scanning = Cursor { scan: Some(region::Scan { after: None, position: Token::from(90) }), ..at(SEAL) };
+    let dropping = Phase::Dropping(DropCursor { doubts: Scan::Ended, ..DropCursor::default() });
+    let cases = [
+        (at(SEAL - 1), dropping),
+        (at(SEAL - 1), Phase::Whole),
+        (at(0), Phase::Sealed),
+        (scanning, Phase::Sealed),
+        (Cursor { seeded: LogTime(3), ..at(SEAL) }, Phase::Sealed),
+    ];
+    for (cursor, phase) in cases {
+        let Fork::Feeds(feeds) = after_seal(&cursor, phase) else { panic!("{cursor:?}") };
+        assert_eq!(Vec::from_iter(feeds.iter().map(|it| it.slice.unwrap())), [slice(1, 4), slice(3, 4)]);
+        for feed in feeds {
+            assert_eq!((feed.index, feed.position, feed.seeded), (0, cursor.position, cursor.seeded));
+            assert!(feed.scan.is_some_and(|scan| scan.after.is_none()));
+        }
+    }
+}
+
+#[test]
+fn a_feed_for_less_than_the_shard_has_shows_a_copy_unless_that_is_known() {
+    assert_eq!(fork(slice(1, 4), &at(SEAL), slice(1, 2), None, SEEDED), Fork::SetBack);
+
+    let joined = Cursor { seeded: SEEDED, slice: Some(slice(1, 2)), ..Cursor::default() };
+    assert_eq!(fork(slice(1, 4), &at(SEAL), slice(1, 2), None, LogTime(9)), Fork::Feeds(vec![joined]));
+}
+
+#[test]
+fn both_halves_must_come_to_a_seal_and_are_saved() {
+    const TWO: WantedFeeds = WantedFeeds { copy: 5, shards: 2 };
+    let mut cursors = FeedCursors::resume(TWO, None);
+    let seal = |cursors: &mut FeedCursors, shard, sealed| {
+        cursors.commit(shard, at(9), Some(FeedEnd { held_ms: 0, sealed }), LogTime(1));
+        let save = cursors.begin_save();
+        let saved = save.cursors.clone();
+        cursors.end_save(save);
+        (cursors.progress().sealed, saved)
+    };
+    seal(&mut cursors, 0, 3);
+    seal(&mut cursors, 1, 1);
+
+    let halves = scans(&at(9), [slice(1, 4), slice(3, 4)]);
+    assert!(!cursors.replace(1, halves[..1].to_vec()), "the child's half would have no feed");
+    assert!(cursors.replace(1, halves));
+    assert_eq!(seal(&mut cursors, 1, 3).0, 1);
+    let (sealed, saved) = seal(&mut cursors, 3, 3);
+    assert_eq!((sealed, FeedCursors::resume(TWO, saved).shards()), (3, vec![0, 1, 3]));
+
+    assert!(cursors.replace(1, vec![Cursor { slice: Some(slice(1, 2)), ..Cursor::default() }]));
+    assert_eq!((cursors.shards(), cursors.progress().sealed), (vec![0, 1], 0));
+}

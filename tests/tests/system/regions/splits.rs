@@ -1,0 +1,67 @@
+//! Regions whose shards split.
+
+use super::{exports_agree, handover, hapax, keep_many, manual, replays_itself, start};
+use crate::charges::{keep, kept};
+use anyhow::{Result, ensure};
+use hapax_tests::regions::{EU, US, WITHIN, World};
+
+async fn split(world: &World, region: usize, shards: u32) -> Result<()> {
+    let ran = hapax(world, region, &format!("cluster set --shards {shards} --wait")).await?;
+    ensure!(ran.status == 0, "{ran:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn feeds_that_keep_up_follow_the_splits_of_both_regions_without_a_scan() -> Result<()> {
+    let world = start(2).await?;
+    let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
+    world.add(manual()).await?;
+    keep_many(&eu, "before", 30).await?;
+    exports_agree(&world).await?;
+
+    let mut during = 0;
+    let writes = async {
+        while eu.map(Vec::new()).await?.modulus() < 6 || us.map(Vec::new()).await?.modulus() < 4 {
+            keep(&eu, &format!("during-{during}")).await?;
+            during += 1;
+        }
+        Ok(())
+    };
+    tokio::try_join!(writes, split(&world, EU, 6), split(&world, US, 4))?;
+    keep_many(&eu, "after", 30).await?;
+    ensure!(exports_agree(&world).await? == 60 + during);
+    let log = world.cluster(EU).log(0);
+    let forks: Vec<&str> = log.lines().filter(|line| line.contains("a feed follows a split")).collect();
+    ensure!(forks.len() >= 3 && forks.iter().all(|line| line.contains("false")), "{forks:?}");
+    replays_itself(&us, "before-0").await?;
+
+    let status = world.insist(EU, handover(US)).await?;
+    ensure!(status.routes[0].gap_end_ms.is_none() && world.steady().await? == US, "{status:?}");
+    keep_many(&us, "back", 30).await?;
+    ensure!(exports_agree(&world).await? == 90 + during);
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_copy_and_handovers_during_splits_lose_nothing() -> Result<()> {
+    let world = start(2).await?;
+    let clients = [world.client(EU, WITHIN)?, world.client(US, WITHIN)?];
+    keep_many(&clients[EU], "before", 30).await?;
+    for (region, shards) in [(EU, 12), (US, 8)] {
+        ensure!(hapax(&world, region, &format!("cluster set --shards {shards}")).await?.status == 0);
+    }
+    world.add(manual()).await?;
+
+    let mut rounds = 0;
+    while rounds < 2 || clients[EU].map(Vec::new()).await?.modulus() < 12 {
+        let home = world.steady().await?;
+        keep_many(&clients[home], &format!("round-{rounds}"), 10).await?;
+        world.insist(home, handover(1 - home)).await?;
+        for number in 0..10 {
+            kept(&clients[1 - home], &format!("round-{rounds}-{number}")).await?;
+        }
+        rounds += 1;
+    }
+    ensure!(exports_agree(&world).await? == 30 + 10 * rounds);
+    world.finish()
+}
