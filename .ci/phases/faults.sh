@@ -12,6 +12,7 @@ phase_fixed_seeds() {
     export CARGO_TARGET_DIR=$PWD/target
     simulate dev run --seeds 0..1500 --budget "$(length FIXED_SIM_SECONDS)s"
     simulate dev run --regions --seconds 40 --seeds 200..210
+    simulate dev run --splits --seeds 0..6
 }
 
 # The simulator's own tests, and the same trace from the same seed.
@@ -34,6 +35,13 @@ phase_secure_seeds() {
 
 phase_region_seeds() {
     simulate release run --regions --seconds 40 --seeds "$SEED..$((SEED + 100000))" --budget "$(length REGION_SIM_SECONDS)s"
+}
+
+phase_split_seeds() {
+    local seeds=$SEED..$((SEED + 100000)) budget
+    budget=$(length SPLIT_SIM_SECONDS)s
+    simulate release run --splits --seeds "$seeds" --budget "$budget"
+    simulate release run --splits --regions --seconds 40 --seeds "$seeds" --budget "$budget"
 }
 
 # Every kind of fault on a real cluster, judged by the history checker. A void run (status 3), in which nothing was wrong but a
@@ -88,6 +96,14 @@ phase_failover() {
 phase_growth() {
     build_checks
     target/checks/growth --seed "$SEED" --gap-ms 10000
+}
+
+# Shards split and nodes come, with kills; then without kills, and all nodes are replaced. The last release's programs stay connected.
+phase_fleet() {
+    need_release 7543b62c
+    build_checks
+    target/checks/fleet --released "$CI_DIR/releases/7543b62c/hapax" --seed "$SEED"
+    target/checks/fleet --released "$CI_DIR/releases/7543b62c/hapax" --seed "$SEED" --replace
 }
 
 # Two regions and a witness cluster under a shop: handovers, kills and cut links. Pauses are only printed.

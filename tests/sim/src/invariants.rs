@@ -7,6 +7,7 @@
 //!
 //! What comes and goes between two looks is not seen.
 
+use hapax_core::{META_SHARD, limits};
 use hapax_raft::node::Node;
 use hapax_raft::shard::consensus::voters::Voters;
 use hapax_store::log::GroupId;
@@ -157,12 +158,17 @@ pub fn differs_from(map: &Map, node: &Node) -> Option<String> {
 
 /// The replicas of which a node has a log.
 fn logs(node: &Node) -> BTreeSet<GroupId> {
-    let map = node.map();
-    node.context().log.groups().into_iter().filter(|id| map.row(id.shard).is_some()).collect()
+    node.context()
+        .log
+        .groups()
+        .into_iter()
+        .filter(|id| id.shard < limits::SHARDS || id.shard == META_SHARD)
+        .collect()
 }
 
+/// Whether it is of a group that was recovered, or of a child that was given up.
 fn is_old(map: &Map, shard: u32, replica: ReplicaId) -> bool {
-    map.row(shard).is_some_and(|row| row.is_old(replica))
+    map.row(shard).is_none_or(|row| row.is_old(replica))
 }
 
 fn named(map: &Map) -> BTreeSet<GroupId> {

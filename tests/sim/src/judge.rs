@@ -25,6 +25,7 @@ pub fn header(plan: &Plan) -> anyhow::Result<Header> {
     let mut header = Header::new("a simulation", plan.seed);
     header.nodes = u32::try_from(plan.nodes)?;
     header.shards = plan.shards;
+    header.shards_max = plan.splits.iter().map(|it| it.shards).max().unwrap_or(0);
     header.has_old_nodes = plan.begins_old;
     header.policies = policies(plan.scale)?;
     let drift = plan.drifts.iter().copied().max().unwrap_or(0).max(0);
@@ -89,6 +90,9 @@ pub fn judge(history: &History, final_scan: bool, verdict: &mut Verdict) {
     verdict.indefinite = judged.indefinite;
     (verdict.revisions, verdict.imports) = (judged.revisions, judged.imports);
     verdict.marks = judged.marks;
+    verdict.changes.extend((judged.moved > 0).then(|| {
+        ("addresses followed into a child".to_owned(), usize::try_from(judged.moved).unwrap_or(usize::MAX))
+    }));
     verdict.replies = judged.replies;
     // A history that was cut may end before the faults have begun.
     verdict.is_starved =

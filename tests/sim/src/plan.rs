@@ -10,6 +10,7 @@ use crate::event::{self, PlannedEvent};
 use crate::fault::{Cut, Fault, Planned, Whom};
 use crate::gate::Latency;
 use crate::random::Random;
+use crate::run::Setup;
 use serde::Serialize;
 
 /// One seed's plan.
@@ -65,6 +66,19 @@ pub struct Plan {
     pub events: Vec<PlannedEvent>,
     /// From when to when none strikes, ms, also none that waited.
     pub rest_ms: (u64, u64),
+    /// The orders to split, by time.
+    pub splits: Vec<PlannedSplit>,
+    /// After how many of 1000 steps of a split the parent's or the child's leader loses power.
+    pub split_blows: u64,
+}
+
+/// An order to have this many shards. A lower number than the last one cancels that, if it still can.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct PlannedSplit {
+    /// Its earliest time, ms.
+    pub at_ms: u64,
+    /// The number.
+    pub shards: u32,
 }
 
 /// When faults begin, ms.
@@ -74,7 +88,46 @@ const FIRST_FAULT_MS: u64 = 6_000;
 const BREATH_MS: u64 = 5_000;
 
 impl Plan {
-    /// The plan of a seed for so much simulated time.
+    /// The plan of a seed.
+    #[must_use]
+    pub fn of(seed: u64, setup: Setup) -> Self {
+        let mut plan = Self::draw(seed, setup.seconds);
+        if setup.splits {
+            plan.add_splits(&mut Random::of(seed, "splits"));
+        }
+        plan
+    }
+
+    /// 1 → 2 → 4, 2 → 4 or 3 → 6. Faults that aim at a leader may then aim at a child's.
+    fn add_splits(&mut self, random: &mut Random) {
+        let counts: &[u32] = [&[1, 2, 4][..], &[1, 4], &[2, 4], &[3, 6]][random.index(4)];
+        self.shards = counts[0];
+        self.split_blows = [0, 100, 400][random.index(3)];
+
+        let mut at_ms = self.faults_from_ms;
+        let pause_ms = (self.heal_at_ms.saturating_sub(at_ms) / 3).max(2);
+        for two in counts.windows(2) {
+            at_ms += random.between(0, pause_ms);
+            if random.permille(250) {
+                self.splits.push(PlannedSplit { at_ms, shards: two[1] });
+                at_ms += random.between(500, 2_500);
+                self.splits.push(PlannedSplit { at_ms, shards: two[0] });
+                at_ms += random.between(500, 2_500);
+            }
+            self.splits.push(PlannedSplit { at_ms, shards: two[1] });
+        }
+
+        let most = counts.last().copied().unwrap_or(1);
+        for planned in &mut self.faults {
+            if let Fault::Kill(Whom::LeaderOf(shard)) | Fault::Power(Whom::LeaderOf(shard)) =
+                &mut planned.fault
+            {
+                *shard %= most;
+            }
+        }
+    }
+
+    /// The same for so much simulated time, without splits.
     #[must_use]
     pub fn draw(seed: u64, seconds: u64) -> Self {
         let mut random = Random::of(seed, "plan");
@@ -109,6 +162,8 @@ impl Plan {
             faults: Vec::new(),
             events: Vec::new(),
             rest_ms: (0, 0),
+            splits: Vec::new(),
+            split_blows: 0,
         };
         (plan.faults, plan.rest_ms) = plan.draw_faults(&mut random);
         if has_events {

@@ -40,9 +40,9 @@ pub fn replay(seed: u64, setup: Setup, history: Option<&Path>) -> anyhow::Result
         tracing_subscriber::registry().with(trace::Watch { exact: false }).with(shown),
     )?;
     if setup.regions {
-        println!("{}", serde_json::to_string_pretty(&regions::Plan::draw(seed, setup.seconds))?);
+        println!("{}", serde_json::to_string_pretty(&regions::Plan::of(seed, setup))?);
     } else {
-        println!("{}", serde_json::to_string_pretty(&Plan::draw(seed, setup.seconds))?);
+        println!("{}", serde_json::to_string_pretty(&Plan::of(seed, setup))?);
     }
     let verdict = run::seed(seed, setup, false);
     println!("{}", serde_json::to_string_pretty(&verdict)?);

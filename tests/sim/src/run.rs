@@ -4,7 +4,7 @@
 //! serve within 10 simulated seconds, every replica agree and purge its log within another 10 once the load
 //! rests, and every acknowledged result be found. The history of the recorded load is judged by the history checker, all tiers. A fault
 //! that was not shown to have had an effect makes the seed void. A panic anywhere is a failure. Within 60 s of the heal every
-//! group must be as its row, and the loads even.
+//! group must be as its row, the loads even, and every split ended without a leftover.
 //!
 //! After a lost majority the operator gets time for the recovery first. The oracle and the invariants judge such a seed; the
 //! checker only up to the loss, since a recovery marks running claims and restarts log time, which its model lacks.
@@ -17,6 +17,7 @@ use crate::{entropy, judge};
 use hapax_checker::Marks;
 use hapax_checker::history::{self, History};
 use hapax_core::META_SHARD;
+use hapax_core::split::Slice;
 use hapax_wire::status::{ShardRole, ShardStatus};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -50,6 +51,9 @@ pub struct Setup {
     /// Two data regions and a witness instead of one cluster.
     #[arg(long)]
     pub regions: bool,
+    /// The shards split meanwhile.
+    #[arg(long)]
+    pub splits: bool,
 }
 
 impl Setup {
@@ -57,7 +61,8 @@ impl Setup {
     #[must_use]
     pub fn arguments(self) -> Vec<String> {
         let regions = self.regions.then(|| "--regions".to_owned());
-        ["--seconds".to_owned(), self.seconds.to_string()].into_iter().chain(regions).collect()
+        let splits = self.splits.then(|| "--splits".to_owned());
+        ["--seconds".to_owned(), self.seconds.to_string()].into_iter().chain(regions).chain(splits).collect()
     }
 }
 
@@ -159,16 +164,16 @@ pub fn keep_panics() {
 
 /// Runs a seed on a thread of its own.
 #[must_use]
-pub fn seed(seed: u64, Setup { seconds, regions }: Setup, exact: bool) -> Verdict {
+pub fn seed(seed: u64, setup: Setup, exact: bool) -> Verdict {
     let thread = std::thread::Builder::new().name(format!("seed-{seed}")).spawn(move || {
         // Before anything else: the first hash map of the thread draws its keys.
         entropy::own(seed);
         trace::begin(exact);
         let run = || {
-            if regions {
-                Ok(crate::regions::run(seed, seconds))
+            if setup.regions {
+                Ok(crate::regions::run(seed, setup))
             } else {
-                Run::new(seed, seconds).map(Run::run)
+                Run::new(seed, setup).map(Run::run)
             }
         };
         let failed = |why: String| Verdict { seed, failures: vec![why], ..Verdict::default() };
@@ -199,8 +204,8 @@ struct Run {
 }
 
 impl Run {
-    fn new(seed: u64, seconds: u64) -> anyhow::Result<Self> {
-        let plan = Rc::new(Plan::draw(seed, seconds));
+    fn new(seed: u64, setup: Setup) -> anyhow::Result<Self> {
+        let plan = Rc::new(Plan::of(seed, setup));
         let load = Load::new(judge::header(&plan)?);
         let site = Site::build(&plan, &load);
         let verdict = Verdict { seed, ..Verdict::default() };
@@ -232,10 +237,8 @@ impl Run {
         let mut longer_ms = self.site.now_ms() - self.plan.heal_at_ms;
         self.load.served.borrow_mut().clear();
         self.load.phase.set(Phase::Probe);
-        let shards = usize::try_from(self.plan.shards).unwrap_or(usize::MAX);
         let recover_ms = if self.site.disaster_ms.is_some() { RECOVER_WITHIN_MS } else { 0 };
-        let served =
-            self.wait(SERVE_WITHIN_MS + recover_ms, |run| run.load.served.borrow().len() == shards)?;
+        let served = self.wait(SERVE_WITHIN_MS + recover_ms, |run| run.unserved().is_empty())?;
         match served {
             Some(ms) => self.verdict.served_after_ms = ms,
             None => self.not_served(),
@@ -271,6 +274,7 @@ impl Run {
                 self.fail(&format!("the replicas did not converge: {why}"));
             }
         }
+        self.verdict.failures.extend(self.site.leftover()?);
         Ok(())
     }
 
@@ -303,9 +307,18 @@ impl Run {
         self.verdict.failures.push(text.to_owned());
     }
 
+    /// The data shards that the newest map knows to be open.
+    fn shards(&self) -> Vec<u32> {
+        let open = self.site.invariants.map().map(|map| map.slices().map(Slice::shard).collect());
+        open.unwrap_or_else(|| (0..self.plan.shards).collect())
+    }
+
+    fn unserved(&self) -> Vec<u32> {
+        self.shards().into_iter().filter(|shard| !self.load.served.borrow().contains(shard)).collect()
+    }
+
     fn not_served(&mut self) {
-        let served = self.load.served.borrow().clone();
-        let missing: Vec<u32> = (0..self.plan.shards).filter(|shard| !served.contains(shard)).collect();
+        let missing = self.unserved();
         let replicas = self.site.replicas();
         let shown = |shard: &u32| {
             let roles = replicas.iter().filter(|(_, status)| status.shard == *shard);
@@ -323,7 +336,7 @@ impl Run {
     /// Why the replicas do not all agree, if they do not.
     fn disagrees(&self) -> Option<String> {
         let replicas = self.site.replicas();
-        (0..self.plan.shards).chain([META_SHARD]).find_map(|shard| self.shard_disagrees(shard, &replicas))
+        self.shards().into_iter().chain([META_SHARD]).find_map(|shard| self.shard_disagrees(shard, &replicas))
     }
 
     fn shard_disagrees(&self, shard: u32, replicas: &[(usize, ShardStatus)]) -> Option<String> {

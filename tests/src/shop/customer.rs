@@ -64,7 +64,7 @@ impl Customer<'_> {
         Ok(last)
     }
 
-    fn order(&self) -> String {
+    pub(super) fn order(&self) -> String {
         format!("{{\"order\": {}}}", self.number)
     }
 
@@ -74,7 +74,7 @@ impl Customer<'_> {
     }
 
     /// Sends the order until it is answered for good.
-    async fn insist(&self) -> Result<Ended> {
+    pub(super) async fn insist(&self) -> Result<Ended> {
         let begun = Instant::now();
         loop {
             let seen = self.ask(&self.order()).await;

@@ -9,6 +9,10 @@ mod bank;
 mod customer;
 pub mod request;
 mod run;
+#[cfg(feature = "long")]
+mod steady;
 
 pub use bank::Bank;
 pub use run::{Door, Options, Report, run};
+#[cfg(feature = "long")]
+pub use steady::Steady;

@@ -93,7 +93,7 @@ pub async fn run(program: &Path, options: &Options) -> Result<Report> {
 }
 
 /// Compares what customers were told with the ledger. Returns how many orders are in doubt.
-fn judge(ended: &[(u32, Ended)], charges: &HashMap<String, u32>) -> Result<usize> {
+pub(super) fn judge(ended: &[(u32, Ended)], charges: &HashMap<String, u32>) -> Result<usize> {
     let mut in_doubt = 0;
     for (number, ended) in ended {
         let charged = charges.get(&format!("{{\"order\": {number}}}")).copied().unwrap_or_default();
@@ -111,6 +111,14 @@ fn judge(ended: &[(u32, Ended)], charges: &HashMap<String, u32>) -> Result<usize
     Ok(in_doubt)
 }
 
+/// A gateway's configuration, but for the addresses on which it listens.
+pub(super) fn gateway_config(backend: &str, seeds: &str) -> String {
+    format!(
+        "backend = \"http://{backend}\"\ncluster = \"{seeds}\"\ntenant = \"shop\"\ncaller = \"header:x-merchant\"\n\n\
+         [[route]]\nmatch = \"POST /charges\"\noperation = \"payments.charge\"\n"
+    )
+}
+
 impl Shop {
     async fn open(program: &Path, bank: SocketAddr, options: &Options) -> Result<Self> {
         let lease_ms = options.lease.as_millis();
@@ -125,12 +133,7 @@ impl Shop {
         let gateway = match options.door {
             Door::Layer => None,
             Door::Gateway => {
-                let config = format!(
-                    "backend = \"http://{}\"\ncluster = \"{}\"\ntenant = \"shop\"\ncaller = \"header:x-merchant\"\n\n\
-                     [[route]]\nmatch = \"POST /charges\"\noperation = \"payments.charge\"\n",
-                    at(2),
-                    cluster.seeds(),
-                );
+                let config = gateway_config(&at(2), &cluster.seeds());
                 let dir = cluster.path("gateway");
                 Some(Gateway::start(cluster.program(), &dir, at(0), at(1), &config).await?)
             }

@@ -5,6 +5,7 @@ use crate::host;
 use crate::machine::Machine;
 use anyhow::{Context as _, Result};
 use hapax_core::LogTime;
+use hapax_core::split::Slice;
 use hapax_raft::backup::export::Export;
 use hapax_raft::node::Node;
 use hapax_server::backup::{Backup, Manifest};
@@ -39,7 +40,7 @@ impl Exports {
         {
             let exports = self.clone();
             machine.spawn(|node| async move {
-                if let Some(bytes) = export(&node, shard).await {
+                if let Some(bytes) = export(&node, shard, shards).await {
                     exports.0.lock().insert(shard, bytes);
                 }
             });
@@ -63,8 +64,9 @@ impl Exports {
     }
 }
 
-async fn export(node: &Node, shard: u32) -> Option<Vec<u8>> {
-    let (mut export, mut bytes) = (Export::begin(node.router(), shard).await.ok()?, Vec::new());
+async fn export(node: &Node, shard: u32, shards: u32) -> Option<Vec<u8>> {
+    let number = Slice::new(shard, shards).ok()?.to_request(node.map().founded_shards());
+    let (mut export, mut bytes) = (Export::begin(node.router(), number).await.ok()?, Vec::new());
     while let AdminReply::Part(part) = export.next().await.ok()? {
         bytes.extend_from_slice(part.as_slice());
     }

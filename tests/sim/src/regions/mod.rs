@@ -10,12 +10,13 @@ mod history;
 mod judge;
 mod plan;
 mod site;
+mod splits;
 mod upheaval;
 mod watch;
 
 pub use plan::Plan;
 
-use crate::run::Verdict;
+use crate::run::{Setup, Verdict};
 use crate::trace;
 use callers::{Shop, key_of};
 use hapax_core::regions::orders::RouteChange;
@@ -23,6 +24,7 @@ use history::{Ending, Fact, History, Key, Kind, Settled};
 use parking_lot::Mutex;
 use plan::{Blow, NAMES, Policies, WITNESS};
 use site::{Site, prefix};
+use splits::Splits;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -52,11 +54,12 @@ const FAILURES_MAX: usize = 6;
 
 /// Runs a seed on this thread.
 #[must_use]
-pub fn run(seed: u64, seconds: u64) -> Verdict {
-    let (plan, shop) = (Rc::new(Plan::draw(seed, seconds)), Rc::<Shop>::default());
+pub fn run(seed: u64, setup: Setup) -> Verdict {
+    let (plan, shop) = (Rc::new(Plan::of(seed, setup)), Rc::<Shop>::default());
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
     let verdict = Verdict { seed, ..Verdict::default() };
-    let mut run = Run { plan, shop, site, watch, settled: Arc::default(), verdict };
+    let splits = Splits::new(&plan);
+    let mut run = Run { plan, shop, site, watch, splits, settled: Arc::default(), verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
         Err(error) => {
@@ -79,6 +82,7 @@ struct Run {
     shop: Rc<Shop>,
     site: Site,
     watch: Watch,
+    splits: Splits,
     settled: Arc<Mutex<Settled>>,
     verdict: Verdict,
 }
@@ -141,9 +145,12 @@ impl Run {
     /// Closes the shop, and waits until the regions agree; returns what they have.
     fn rest(&mut self) -> anyhow::Result<[Ending; 2]> {
         self.close_shop()?;
+        self.wait(|run| Ok(run.splits.unfinished(&run.site).is_none()))?;
+        self.verdict.failures.extend(self.splits.unfinished(&self.site));
+
         let (rested, mut endings) = (self.site.now_ms(), Default::default());
         self.wait(|run| {
-            endings = watch::endings(&run.site, &run.plan, &run.watch)?;
+            endings = watch::endings(&run.site, &run.watch)?;
             Ok(run.watch.unsettled(&run.plan).or_else(|| judge::disagreement(&endings)).is_none())
         })?;
         self.verdict.agreed_after_ms = self.verdict.agreed_after_ms.max(self.site.now_ms() - rested);
@@ -222,6 +229,9 @@ impl Run {
         while self.site.now_ms() < until_ms {
             self.site.step()?;
             self.watch.look(&self.site, &self.plan);
+            if self.site.now_ms().is_multiple_of(LOOK_MS) {
+                self.splits.order(&mut self.site);
+            }
             if self.shop.regions.get() == 2
                 && !self.shop.is_doomed.get()
                 && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS)

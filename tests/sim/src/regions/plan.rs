@@ -1,6 +1,7 @@
 //! What a seed decides about its regions: their sizes, the route's times, and the faults.
 
 use crate::random::Random;
+use crate::run::Setup;
 use hapax_core::regions::RouteSettings;
 use serde::Serialize;
 
@@ -111,10 +112,33 @@ pub struct Plan {
     pub is_copy_young: bool,
     /// The only member that sees what such a copy lacks, if that is silent when the copy starts.
     pub silent: Option<Who>,
+    /// When the shards of a data region are ordered to double, ms of the simulation.
+    pub splits: Vec<(u64, usize)>,
+    /// Whether a region doubles them again after its copy was taken.
+    pub splits_after_copy: bool,
 }
 
 impl Plan {
-    /// The plan of a seed, with so many seconds of faults.
+    /// The plan of a seed.
+    #[must_use]
+    pub fn of(seed: u64, setup: Setup) -> Self {
+        let mut plan = Self::draw(seed, setup.seconds);
+        if setup.splits {
+            let mut random = Random::of(seed, "splits");
+            plan.shards = [[1, 2, 1], [2, 1, 1], [1, 3, 1]][random.index(3)];
+            let regions = [0, 1].into_iter().chain((0..2).filter(|region| plan.shards[*region] == 1));
+
+            // Some meet the first copy, and others a blow.
+            for region in regions.collect::<Vec<_>>() {
+                let by_ms = if random.permille(200) { 4_000 } else { plan.faults_ms };
+                plan.splits.push((random.between(1_000, by_ms.max(1_001)), region));
+            }
+            plan.splits_after_copy = random.permille(500);
+        }
+        plan
+    }
+
+    /// The same with so many seconds of faults, without splits.
     #[must_use]
     pub fn draw(seed: u64, seconds: u64) -> Self {
         let mut random = Random::of(seed, "regions");
@@ -149,6 +173,8 @@ impl Plan {
             has_lag: operator.permille(600),
             is_copy_young: operator.permille(500),
             silent: [None, Some(Who::Standby), Some(Who::Witness)][Random::of(seed, "silent").index(3)],
+            splits: Vec::new(),
+            splits_after_copy: false,
         }
     }
 

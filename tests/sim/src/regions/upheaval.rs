@@ -52,6 +52,9 @@ impl Run {
             self.set_back_briefly(home)?;
         } else {
             let (disks, backup) = self.copy(upheaval, victim)?;
+            if self.plan.splits_after_copy && victim != WITNESS {
+                self.splits.double(victim);
+            }
             self.pause(self.plan.end_ms() + 1_000)?;
             self.rest()?;
             if victim == home && self.plan.has_lag {
@@ -158,11 +161,12 @@ impl Run {
             }
             Upheaval::Restore(_) => {
                 let exports = Exports::default();
+                let map =
+                    self.site.machines(region).find_map(|it| it.node()).context("no node serves")?.map();
                 self.require("no backup can be taken", |run| {
-                    exports.gather(&run.site, region, run.plan.shards[region])
+                    exports.gather(&run.site, region, map.shards())
                 })?;
-                let node = self.site.machines(region).find_map(|it| it.node()).context("no node serves")?;
-                Ok((Vec::new(), Some(exports.write(&node.map())?)))
+                Ok((Vec::new(), Some(exports.write(&map)?)))
             }
             _ => Ok((Vec::new(), None)),
         }

@@ -6,7 +6,7 @@ use super::plan::{NAMES, Plan};
 use super::site::{Site, prefix};
 use crate::clock::EPOCH_MS;
 use hapax_core::regions::{Duty, Gap, RouteTable, ShardRoute};
-use hapax_core::{LogTime, Record, State};
+use hapax_core::{LogTime, META_SHARD, Record, State};
 use hapax_store::records::{PageSize, ShardRecords};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -42,14 +42,17 @@ pub struct Watch {
     tick_ms: u64,
 }
 
-/// The records of each running replica in the data regions, with region and shard.
-fn replicas(site: &Site, plan: &Plan) -> Vec<((usize, u32), Arc<ShardRecords>)> {
+/// The records of each running replica of an open data shard in the data regions, with region and shard.
+fn replicas(site: &Site) -> Vec<((usize, u32), Arc<ShardRecords>)> {
     let mut all = Vec::new();
     for member in site.members.iter().filter(|member| member.region < 2) {
         let Some(node) = member.machine.node() else { continue };
-        let records =
-            |shard| Some(((member.region, shard), Arc::clone(&node.replicas().of(shard)?.state().records)));
-        all.extend((0..plan.shards[member.region]).filter_map(records));
+        for replica in node.replicas().running() {
+            let state = replica.state();
+            if state.shard != META_SHARD && state.applied.lock().split.is_open() {
+                all.push(((member.region, state.shard), Arc::clone(&state.records)));
+            }
+        }
     }
     all
 }
@@ -98,7 +101,7 @@ impl Watch {
     /// Looks at all shards, after each tick.
     pub fn look(&mut self, site: &Site, plan: &Plan) {
         let is_emptying = |table: &RouteTable| table.routes.iter().any(|it| it.duty == Duty::Emptying);
-        for (shard, records) in replicas(site, plan) {
+        for (shard, records) in replicas(site) {
             let meta = records.applied();
             let Some(table) = meta.routes.table.clone() else { continue };
             for route in &table.routes {
@@ -135,7 +138,9 @@ impl Watch {
             let turn = self.turns.entry(number(route)).or_insert(turn);
             turn.open.to_ms = now;
             // The gap of a restart opens later in a turn, and excuses no second run.
-            let first = *self.first_gaps.entry((*shard, number(route))).or_insert(*gap);
+            let founding = ((*region, shard.1 % plan.shards[*region]), number(route));
+            let inherited = self.first_gaps.get(&founding).copied().unwrap_or(*gap);
+            let first = *self.first_gaps.entry((*shard, number(route))).or_insert(inherited);
             if gap.is_none() {
                 self.first_gaps.insert((*shard, number(route)), None);
             }
@@ -165,8 +170,8 @@ impl Watch {
     /// The first shard that is neither home without a gap nor the standby of that home, if there is one.
     #[must_use]
     pub fn unsettled(&self, plan: &Plan) -> Option<String> {
-        let mut shards = (0..2).flat_map(|region| (0..plan.shards[region]).map(move |shard| (region, shard)));
-        shards.find_map(|(region, shard)| {
+        let founded = (0..2).flat_map(|region| (0..plan.shards[region]).map(move |shard| (region, shard)));
+        founded.chain(self.tables.keys().copied()).find_map(|(region, shard)| {
             let route = self.tables.get(&(region, shard)).and_then(|table| table.routes.first());
             let is_settled = route.is_some_and(|route| match route.duty {
                 Duty::Home(_) => region == self.home() && route.gap.is_none(),
@@ -184,8 +189,8 @@ impl Watch {
 ///
 /// # Errors
 /// When a store cannot be read.
-pub fn endings(site: &Site, plan: &Plan, watch: &Watch) -> anyhow::Result<[Ending; 2]> {
-    let mut all = replicas(site, plan);
+pub fn endings(site: &Site, watch: &Watch) -> anyhow::Result<[Ending; 2]> {
+    let mut all = replicas(site);
     all.sort_by_key(|(_, records)| records.applied().position.map(|position| position.index));
     let (mut endings, now) = (<[Ending; 2]>::default(), LogTime(EPOCH_MS + site.now_ms()));
     let route = watch.routes.last().copied().unwrap_or_default();

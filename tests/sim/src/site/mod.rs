@@ -8,6 +8,7 @@
 //! | `operator` | the events that change the membership |
 //! | `copies` | disks that are set back or cloned |
 //! | `disaster` | majorities that are lost for good |
+//! | `splits` | orders to split, and blows after their steps |
 //! | `upgrades` | nodes that change their version |
 //! | `outage` | when processes did not run, and when log time may jump for it |
 
@@ -17,6 +18,7 @@ mod effect;
 mod links;
 mod operator;
 mod outage;
+mod splits;
 mod strike;
 mod upgrades;
 

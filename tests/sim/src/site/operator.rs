@@ -51,6 +51,7 @@ pub(super) struct Operator {
     /// Nodes that are gone for good, and when the operator notices, ms.
     pub(super) dead: BTreeMap<NodeId, u64>,
     pub(super) orders: Vec<(&'static str, Change)>,
+    pub(super) split_steps: super::splits::Seen,
 }
 
 impl Site<'_> {
@@ -75,6 +76,7 @@ impl Site<'_> {
             events.retain(|planned| now < planned.at_ms || self.begin(*planned, &map).is_none());
             self.operator.events = events;
         }
+        self.watch_splits(&nodes, &map);
         self.tend_copy(&map);
         if now.is_multiple_of(ORDER_MS) {
             self.tend_versions(&map);
@@ -82,6 +84,7 @@ impl Site<'_> {
             self.tend_recovery(&map);
             self.keep_enough_nodes(&map);
             self.send_orders(&map);
+            self.order_split(&map);
         }
     }
 
@@ -211,8 +214,14 @@ impl Site<'_> {
             return false;
         };
         let is_other = |node: NodeId| node != id && self.operator.affected.contains(&node);
-        let is_weak =
-            |row: &Row| is_regrowing(row) || row.members.iter().any(|member| is_other(member.replica.node()));
+
+        // A recovered parent waits for its child, which may have one voter so far.
+        let is_awaited = |row: &Row| self.disaster_ms.is_some() && map.unopened(row.shard).is_some();
+        let is_weak = |row: &Row| {
+            is_regrowing(row)
+                || is_awaited(row)
+                || row.members.iter().any(|member| is_other(member.replica.node()))
+        };
         let is_safe = !map.replicas_on(id).any(|(row, _)| is_weak(row));
         self.operator.affected.extend(is_safe.then_some(id));
         is_safe
@@ -258,6 +267,13 @@ impl Site<'_> {
         let Operator { uses, orders, .. } = &self.operator;
         if uses.contains(&Use::Joining) || uses.contains(&Use::Impostor) || !orders.is_empty() {
             return Some(format!("the operator waits: {uses:?} {orders:?}"));
+        }
+        let is_ordered =
+            self.plan.splits.iter().all(|it| it.at_ms <= self.now_ms()) && self.due_split(&map).is_none();
+        if !is_ordered || map.target_shards().max(map.shards()) > map.modulus() {
+            let nodes = members.iter().filter_map(|(i, _)| self.machines[*i].node());
+            let driven: Vec<_> = nodes.map(|node| node.context().splits.lock().running.clone()).collect();
+            return Some(format!("the splits have not ended: {:?} {driven:?}", Vec::from_iter(map.splits())));
         }
         for (i, _) in &members {
             let machine = &self.machines[*i];

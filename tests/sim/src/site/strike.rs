@@ -15,7 +15,7 @@ use hapax_wire::status::{ShardRole, ShardStatus};
 use std::path::Path;
 
 impl Site<'_> {
-    fn leader_of(&self, shard: u32) -> Option<usize> {
+    pub(super) fn leader_of(&self, shard: u32) -> Option<usize> {
         let leads = |status: &ShardStatus| status.shard == shard && status.role == ShardRole::Leader;
         let leaders = self.replicas().into_iter().filter(|(_, status)| leads(status));
         leaders.max_by_key(|(_, status)| status.term).map(|(i, _)| i)
