@@ -228,6 +228,7 @@ fn apply_split<R: Records>(
 
     // P8.
     if let SplitStep::Open(opening) = &verb.step {
+        routes.lift = routes.lift.max(opening.lift);
         routes.lift_to(opening.floor, at);
 
         // A recovered child may have had a later table than any `Open`, and waits for the coordinator's.

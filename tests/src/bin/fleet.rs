@@ -91,6 +91,13 @@ async fn run(
     let seeds = addresses(&Vec::from_iter(0..founders)).join(",");
     let shop = Steady::open(&arguments.released, cluster, &seeds).await?;
 
+    // The released program still takes backups while no shard has split.
+    for is_automatic in ["true", "false"] {
+        cluster.command().succeeds(&["cluster", "set", "--auto-split", is_automatic]).await?;
+    }
+    let whole = cluster.path("whole").display().to_string();
+    Hapax::new(&arguments.released, &seeds).succeeds(&["backup", &whole]).await?;
+
     recorder.set_phase(Phase::Faults);
     let changes = async {
         let mut run = Run { cluster, kills: (!arguments.replace).then(|| Rng::new(arguments.seed)) };
@@ -106,6 +113,7 @@ async fn run(
     lists_each_order_once(&released, orders).await?;
     let half = cluster.path("half").display().to_string();
     ensure!(released.succeeds(&["backup", &half]).await.is_err(), "the released program saved a part");
+    released.fails(&["node", "drain", &name(left[0])], "use a newer `hapax`").await?;
     let compared = replicas_agree(&cluster.client().await?, 3).await?;
     let read = final_scan(&world, &targets(&left), &recorder, WITHIN).await?;
     let history = recorder.finish()?.context("the history is in memory")?;

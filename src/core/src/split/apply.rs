@@ -37,8 +37,13 @@ fn in_child(child: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
             Phase::Filling(fill.to.clone())
         }
         // P14: the `Open` of a lost child may reach the one that is filled again.
-        SplitStep::Open(_) if cursor.scan == Scan::Ended => {
-            return Some(Split { phase: Phase::Whole, since: at.index, ..*child });
+        SplitStep::Open(opening) if cursor.scan == Scan::Ended => {
+            return Some(Split {
+                phase: Phase::Whole,
+                since: at.index,
+                lost_until: opening.lost_until,
+                ..*child
+            });
         }
         SplitStep::Abandon => Phase::Abandoned,
         _ => return None,
@@ -59,7 +64,7 @@ fn in_parent(parent: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
 
     let wide = |phase| Some(Split { attempt, phase, ..*parent });
     let since = if is_narrow { parent.since } else { at.index };
-    let narrow = |phase| Some(Split { slice: whole.kept(), attempt, phase, since });
+    let narrow = |phase| Some(Split { slice: whole.kept(), attempt, phase, since, ..*parent });
     match (&parent.phase, &verb.step) {
         (Phase::Whole, SplitStep::Begin) if !is_running => {
             wide(Phase::Giving(Giving { changed: at.index, copied: at.index, copied_at: at.time }))
@@ -67,7 +72,9 @@ fn in_parent(parent: &Split, verb: &SplitVerb, at: At) -> Option<Split> {
         (Phase::Whole | Phase::Giving(_), SplitStep::Cancel) => wide(Phase::Whole),
 
         // P14.
-        (Phase::Unsure, SplitStep::Resume) => wide(Phase::Whole),
+        (Phase::Unsure, SplitStep::Resume(until)) => {
+            wide(Phase::Whole).map(|it| Split { lost_until: it.lost_until.max(*until), ..it })
+        }
         (Phase::Unsure, SplitStep::BeginDrop) => narrow(Phase::Dropping(DropCursor::default())),
 
         _ if !is_running => None,

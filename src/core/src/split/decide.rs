@@ -20,6 +20,8 @@ pub struct Order {
     pub attempt: Attempt,
     /// Whether it should go on. After the seal it does in any case.
     pub is_wanted: bool,
+    /// When its child was last recovered, if ever.
+    pub child_lost_until: LogTime,
 }
 
 /// The parent at one applied position, on a replica that was confirmed as its leader afterwards (P7).
@@ -154,7 +156,7 @@ pub fn next<S: Source>(order: Order, parent: &Parent, child: &Child, source: &S)
 
         // P14: an `Open` of the lost group may still be on its way.
         (Phase::Unsure, Proven::Filling(_)) => propose(SplitStep::Abandon),
-        (Phase::Unsure, Proven::NeverOpens) => propose(SplitStep::Resume),
+        (Phase::Unsure, Proven::NeverOpens) => propose(SplitStep::Resume(order.child_lost_until)),
 
         _ => Next::Wait(WaitsFor::Child),
     })
@@ -188,6 +190,8 @@ fn copy<S: Source>(
 fn opening(parent: &Parent) -> Opening {
     Opening {
         floor: parent.routes.token_after(parent.state.epoch, parent.state.index),
+        lift: parent.routes.lift,
+        lost_until: parent.split.get().map_or(LogTime::ZERO, |it| it.lost_until),
         time: parent.stamp.max(parent.state.time),
         routes: parent.routes.table.clone(),
     }

@@ -5,6 +5,7 @@
 
 use super::slice::Slice;
 use super::state::{Attempt, DropCursor, FillCursor, Phase, ShardSplit, Split};
+use crate::time::LogTime;
 
 /// What the map says of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,8 +28,9 @@ impl Place {
     /// The state of a seed that is made from this survivor.
     #[must_use]
     pub fn recover(self, survivor: &ShardSplit) -> ShardSplit {
-        let of =
-            |attempt: Attempt, slice, phase| Split { slice, attempt: attempt.number, phase, since: 0 }.into();
+        let of = |attempt: Attempt, slice, phase| {
+            Split { slice, attempt: attempt.number, phase, since: 0, lost_until: LogTime::ZERO }.into()
+        };
         match self {
             Self::Founded => ShardSplit::default(),
             Self::Whole(slice) => ShardSplit::of_whole(slice),

@@ -171,6 +171,8 @@ pub struct Split {
     pub phase: Phase,
     /// The entry that gave it this slice: a parent's `Seal`, or a child's `Open`. It is 0 if its log has no such entry.
     pub since: u64,
+    /// Until when a lost child may have served addresses that this shard, or an ancestor, has resumed (P14).
+    pub lost_until: LogTime,
 }
 
 impl Split {
@@ -196,7 +198,8 @@ impl ShardSplit {
     #[must_use]
     pub fn of_new_child(attempt: Attempt) -> Self {
         let phase = Phase::Filling(FillCursor::default());
-        Split { slice: attempt.child(), attempt: attempt.number, phase, since: 0 }.into()
+        Split { slice: attempt.child(), attempt: attempt.number, phase, since: 0, lost_until: LogTime::ZERO }
+            .into()
     }
 
     /// The state of a shard that begins with all of a slice.
@@ -213,7 +216,13 @@ impl ShardSplit {
 
     /// The same, with `founded` as the slice of a shard that has taken part in none.
     pub(super) fn or_whole(&self, founded: Slice) -> Split {
-        self.get().cloned().unwrap_or(Split { slice: founded, attempt: 0, phase: Phase::Whole, since: 0 })
+        self.get().cloned().unwrap_or(Split {
+            slice: founded,
+            attempt: 0,
+            phase: Phase::Whole,
+            since: 0,
+            lost_until: LogTime::ZERO,
+        })
     }
 
     /// False for a child before its `Open`.

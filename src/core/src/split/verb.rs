@@ -44,12 +44,12 @@ pub enum SplitStep {
     Cancel,
     /// Keeps the child from opening.
     Abandon,
-    /// Makes a recovered parent serve both halves, since its child never opens.
-    Resume,
+    /// Makes a recovered parent serve both halves, since its child never opens. A lost group of it may have served until this time.
+    Resume(LogTime),
 }
 tagged!(SplitStep {
     1 => Begin, 2 => Fill(Fill), 3 => Copied(u64), 4 => Seal(FillCursor), 5 => Open(Opening), 6 => BeginDrop,
-    7 => Drop(DropPage), 8 => Cancel, 9 => Abandon, 10 => Resume,
+    7 => Drop(DropPage), 8 => Cancel, 9 => Abandon, 10 => Resume(LogTime),
 });
 
 /// Records for a child.
@@ -70,6 +70,10 @@ pub struct Fill {
 pub struct Opening {
     /// The parent's next token.
     pub floor: Token,
+    /// Its lift. A refilled child is above the floor by its epoch, but its loss must end above the parent's tokens too.
+    pub lift: u64,
+    /// Its [`super::Split::lost_until`].
+    pub lost_until: LogTime,
     /// A stamp of the parent's leader, not before the seal.
     pub time: LogTime,
     /// The parent's region routes.

@@ -5,12 +5,17 @@ use crate::growing::{EDIT_TIMEOUT, check_records, grown, hold_child, listed, ord
 use crate::harness::{Cluster, Setup};
 use crate::storing::fill;
 use hapax_core::split::Phase;
-use hapax_core::{Address, LogTime, META_SHARD, Reply};
+use hapax_core::{Address, Ask, LogTime, META_SHARD, Reply};
 use hapax_raft::backup::recovery::{inventory, recover_meta};
 use hapax_wire::map::{Change, Row};
 
 /// Loses all nodes but one, and recovers every shard from what that one has.
 async fn recover_on(cluster: &mut Cluster, survivor: usize) {
+    recover_apart(cluster, survivor, 0).await;
+}
+
+/// The same, with shard 0 recovered so much earlier than the others. Returns the time of those.
+async fn recover_apart(cluster: &mut Cluster, survivor: usize, apart_ms: u64) -> LogTime {
     let lost: Vec<usize> = (0..cluster.nodes.len()).filter(|i| *i != survivor).collect();
     lost.iter().for_each(|i| cluster.cut_power(*i, 1));
 
@@ -20,12 +25,14 @@ async fn recover_on(cluster: &mut Cluster, survivor: usize) {
     let now = LogTime(node.context().env.clock.wall_ms());
     let recover = |row: &Row| {
         let from = stored.iter().find(|it| it.shard == row.shard && it.last.is_some()).map(|it| it.replica);
-        Change::Recover { shard: row.shard, seed: row.next_seed(cluster.homes[survivor].id, from, now) }
+        let at = if row.shard == 0 { LogTime(now.0 - apart_ms) } else { now };
+        Change::Recover { shard: row.shard, seed: row.next_seed(cluster.homes[survivor].id, from, at) }
     };
 
     let mut changes: Vec<Change> = lost.iter().map(|i| Change::Lost { id: cluster.homes[*i].id }).collect();
     changes.extend(node.map().rows.iter().filter(|row| row.shard != META_SHARD).map(recover));
     node.edit(&changes, EDIT_TIMEOUT).await.unwrap();
+    now
 }
 
 /// How far node 0's replica of the parent is: 1 from `Begin`, 2 from the seal, 3 once it drops.
@@ -56,6 +63,18 @@ async fn the_last_node_finishes_a_split_that_had_not_sealed() {
     recover_on(&mut cluster, 0).await;
     grown(&cluster, 2).await;
     check_records(&cluster, &keys, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_child_that_is_lost_after_its_parent_leaves_its_loss_to_the_next_owners() {
+    let (mut cluster, _) = about_to_split(10).await;
+    let lost = recover_apart(&mut cluster, 0, 10_000).await;
+    grown(&cluster, 2).await;
+
+    let key = (0..).map(|n| format!("ran-{n}")).find(|key| address(key).shard(2) == 1).unwrap();
+    let Ask::Claim(mut retry) = claim(&key, 1, 0) else { unreachable!() };
+    retry.first_sent = Some(LogTime(lost.0 - 1));
+    assert_eq!(cluster.insist(0, Ask::Claim(retry)).await, Reply::TooOld);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

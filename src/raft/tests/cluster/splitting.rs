@@ -71,7 +71,8 @@ impl Driver {
 
     async fn next(&self, cluster: &Cluster, i: usize) -> Result<Next, StepError> {
         let node = &cluster.node(i).node;
-        let order = Order { attempt: attempt(), is_wanted: true };
+        let order =
+            Order { attempt: attempt(), is_wanted: true, child_lost_until: hapax_core::LogTime::ZERO };
         let child = Child::Known { split: self.split.clone(), has_voters: true };
         split_step::next(node.context(), &node.replicas().of(0).unwrap(), order, child).await
     }

@@ -249,7 +249,12 @@ impl Map {
         let growth = self.growth()?;
         let (number, stage) = *growth.splits.get(parent as usize)?;
         let attempt = Attempt::new(Slice::new(parent, growth.modulus).ok()?, number).ok()?;
-        Some(MapSplit { order: Order { attempt, is_wanted: growth.target > growth.modulus }, stage })
+        let child_lost_until =
+            self.row(attempt.child().shard())?.lineage.seed.map_or(LogTime::ZERO, |it| it.at);
+        Some(MapSplit {
+            order: Order { attempt, is_wanted: growth.target > growth.modulus, child_lost_until },
+            stage,
+        })
     }
 
     /// All splits of the running doubling.

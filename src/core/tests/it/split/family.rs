@@ -125,7 +125,7 @@ impl Family {
             now: parent.state.time,
             parent,
             child,
-            order: Order { attempt, is_wanted: true },
+            order: Order { attempt, is_wanted: true, child_lost_until: LogTime::ZERO },
             attempts,
         }
     }
@@ -159,6 +159,7 @@ impl Family {
     /// The same for the child.
     pub(super) fn recover_child(&mut self, survivor: &Group) {
         let state = ShardState { epoch: self.child.state.epoch + 1, ..survivor.state };
+        self.order.child_lost_until = self.now;
         let split = Place::Child(self.order.attempt).recover(&survivor.split);
         self.child = Group { state, split, log: BTreeMap::new(), ..survivor.clone() };
     }

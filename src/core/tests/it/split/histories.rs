@@ -197,7 +197,7 @@ impl History {
             }
             self.truth.accept_loss(child, &self.keys);
         }
-        if is_taken && verb.step == SplitStep::Resume {
+        if is_taken && matches!(verb.step, SplitStep::Resume(_)) {
             self.truth.accept_loss(&self.family.parent, &self.keys);
         }
         is_taken

@@ -79,6 +79,19 @@ fn a_child_gets_its_routes_and_its_lift_only_from_its_parent() {
 }
 
 #[test]
+fn the_loss_of_a_refilled_child_ends_above_the_lifted_tokens_of_its_leftovers() {
+    let mut family = Family::new();
+    family.parent.routes.lift = 1 << 56;
+    let token = granted(&family.parent.apply(&claims(&given(&family, 1)))[0]).token;
+    until(&mut family, |step| matches!(step, SplitStep::Open(_)));
+
+    family.recover_child(&family.child.clone());
+    family.child.state.index = 1_000_000;
+    until(&mut family, |_| false);
+    assert!(family.child.routes.token_after(family.child.state.epoch, 0) > token);
+}
+
+#[test]
 fn replicas_in_different_phases_have_different_digests() {
     let digest_after = |step| {
         let mut family = Family::new();

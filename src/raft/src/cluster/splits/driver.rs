@@ -9,6 +9,7 @@ use super::{child, conditions, records};
 use crate::cluster::map_edit::edit_with;
 use crate::router::Router;
 use crate::shard::replica::{Replica, split_step};
+use hapax_core::LogTime;
 use hapax_core::split::{Attempt, Child, Next, Order, Scan, SplitStep, SplitVerb, WaitsFor};
 use hapax_wire::map::{Map, MapSplit, Row, SplitChange, SplitStage};
 use hapax_wire::peer::SplitReply;
@@ -105,9 +106,17 @@ impl Driver {
             SplitStep::Fill(_) | SplitStep::Seal(_) => {
                 self.router.hold(self.attempt, self.hold.until(Instant::now()))
             }
+            // P14: the order must be from a map that knows of the child's last recovery.
+            SplitStep::Resume(until) if !self.is_child_as_in_map(*until) => {
+                return Err(text_of(WaitsFor::Order).to_owned());
+            }
             SplitStep::BeginDrop => parent.queue().wake_waiters(),
             SplitStep::Drop(_) if split.stage == SplitStage::Filling => {
                 return self.report(parent, SplitStage::Open).await;
+            }
+            // P11: a recovered child begins as one replica.
+            SplitStep::Drop(_) if self.child.as_ref().is_none_or(|it| !it.has_voters) => {
+                return Err(text_of(WaitsFor::Voters).to_owned());
             }
             SplitStep::Drop(_) => {
                 self.wait_for_feeds(parent)?;
@@ -154,6 +163,14 @@ impl Driver {
         self.child_records = reply.records;
         self.child = Some(reply);
         Ok(())
+    }
+
+    /// Whether the map names the group that has last answered, and this time as that of its seed.
+    fn is_child_as_in_map(&self, seeded: LogTime) -> bool {
+        let map = self.router.context().map.now();
+        let seed = map.row(self.attempt.child().shard()).and_then(|row| row.lineage.seed);
+        seed.zip(self.child.as_ref())
+            .is_some_and(|(seed, child)| seed.at == seeded && seed.epoch >= child.epoch)
     }
 
     /// Whether the attempt should make way for one with another child. After the seal that changes nothing.

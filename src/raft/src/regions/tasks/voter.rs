@@ -96,6 +96,14 @@ async fn join(coordinator: &Coordinator, from: &str, join: Join) -> Result<Regio
     let prefix = join.route.prefix.clone();
     let side = side_in(coordinator, from, &join)?;
 
+    // P13 of splits: an earlier release could not follow this region's feeds once it is the standby.
+    if side.is_some() && coordinator.entry(id).is_none() && region.context().map.now().grows() {
+        let home = region.links_to(from, &prefix)?.votes.describe(&prefix, JOIN_TIMEOUT / 2).await?;
+        if home.is_none_or(|it| it.format < hapax_core::split::FORMAT) {
+            return Err(invalid(format!("its shards split: upgrade the region {from} first")));
+        }
+    }
+
     // Before its shards refuse the prefix, which would interrupt the callers of those records.
     let has_records = || {
         invalid(format!(

@@ -170,7 +170,9 @@ impl ReplicaState {
     #[must_use]
     pub fn lost(&self) -> Option<Gap> {
         let (end, epoch) = self.seeded?;
-        Some(Gap { end, floor: self.applied.lock().routes.token_after(epoch, 0) })
+        let applied = self.applied.lock();
+        let end = applied.split.get().map_or(end, |split| end.max(split.lost_until));
+        Some(Gap { end, floor: applied.routes.token_after(epoch, 0) })
     }
 
     /// That, and the gaps of routes over an address.

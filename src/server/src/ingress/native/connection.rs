@@ -15,11 +15,11 @@ use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_raft::base::security::{Denied, Security, Stream};
 use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_tls::Port;
-use hapax_wire::client::admin::{AdminAsk, AdminRequest};
+use hapax_wire::client::admin::{AdminAsk, AdminReply, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{CHANGES, Calls, InspectAsk, ToServer};
 use hapax_wire::founding::VERSION_OF_FOUNDINGS;
-use hapax_wire::map::Change;
+use hapax_wire::map::{Change, Map, Standing};
 use hapax_wire::version::VERSION_OF_SPLITS;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
@@ -329,6 +329,10 @@ impl<S: Service> Reader<'_, S> {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
+                    Ok(()) if self.would_drain_unseen(&ask.changes) => {
+                        let text = "the shards have split, and this program sees only some of a node's replicas: use a newer `hapax`";
+                        self.refuse(ask.id, Refusal::definite(ErrorCode::Version, text));
+                    }
                     Ok(()) => self.change_map(ask.id, is_admin, |it| it.map(ask.changes, &self.caller)),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
@@ -352,6 +356,13 @@ impl<S: Service> Reader<'_, S> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a program that knows no splits would wait for a node to be empty, and then call it safe to stop.
+    fn would_drain_unseen(&self, changes: &[Change]) -> bool {
+        self.version < VERSION_OF_SPLITS
+            && changes.iter().any(|it| matches!(it, Change::Stand { standing: Standing::Drains, .. }))
+            && self.shared.service.child_table().is_some()
     }
 
     fn deny(&self, id: u64, refusal: Refusal) {
@@ -383,6 +394,7 @@ impl<S: Service> Reader<'_, S> {
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
+        let knows_splits = self.version >= VERSION_OF_SPLITS;
         hapax_host::task::spawn(async move {
             let deadline = Instant::now() + EXPORT_PART_TIMEOUT;
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
@@ -397,7 +409,7 @@ impl<S: Service> Reader<'_, S> {
             // Before the reply, which the next request follows at once.
             drop(export);
             outbox.put(match reply {
-                Ok(reply) => Item::Admin(id, reply),
+                Ok(reply) => Item::Admin(id, if knows_splits { reply } else { before_splits(reply) }),
                 Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });
@@ -527,4 +539,16 @@ impl<S: Service> Reader<'_, S> {
         self.shared.in_flight.fetch_add(calls.len(), Ordering::AcqRel);
         self.shared.service.submit(std::mem::take(calls), &self.caller);
     }
+}
+
+/// Puts the map of a reply into the format of earlier releases, if that leaves no shard out.
+fn before_splits(mut reply: AdminReply) -> AdminReply {
+    if let AdminReply::Inventory(inventory) = &mut reply
+        && let Ok(map) = Map::from_bytes(inventory.map.as_slice())
+        && !map.grows()
+        && let Ok(bytes) = map.as_founded().to_bytes()
+    {
+        inventory.map = bytes.into();
+    }
+    reply
 }

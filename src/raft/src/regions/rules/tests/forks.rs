@@ -19,7 +19,7 @@ fn at(index: u64) -> Cursor {
 
 /// The answer of shard 1 of 2, after it has split.
 fn after_seal(cursor: &Cursor, phase: Phase) -> Fork {
-    let split = Split { slice: slice(1, 4), attempt: 1, phase, since: SEAL };
+    let split = Split { slice: slice(1, 4), attempt: 1, phase, since: SEAL, lost_until: Default::default() };
     fork(slice(1, 2), cursor, split.slice, Some(&split), SEEDED)
 }
 
