@@ -66,7 +66,7 @@ async fn an_operator_doubles_the_shards_and_every_view_follows() -> Result<()> {
     let split =
         hapax.succeeds(&["cluster", "set", "--shards", "6", "--paused", "false", "--wait", "--json"]).await?;
     ensure!(split.json()?["shards"] == 6 && split.json()?["founded_shards"] == 3, "{split:?}");
-    hapax.fails(&["cluster", "set", "--shards", "3"], "choose one of 6, 12").await?;
+    hapax.fails(&["cluster", "set", "--shards", "3"], "never merge: choose one of 6, 12").await?;
     all_kept(&cluster, &keys).await?;
 
     // A cursor from before gives each record once.

@@ -114,9 +114,15 @@ impl Restore<'_> {
     fn check(&self, config: &Config) -> anyhow::Result<Site> {
         let (shards, dir) = (self.shards(), &config.node.data_dir);
         let founded = self.map.founded_shards();
-        let split =
-            if shards == founded { String::new() } else { format!(", which have split into {shards}") };
-        ensure!(config.cluster.shards == founded, "cluster.shards: the backup has {founded} shards{split}");
+        let split = if shards == founded {
+            String::new()
+        } else {
+            format!(" at the founding, which split into {shards}")
+        };
+        ensure!(
+            config.cluster.shards == founded,
+            "cluster.shards: the backup has {founded} shards{split}; set it to {founded}"
+        );
         ensure!(
             ClusterId(config.cluster_id()) != self.map.cluster,
             "cluster.id: a restored cluster needs a new id, so that no node of the old one can take part (`openssl rand \

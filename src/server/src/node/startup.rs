@@ -304,7 +304,9 @@ async fn form(
 pub(super) fn check_map(config: &Config, map: &Map) -> anyhow::Result<()> {
     let shards = map.founded_shards();
     if config.cluster.shards != shards {
-        bail!("cluster.shards: the cluster was formed with {shards} shards");
+        bail!(
+            "cluster.shards: the cluster was formed with {shards} shards; set it to {shards}, also after splits"
+        );
     }
     if config.cluster.protocol_version.is_some_and(|pinned| pinned < map.level) {
         bail!(

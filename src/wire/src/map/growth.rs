@@ -124,10 +124,13 @@ impl Growth {
         let least = if self.has_opened() { 2 * self.modulus } else { self.modulus };
         if !doublings(least).any(|count| count == target) {
             let valid: Vec<String> = doublings(least).map(|count| count.to_string()).collect();
-            return Err(rule(format!(
-                "the number of shards only doubles: choose one of {}",
-                valid.join(", ")
-            )));
+            let is_late = doublings(self.founded).any(|count| count == target);
+            let why = if is_late {
+                "shards have split already, and never merge"
+            } else {
+                "the number of shards only doubles"
+            };
+            return Err(rule(format!("{why}: choose one of {}", valid.join(", "))));
         }
         self.target = target;
         Ok(())

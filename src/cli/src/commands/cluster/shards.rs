@@ -28,7 +28,7 @@ pub(super) fn notice(map: &Map, target: u32, state: Option<&ClusterState>) -> St
         records.map_or("half of the records".to_owned(), |it| format!("about {} records", count(it / 2)));
     let again = if doublings > 1 { format!(" in each of {doublings} doublings") } else { String::new() };
     format!(
-        "splitting {} into {target} copies {amount}{again}, while the cluster serves.\n\
+        "splitting {} into {target}: {amount} will be copied{again}, while the cluster serves.\n\
          warning: a split cannot be undone, and backups then need this version of `hapax` or a later one.\n",
         counted(map.modulus().into(), "shard"),
     )
@@ -40,6 +40,7 @@ pub(super) async fn wait(session: &Session, screen: Screen, mut map: Map) -> any
     let target = map.target_shards();
     let bar = stepped_bar(u64::from(target - first) * STEPS_PER_SPLIT);
     let mut said = Vec::new();
+    screen.err("the change goes on if you interrupt this command; run it again to watch\n")?;
 
     // A cancellation has ended when the rows of its children are gone.
     let is_cancelling = target == first;
@@ -76,6 +77,9 @@ pub(super) async fn wait(session: &Session, screen: Screen, mut map: Map) -> any
             Err(error) => return Err(error).context("the split continues; `hapax cluster show` shows it"),
         }
     }
+
+    bar.finish_and_clear();
+    screen.err(&format!("done: the cluster has {}\n", counted(map.modulus().into(), "shard")))?;
     Ok(map)
 }
 
