@@ -151,7 +151,7 @@ impl Raw {
                     let twice = answers.insert(answer.id, answer.answer);
                     anyhow::ensure!(twice.is_none(), "call {} was answered twice", answer.id);
                 }
-                ToClient::Table(_) => {}
+                ToClient::Table(_) | ToClient::ChildTable(_) => {}
                 other => bail!("{other:?} instead of an answer"),
             }
         }

@@ -293,7 +293,7 @@ async fn read(shared: &Shared, mut stream: ReadHalf<Box<dyn Stream>>, mut decode
         while let Ok(Some(frame)) = decoder.poll() {
             match ToClient::take(&frame) {
                 Ok(ToClient::Answer(answer)) => shared.answered(answer.id, answer.answer),
-                Ok(ToClient::Table(_)) => {}
+                Ok(ToClient::Table(_) | ToClient::ChildTable(_)) => {}
                 Ok(_) | Err(_) => return,
             }
         }

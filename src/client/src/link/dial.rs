@@ -158,7 +158,8 @@ impl Opened {
                     Ok(ToClient::Answer(answer)) => return Err(super::refused(answer.answer)),
                     Ok(ToClient::Error(error)) => return Err(error.refusal.into()),
                     // A table may be of a cluster that is not this client's.
-                    Ok(ToClient::Table(_)) | Err(MessageFault::UnknownKind { .. }) => {}
+                    Ok(ToClient::Table(_) | ToClient::ChildTable(_))
+                    | Err(MessageFault::UnknownKind { .. }) => {}
                     _ => return Err(stranger()),
                 }
             }

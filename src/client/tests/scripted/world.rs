@@ -336,10 +336,12 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
                 tell(ToClient::Pong(wire::Pong { nonce: ping.nonce }));
             }
         }
-        ToServer::InitAsk(ask) => tell(ToClient::InitAnswer(wire::InitAnswer {
-            id: ask.id,
-            reply: InitReply::Identity(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
-        })),
+        ToServer::InitAsk(ask) => {
+            // A node may push its tables at any moment.
+            tell(ToClient::ChildTable(wire::ChildTable { version: 0, modulus: 1, shards: Vec::new() }));
+            let identity = Identity { founding: Some(FoundingId::FIRST), unavailable: None };
+            tell(ToClient::InitAnswer(wire::InitAnswer { id: ask.id, reply: InitReply::Identity(identity) }));
+        }
         ToServer::Cancel(cancel) => world.note(Event::Cancel { conn, id: cancel.id }),
         ToServer::StatusAsk(ask) => tell(ToClient::Status(wire::Status { id: ask.id, status: status(node) })),
         ToServer::AdminAsk(_) => match world.refuse.lock().clone() {
