@@ -91,12 +91,12 @@ async fn run(
     let seeds = addresses(&Vec::from_iter(0..founders)).join(",");
     let shop = Steady::open(&arguments.released, cluster, &seeds).await?;
 
-    // The released program still takes backups while no shard has split.
+    // The released program still reads the nodes' maps while no shard has split.
     for is_automatic in ["true", "false"] {
         cluster.command().succeeds(&["cluster", "set", "--auto-split", is_automatic]).await?;
     }
-    let whole = cluster.path("whole").display().to_string();
-    Hapax::new(&arguments.released, &seeds).succeeds(&["backup", &whole]).await?;
+    let recover = ["shard", "recover", "all", "--yes"];
+    Hapax::new(&arguments.released, &seeds).fails(&recover, "no shard has lost its majority").await?;
 
     recorder.set_phase(Phase::Faults);
     let changes = async {
