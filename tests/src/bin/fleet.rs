@@ -164,13 +164,19 @@ impl Run<'_> {
         let client = cluster.client().await?;
         let map = client.map(Vec::new()).await?;
         let drained = map.nodes.iter().filter(|node| old.iter().any(|i| node.name == name(*i)));
-        client
-            .map(drained.map(|node| Change::Stand { id: node.id, standing: Standing::Drains }).collect())
-            .await?;
+        let stand = |standing| drained.clone().map(|node| Change::Stand { id: node.id, standing }).collect();
+        client.map(stand(Standing::Drains)).await?;
         self.settle(&new, 12).await?;
         for i in old {
             cluster.stop(i).await?;
         }
+        let client = cluster.client().await?;
+        client.map(stand(Standing::Leaves)).await?;
+        until("the old nodes to leave the map", WITHIN, async || match client.map(Vec::new()).await {
+            Ok(map) if map.nodes.len() == new.len() => Ok(()),
+            other => Err(format!("{other:?}")),
+        })
+        .await?;
         Ok(new)
     }
 
