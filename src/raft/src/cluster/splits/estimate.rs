@@ -5,7 +5,7 @@ use hapax_core::split::Phase;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A rate is told only after it was watched for so long.
+/// A rate is reported only after it was measured for this long.
 const WATCHED_MIN: Duration = Duration::from_secs(2);
 
 /// The present activity, with the time and the records done at which this driver first saw it.
