@@ -60,7 +60,9 @@ impl Site<'_> {
 
 /// Whether a recovered shard may still have fewer than three voters.
 pub(super) fn is_regrowing(row: &Row) -> bool {
-    !row.lineage.old.is_empty() && (row.staying().len() < 3 || row.is_moving())
+    // The child of such a shard needs no more voters than its parent has.
+    let is_heir = row.lineage.seed.is_some_and(|seed| seed.from.is_none() && seed.epoch > 0);
+    (is_heir || !row.lineage.old.is_empty()) && (row.staying().len() < 3 || row.is_moving())
 }
 
 /// Whether the shard's newest leader knows of a replica on another node that has synced all committed entries.
