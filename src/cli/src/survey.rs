@@ -8,6 +8,7 @@ use hapax_client::admin::{AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_client::map::{Map, Row, Standing};
 use hapax_client::{Client, ErrorCode};
 use hapax_core::LogTime;
+use hapax_core::split::Place;
 use hapax_server::text::times::span;
 use hapax_wire::ids::{NodeId, ReplicaId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,6 +128,13 @@ impl Survey {
         self.members(row)
             .filter(|stored| stored.last.is_some())
             .max_by_key(|stored| (stored.last, stored.runs))
+    }
+
+    /// The newest replica of the child that this shard was filling. A seed on its node begins with its records.
+    pub(crate) fn copy_in_child(&self, shard: u32) -> Option<ReplicaId> {
+        let Place::Giving(attempt) = self.map.place(shard) else { return None };
+        let row = self.map.row(attempt.child().shard())?;
+        self.best(row).map(|best| best.replica).filter(|best| self.suspicion(row, *best).is_none())
     }
 
     /// Why a replica's records may be wrong, if they may: a recovery would copy them to every new replica.

@@ -11,11 +11,11 @@ use hapax_wire::map::{Change, Row};
 
 /// Loses all nodes but one, and recovers every shard from what that one has.
 async fn recover_on(cluster: &mut Cluster, survivor: usize) {
-    recover_apart(cluster, survivor, 0).await;
+    recover_apart(cluster, survivor, 0, true).await;
 }
 
-/// The same, with shard 0 recovered so much earlier than the others. Returns the time of those.
-async fn recover_apart(cluster: &mut Cluster, survivor: usize, apart_ms: u64) -> LogTime {
+/// The same, with shard 0 recovered so much earlier than the others, and perhaps from nothing. Returns the time of those.
+async fn recover_apart(cluster: &mut Cluster, survivor: usize, apart_ms: u64, has_parent: bool) -> LogTime {
     let lost: Vec<usize> = (0..cluster.nodes.len()).filter(|i| *i != survivor).collect();
     lost.iter().for_each(|i| cluster.cut_power(*i, 1));
 
@@ -25,6 +25,7 @@ async fn recover_apart(cluster: &mut Cluster, survivor: usize, apart_ms: u64) ->
     let now = LogTime(node.context().env.clock.wall_ms());
     let recover = |row: &Row| {
         let from = stored.iter().find(|it| it.shard == row.shard && it.last.is_some()).map(|it| it.replica);
+        let from = from.filter(|_| has_parent || row.shard != 0);
         let at = if row.shard == 0 { LogTime(now.0 - apart_ms) } else { now };
         Change::Recover { shard: row.shard, seed: row.next_seed(cluster.homes[survivor].id, from, at) }
     };
@@ -68,7 +69,7 @@ async fn the_last_node_finishes_a_split_that_had_not_sealed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_child_that_is_lost_after_its_parent_leaves_its_loss_to_the_next_owners() {
     let (mut cluster, _) = about_to_split(10).await;
-    let lost = recover_apart(&mut cluster, 0, 10_000).await;
+    let lost = recover_apart(&mut cluster, 0, 10_000, true).await;
     grown(&cluster, 2).await;
 
     let key = (0..).map(|n| format!("ran-{n}")).find(|key| address(key).shard(2) == 1).unwrap();
@@ -92,6 +93,50 @@ async fn a_recovery_in_any_later_phase_leaves_one_owner_for_each_key() {
         assert!(left.windows(2).all(|two| two[0] < two[1]));
         check_records(&cluster, &left, 2).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_parent_of_which_nothing_is_left_keeps_what_its_child_had_copied() {
+    let (mut cluster, _) = about_to_split(2_400).await;
+    let copied = |it: &Cluster| it.replica(0, 1).map_or(0, |child| child.records);
+    hold_child(&cluster, false);
+    cluster.wait("the child has records", |it| copied(it) > 0).await;
+    let copied = copied(&cluster);
+
+    recover_apart(&mut cluster, 0, 0, false).await;
+    grown(&cluster, 2).await;
+    let left = listed(&cluster, false).await;
+    assert!(left.len() as u64 >= copied, "{} of {copied} records are left", left.len());
+    check_records(&cluster, &left, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_copy_begins_while_a_node_of_the_parent_may_lack_the_map() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, wired: true, ..Setup::of(4) }).await;
+    (0..4).for_each(|i| cluster.hold_snapshots(i, true));
+    order(&cluster, 0, 2).await;
+    let without_child = |it: &Cluster| Vec::from_iter((0..4).filter(|i| it.replica(*i, 1).is_none()));
+    cluster.wait("the child has three replicas", |it| without_child(it).len() == 1).await;
+    let away = without_child(&cluster)[0];
+    assert!(cluster.replica(away, 0).is_some());
+
+    cluster.cut_power(away, 1);
+    let others = || (0..4).filter(|i| *i != away);
+    others().for_each(|i| cluster.hold_snapshots(i, false));
+    let has_begun = |it: &Cluster| {
+        let mut parents = others().filter_map(|i| it.node(i).node.replicas().of(0));
+        parents.any(|parent| parent.state().applied.lock().split.get().is_some())
+    };
+    let waits = |it: &Cluster| {
+        let reason = |i| it.node(i).node.context().splits.lock().running.get(&0)?.waits_for.clone();
+        others().filter_map(reason).any(|reason| reason.starts_with("an answer of"))
+    };
+    cluster.wait("the child has its voters", |it| waits(it) || has_begun(it)).await;
+    assert!(!has_begun(&cluster));
+
+    cluster.start(away).await;
+    cluster.hold_snapshots(away, false);
+    grown(&cluster, 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -146,7 +146,8 @@ impl RecoverArgs {
             let Some(&from) = sources.get(&row.shard) else { continue };
             // A lost node may have returned while the meta shard was recovered.
             ensure!(!survey.is_led(row) && self.source(&survey, row)? == from, CHANGED);
-            let seed = row.next_seed(from.map_or(node, ReplicaId::node), from, survey.now()?);
+            let beside = from.or_else(|| survey.copy_in_child(row.shard));
+            let seed = row.next_seed(beside.map_or(node, ReplicaId::node), from, survey.now()?);
             changes.push(Change::Recover { shard: row.shard, seed });
         }
         order(client, &changes).await?;
@@ -266,7 +267,11 @@ fn describe(survey: &Survey, row: &Row, source: Option<ReplicaId>) -> String {
             survey.name(stored.replica.node())
         )
     });
-    let none = if source.is_none() { " NO RECORDS" } else { "" };
+    let none = match (source, survey.copy_in_child(row.shard)) {
+        (Some(_), _) => "",
+        (None, Some(_)) => " NO RECORDS but those that its split has copied",
+        (None, None) => " NO RECORDS",
+    };
     format!("shard {}:{none}\n{}", row.shard, lines.collect::<String>())
 }
 

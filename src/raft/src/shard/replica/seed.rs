@@ -10,7 +10,7 @@
 use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
-use hapax_core::split::{Attempt, ShardSplit, Slice, SplitVerb};
+use hapax_core::split::{Attempt, Place, ShardSplit, Slice, SplitVerb};
 use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
@@ -274,6 +274,28 @@ pub async fn begin_child(
     writer.finish(None).await.map(drop)
 }
 
+/// Gives a parent of which nothing is left the records that its unopened child has on this node. That child will be abandoned.
+async fn take_back(writer: &mut SeedWriter, store: &RecordStore, attempt: Attempt) -> Result<(), SeedError> {
+    let child = attempt.child();
+    let mut copies = Vec::new();
+    for id in store.replicas().into_iter().filter(|id| id.shard == child.shard()) {
+        let records = store.shard_from(id, None)?;
+        let split = records.applied().split;
+        if !split.is_open() && split.get().is_some_and(|it| it.attempt == attempt.number()) {
+            copies.push(records);
+        }
+    }
+    let Some(newest) = copies.iter().max_by_key(|it| it.applied().position) else { return Ok(()) };
+
+    newest.flush().await?;
+    writer.copy_part(child.shard(), child, newest.view()?.chunks()).await?;
+
+    // The child may have been recovered more often than its parent.
+    let meta = AppliedMeta { epoch: writer.seed.epoch, ..writer.records.applied() };
+    writer.records.begin().commit(meta);
+    Ok(())
+}
+
 /// Writes the seed of a recovery, unless it is complete already. Its source must be stopped. If its shard may have
 /// routes, it serves nothing until it has got them again: its source may lack the newest.
 ///
@@ -302,6 +324,14 @@ pub async fn recover(
 
     // P14 of splits.
     let place = map.place(shard);
+    if let (None, Place::Giving(attempt)) = (seed.from, place) {
+        match take_back(&mut writer, store, attempt).await {
+            Err(SeedError::Store(error)) if error.is_damage() => {
+                tracing::warn!(shard, %error, "the new shard's copy is damaged, and is not used");
+            }
+            taken => taken?,
+        }
+    }
     let survivor = if seed.from.is_some() { writer.records.applied().split } else { ShardSplit::default() };
     if let Some(slice) = place.cut(&survivor, map.founded_shards()).filter(|_| seed.from.is_some()) {
         writer.records.flush().await?;
