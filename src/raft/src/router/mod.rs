@@ -499,3 +499,12 @@ fn wait_until(arrived: Instant, deadline: Instant, wait_ms: u64) -> Instant {
 pub(crate) fn no_leader() -> Refusal {
     Refusal::definite(ErrorCode::Unavailable, "no leader of the shard is known")
 }
+
+/// Whether a call had no effect only because its shard, or its address, was between two leaders.
+#[must_use]
+pub fn is_between_leaders(reply: &Reply) -> bool {
+    let Reply::Error(refusal) = reply else { return false };
+    refusal.definite
+        && (refusal.code == ErrorCode::NotLeader
+            || [no_leader(), forward::just_moved(), refusals::unconfirmed()].contains(refusal))
+}

@@ -10,18 +10,24 @@ use axum::http::HeaderMap;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::base::security::Security;
+use hapax_raft::router::is_between_leaders;
 use hapax_raft::shard::serve::scheduler::refusals;
 use parking_lot::Mutex;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The time limit for a call, in addition to its own wait.
 const CALL_TIMEOUT_MS: u32 = 10_000;
 /// The node answers at the deadline; this is how much longer the API waits for it.
 const LATE_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// For how long after its arrival a call goes again: enough for a hand-over. After an election the caller retries, perhaps elsewhere.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(300);
+/// The first pause before that. Each further one is three times as long.
+const HAND_OVER_BACKOFF: Duration = Duration::from_millis(6);
 /// The maximum size of all answers to one request, before they are converted to JSON, bytes.
 pub(super) const ANSWER_BYTES: usize = 8 << 20;
 
@@ -142,8 +148,39 @@ impl Line<'_> {
 pub(super) async fn answers(line: &Line<'_>, mut requests: Vec<Request>, wait_ms: u64) -> Vec<Answer> {
     let too_many = requests.split_off(line.within_rate(requests.len()));
     let refused: Vec<Answer> = too_many.iter().map(|request| line.over_rate(&request.ask)).collect();
-    let mut answers = if requests.is_empty() { Vec::new() } else { all(line, requests, wait_ms).await };
+    let mut answers =
+        if requests.is_empty() { Vec::new() } else { across_leaders(line, requests, wait_ms).await };
     answers.extend(refused);
+    answers
+}
+
+/// The same, but calls that meet a change of leader go again, as the native client would send them.
+async fn across_leaders(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answer> {
+    let end = Instant::now() + HAND_OVER_TIMEOUT;
+    let mut answers = all(line, requests.clone(), wait_ms).await;
+    let mut backoff = HAND_OVER_BACKOFF;
+    while answers.iter().any(|it| is_between_leaders(&it.reply)) && Instant::now() + backoff < end {
+        // A call must not take effect after a later one on its address.
+        let mut served = HashSet::new();
+        let mut again = Vec::new();
+        for (at, (request, answer)) in requests.iter().zip(&answers).enumerate().rev() {
+            if !is_between_leaders(&answer.reply) {
+                served.extend(request.ask.address());
+            } else if request.ask.address().is_none_or(|address| !served.contains(address)) {
+                again.push(at);
+            }
+        }
+        if again.is_empty() {
+            break;
+        }
+
+        sleep(backoff).await;
+        backoff *= 3;
+        let repeated = again.iter().rev().map(|at| requests[*at].clone()).collect();
+        for (at, answer) in again.iter().rev().zip(all(line, repeated, wait_ms).await) {
+            answers[*at] = answer;
+        }
+    }
     answers
 }
 

@@ -325,6 +325,6 @@ impl Scheduler {
 fn not_taken(now: &Now<'_>) -> Refusal {
     match now.replica.leader_hint() {
         Some(hint) => refusals::not_leader(Some(hint)),
-        None => Refusal::definite(ErrorCode::Unavailable, "leadership of the shard is not confirmed"),
+        None => refusals::unconfirmed(),
     }
 }

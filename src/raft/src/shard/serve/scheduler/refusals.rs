@@ -11,6 +11,12 @@ pub fn not_leader(hint: Option<LeaderHint>) -> Refusal {
     Refusal { hint, ..Refusal::definite(ErrorCode::NotLeader, "this node does not lead the shard") }
 }
 
+/// This replica leads no longer or not yet, and knows no other leader; the call was not proposed.
+#[must_use]
+pub fn unconfirmed() -> Refusal {
+    Refusal::definite(ErrorCode::Unavailable, "leadership of the shard is not confirmed")
+}
+
 /// The replica is stopping; the call was not proposed.
 #[must_use]
 pub fn stopping() -> Refusal {
