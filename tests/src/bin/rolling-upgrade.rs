@@ -8,10 +8,10 @@ use hapax_tests::load::{Caller, Load, Running};
 use hapax_tests::rng::Rng;
 use hapax_tests::spec::name;
 use hapax_tests::{Hapax, Spec, TestCluster, note, until};
-use hapax_wire::version::format_of;
+use hapax_wire::version::{VERSION, format_of};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 16, within: Duration::from_secs(1200) };
 /// Calls between two restarts.
@@ -122,6 +122,10 @@ async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
     upgrade.serves().await?;
     upgrade.replays_all().await.context("after the upgrade")?;
 
+    if arguments.protocol + 1 == VERSION {
+        upgrade.restores_older_backup().await.context("a backup by the older program")?;
+    }
+
     let ledger = upgrade.load.end().await?;
     ledger.is_everywhere(&upgrade.cluster).await?;
     upgrade.cluster.finish()?;
@@ -209,6 +213,28 @@ impl<'a> Upgrade<'a> {
             ensure!(replayed.status == 10 && replayed.field("result")? == key, "{key}: {replayed:?}");
         }
         Ok(())
+    }
+
+    /// The older command line saves the upgraded cluster, with a record that its own format cannot hold.
+    async fn restores_older_backup(&self) -> Result<()> {
+        let now_ms = SystemTime::UNIX_EPOCH.elapsed()?.as_millis().to_string();
+        let [older, newer] = &self.commands;
+        let dated = ["claim", OPERATION, "dated", "--first-sent", &now_ms, "--json"];
+        let token = newer.succeeds(&dated).await?.field("token")?;
+        newer.succeeds(&["release", OPERATION, "dated", "--token", &token]).await?;
+
+        let backup = self.cluster.path("backup").display().to_string();
+        older.succeeds(&["backup", &backup]).await?;
+        let restored = TestCluster::prepare(self.to, Spec::nodes(1).shards(4))?;
+        let config = restored.config_file(0).display().to_string();
+        restored.command().succeeds(&["restore", &backup, "--config", &config]).await?;
+        restored.launch_all()?;
+        restored.all_ready().await?;
+        for key in &self.completed {
+            let replayed = restored.command().run_with(REQUEST, &claim(key)).await?;
+            ensure!(replayed.status == 10 && replayed.field("result")? == *key, "{key}: {replayed:?}");
+        }
+        restored.finish()
     }
 
     async fn replays_all(&self) -> Result<()> {

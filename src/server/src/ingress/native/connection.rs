@@ -394,7 +394,7 @@ impl<S: Service> Reader<'_, S> {
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
-        let knows_splits = self.version >= VERSION_OF_SPLITS;
+        let (version, knows_splits) = (self.version, self.version >= VERSION_OF_SPLITS);
         hapax_host::task::spawn(async move {
             let deadline = Instant::now() + EXPORT_PART_TIMEOUT;
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
@@ -405,7 +405,7 @@ impl<S: Service> Reader<'_, S> {
                 }
                 tokio::time::sleep(EXPORT_PART_BACKOFF).await;
             }
-            let reply = service.admin(request, &mut export, &caller).await;
+            let reply = service.admin(request, version, &mut export, &caller).await;
             // Before the reply, which the next request follows at once.
             drop(export);
             outbox.put(match reply {

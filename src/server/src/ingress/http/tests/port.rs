@@ -6,11 +6,13 @@ use crate::telemetry::metrics::Families;
 use hapax_core::{Answer, Reply};
 use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
+use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::map::Change;
 use hapax_wire::status::{EngineStatus, NodeStatus};
 use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -21,18 +23,24 @@ use tokio::time::timeout;
 const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CLAIM: &str = r#"{"operation":"payments.charge","key":"order-991","request":1,"wait_ms":60000}"#;
 
-/// A node that releases at once, and holds every other call.
+/// A node that releases at once, unless it is between leaders, and holds every other call.
 #[derive(Default)]
 struct Fake {
     held: Mutex<Vec<(u64, Arc<Caller>)>>,
     holds: Notify,
+    /// For each of the next releases, whether it meets no leader.
+    leaderless: Mutex<VecDeque<bool>>,
 }
 
 impl Service for Fake {
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
         for call in calls {
             if call.request.ask.name() == "release" {
-                caller.deliver(vec![(call.id, Answer { reply: Reply::Released, witness: None })]);
+                let reply = match self.leaderless.lock().pop_front() {
+                    Some(true) => Reply::Error(refusals::unconfirmed()),
+                    _ => Reply::Released,
+                };
+                caller.deliver(vec![(call.id, Answer { reply, witness: None })]);
             } else {
                 self.held.lock().push((call.id, Arc::clone(caller)));
                 self.holds.notify_one();
@@ -65,6 +73,7 @@ impl Service for Fake {
     async fn admin(
         &self,
         _: AdminRequest,
+        _: u16,
         _: &mut Option<Export>,
         _: &Caller,
     ) -> Result<AdminReply, hapax_core::Refusal> {
@@ -203,6 +212,27 @@ async fn before_the_node_serves_a_call_is_definitely_refused() {
     assert!(answer.starts_with("HTTP/1.1 503 ") && answer.contains("retry-after: 1\r\n"), "{answer}");
     assert!(answer.contains("\"definite\":true") && answer.contains("application/problem+json"), "{answer}");
     assert!(exchange(address, &request("GET /readyz", "", "")).await.contains("opening the data directory"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_outlasts_a_hand_over_unless_it_was_overtaken_but_not_an_election() {
+    let release = |key: &str| {
+        let address = hapax_client::address("acme", "pay", key).unwrap();
+        let ask = hapax_core::request::ReleaseAsk { address, token: 7.into(), reason: None };
+        hapax_core::Request { not_after: None, ask: hapax_core::Ask::Release(ask) }
+    };
+    for (keys, leaderless, released) in [
+        (&["a"][..], vec![true, true], vec![true]),
+        (&["a"], vec![true; 100], vec![false]),
+        (&["a", "b", "a", "b"], vec![true, true, false, true], vec![false, true, true, true]),
+    ] {
+        let (fake, security) =
+            (Fake { leaderless: Mutex::new(leaderless.into()), ..Fake::default() }, Security::open());
+        let line =
+            calls::Line { service: &fake, caller: Identified::default(), security: &security, trace: None };
+        let answers = calls::answers(&line, keys.iter().copied().map(release).collect(), 0).await;
+        assert_eq!(Vec::from_iter(answers.iter().map(|it| it.reply == Reply::Released)), released);
+    }
 }
 
 /// The one call that is held, once its caller is gone.
