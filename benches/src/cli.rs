@@ -98,8 +98,8 @@ Examples:
     /// Fill a cluster, and measure what its size costs
     ///
     /// Compares rate, p99, disk and memory of the empty cluster with those at a tenth of the records and at all of them.
-    /// Then times a restart, the replacement of a node, a backup and a restore. Each figure is printed as soon as it is
-    /// known. Exit status 1 when an answer was wrong, 2 when a step could not be run.
+    /// Then times a restart, the replacement of a node, a backup, a split and a restore. Each figure is printed as soon as
+    /// it is known. Exit status 1 when an answer was wrong, 2 when a step could not be run.
     #[command(after_help = "\
 Examples:
   hapax-bench size --records 1000000

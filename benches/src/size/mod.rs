@@ -5,6 +5,7 @@
 //! every load, and keys are read back after each task. Each figure is reported as soon as it is known.
 
 mod growth;
+mod split;
 mod tasks;
 
 use crate::curves::bench::{Bench, Load, as_f64};
@@ -35,6 +36,8 @@ pub enum Step {
     Replace,
     /// `hapax backup`
     Backup,
+    /// Rate and pause while the shards double
+    Split,
     /// `hapax restore` into one new node; takes a backup first
     Restore,
 }
@@ -120,11 +123,15 @@ pub async fn run(plan: &Plan, listener: &mut dyn Listener) -> Result<Findings> {
     if session.has(Step::Replace) {
         tasks::replace(&mut session).await.context("replace")?;
     }
+    let mut backup = None;
     if session.has(Step::Backup) || session.has(Step::Restore) {
-        let backup = tasks::back_up(&mut session).await.context("backup")?;
-        if session.has(Step::Restore) {
-            tasks::restore(&mut session, backup.path()).await.context("restore")?;
-        }
+        backup = Some(tasks::back_up(&mut session).await.context("backup")?);
+    }
+    if session.has(Step::Split) {
+        split::run(&mut session).await.context("split")?;
+    }
+    if let Some(backup) = backup.filter(|_| session.has(Step::Restore)) {
+        tasks::restore(&mut session, backup.path()).await.context("restore")?;
     }
     Ok(session.findings)
 }

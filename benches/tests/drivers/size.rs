@@ -42,3 +42,12 @@ fn records_are_read_back_after_a_restart_and_a_lost_disk() {
     assert!(["restart", "replace"].iter().all(|at| found[at]["read_back"].as_f64() > Some(0.0)), "{text}");
     assert_eq!(found["wrong"], json!([]));
 }
+
+#[test]
+fn records_are_read_back_after_a_split() {
+    let Some(program) = node() else { return };
+    let (found, text) = report(&program, &format!("{SIZE} --nodes 1 --records 500 --only split"));
+    let split = &found["split"];
+    assert!(split["pause_ms"].as_f64() > Some(0.0) && split["read_back"].as_f64() > Some(0.0), "{text}");
+    assert_eq!(found["wrong"], json!([]));
+}
