@@ -67,6 +67,10 @@ phase_secure_chaos() {
     chaos secure-chaos --minutes "$(length SECURE_CHAOS_MINUTES)" --secure
 }
 
+phase_split_chaos() {
+    chaos split-chaos --minutes "$(length SPLIT_CHAOS_MINUTES)" --splits
+}
+
 # Power cuts of whole clusters over disks with a volatile cache; then of one store, at each flush of its windows' jobs.
 phase_power_cuts() {
     local engine status=0

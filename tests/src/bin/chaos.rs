@@ -47,6 +47,9 @@ struct Arguments {
     /// With TLS, roles and an audit log. Without the group of directories: it asks nodes as somebody who is none
     #[arg(long)]
     secure: bool,
+    /// Let the 4 shards split into 16 during the faults
+    #[arg(long)]
+    splits: bool,
     /// How many faults; 36 a minute by default, and at least one of each kind
     #[arg(long)]
     faults: Option<usize>,
@@ -125,6 +128,7 @@ fn main() -> Result<ExitCode> {
         program,
         seed: arguments.seed,
         secure: arguments.secure,
+        splits: arguments.splits,
         span,
         faults,
         mixes,

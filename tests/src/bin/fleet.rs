@@ -1,9 +1,13 @@
 //! A cluster gains shards and nodes under load, while the programs of a release that knows no splits stay connected.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hapax_checker::history::{Header, Phase};
 use hapax_client::map::{Change, Standing};
+use hapax_client::request::CompleteAsk;
+use hapax_client::{ClaimReply, ClaimRequest, Metadata, Outcome, OutcomeClass, address};
+use hapax_tests::http::metric;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::rng::Rng;
 use hapax_tests::shop::Steady;
@@ -13,18 +17,23 @@ use hapax_tests::workload::{
 };
 use hapax_tests::{Hapax, Spec, TestCluster, note, until};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 const NODES: usize = 6;
 const CALLERS: usize = 32;
+/// Records from before the first split, so that each has many pages.
+const OLD_RECORDS: usize = 20_000;
+/// Between two looks for a phase of a split.
+const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// Deadlines of the load's policies, as multiples of the shortest.
 const SCALE: u64 = 4;
 const WITHIN: Duration = Duration::from_secs(240);
 
-/// Grows one node with one shard to six nodes with eight, while random nodes are killed and restarted
+/// Grows one node with one shard to six nodes with eight, while nodes are killed in each phase of a split, and at random
 ///
 /// The history checker judges the load. A shop buys through a gateway of the released program all the time: each order must be
 /// charged once, and listed once by the released `hapax export`.
@@ -82,6 +91,7 @@ async fn run(
     (header.shards, header.shards_max) = shards;
     header.clock.slack_ms = 50;
     header.expect.successes = [(Phase::Faults, 5_000)].into();
+    store_old_records(cluster).await?;
     let (world, recorder) = (WorkloadWorld::real(arguments.seed), Recorder::in_memory(header, run_clock()));
     let addresses = |nodes: &[usize]| Vec::from_iter(nodes.iter().map(|i| cluster.client_addr(*i)));
     let targets = |nodes: &[usize]| Targets { nodes: addresses(nodes), shards: shards.0 };
@@ -110,9 +120,10 @@ async fn run(
     load.stop().await;
 
     let released = Hapax::new(&arguments.released, &addresses(&left).join(","));
-    lists_each_order_once(&released, orders).await?;
+    lists_once(&released, &["--operation", "payments.charge"], usize::try_from(orders)?).await?;
+    lists_once(&released, &["--tenant", "old"], OLD_RECORDS).await?;
     let half = cluster.path("half").display().to_string();
-    ensure!(released.succeeds(&["backup", &half]).await.is_err(), "the released program saved a part");
+    released.fails(&["backup", &half], "the shard has split").await?;
     released.fails(&["node", "drain", &name(left[0])], "use a newer `hapax`").await?;
     let compared = replicas_agree(&cluster.client().await?, 3).await?;
     let read = final_scan(&world, &targets(&left), &recorder, WITHIN).await?;
@@ -126,18 +137,29 @@ async fn run(
     Ok(())
 }
 
-async fn lists_each_order_once(released: &Hapax, orders: u32) -> Result<()> {
-    let text = released.succeeds(&["export", "--operation", "payments.charge"]).await?.text();
+async fn store_old_records(cluster: &TestCluster) -> Result<()> {
+    let client = &cluster.client().await?;
+    let store = |n: usize| async move {
+        let address = address("old", "orders.ship", format!("order-{n}"))?;
+        let request = ClaimRequest::new(address.clone());
+        let ClaimReply::Granted(granted) = client.claim(request).await?.reply else { bail!("{n} is taken") };
+        let outcome =
+            Outcome { class: OutcomeClass::Success, result: "sent".into(), metadata: Metadata::default() };
+        client.complete(CompleteAsk { address, token: granted.token, outcome, retention_ms: None }).await?;
+        Ok(())
+    };
+    stream::iter(0..OLD_RECORDS).map(store).buffer_unordered(256).try_collect().await
+}
+
+async fn lists_once(released: &Hapax, filter: &[&str], records: usize) -> Result<()> {
+    let text = released.succeeds(&[&["export"], filter].concat()).await?.text();
     let rows: Vec<Value> = text.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     let mut keys: Vec<&str> = rows.iter().filter_map(|row| row["key"].as_str()).collect();
     let listed = keys.len();
     keys.sort_unstable();
     keys.dedup();
     let distinct = keys.len();
-    ensure!(
-        [listed, distinct] == [usize::try_from(orders)?; 2],
-        "{orders} orders, {listed} rows, {distinct} keys"
-    );
+    ensure!([listed, distinct] == [records; 2], "{records} records, {listed} rows, {distinct} keys");
     Ok(())
 }
 
@@ -199,20 +221,54 @@ impl Run<'_> {
             })
             .await
         };
+
+        let mut struck = BTreeSet::new();
         while let Some(rng) = &mut self.kills
             && began.elapsed() < WITHIN
-            && timeout(rng.span(500, 5_000), settled()).await.ok().transpose()?.is_none()
         {
-            let victim = nodes[rng.index(nodes.len())];
+            let any = nodes[rng.index(nodes.len())];
+            let victim = tokio::select! {
+                ended = settled() => {
+                    ended?;
+                    break;
+                }
+                driver = driver_in_new_phase(cluster, nodes, &mut struck) => driver,
+                () = sleep(rng.span(2_000, 10_000)) => any,
+            };
             cluster.kill(victim)?;
             sleep(rng.span(0, 1_500)).await;
             cluster.launch(victim)?;
             cluster.ready(victim).await?;
             kills += 1;
         }
+
         settled().await?;
         ensure!(began.elapsed() < WITHIN, "{shards} shards settled only after the kills had ended");
-        note!("{shards} shards on {} nodes: {:.1?}, {kills} kills", nodes.len(), began.elapsed());
+        ensure!(self.kills.is_none() || !struck.is_empty(), "no split was interrupted");
+        note!(
+            "{shards} shards on {} nodes: {:.1?}, {kills} kills, in {struck:?}",
+            nodes.len(),
+            began.elapsed()
+        );
         Ok(())
+    }
+}
+
+/// Waits for a node that drives a split in a phase that is not among `struck`, and adds that.
+async fn driver_in_new_phase(cluster: &TestCluster, nodes: &[usize], struck: &mut BTreeSet<&str>) -> usize {
+    loop {
+        for i in nodes {
+            let metrics = cluster.metrics(*i).await.unwrap_or_default();
+            let is_in =
+                |phase: &&str| metric(&metrics, "hapax_splits", &[&format!("phase=\"{phase}\"")]) > 0.0;
+            if ["copying", "switching", "dropping"]
+                .into_iter()
+                .filter(is_in)
+                .any(|phase| struck.insert(phase))
+            {
+                return *i;
+            }
+        }
+        sleep(LOOK_INTERVAL).await;
     }
 }

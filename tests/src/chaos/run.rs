@@ -21,6 +21,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use hapax_checker::history::{Fault, Header, History, Phase, PlannedFault, Writer};
 use hapax_client::Client;
+use hapax_wire::map::ShardsUpdate;
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,6 +30,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Data shards, each on all three nodes.
 const SHARDS: u32 = 4;
+/// What they become in a run with splits.
+const SPLIT_SHARDS: u32 = 16;
+/// How long the splits may go on after the faults.
+const SPLIT_WITHIN: Duration = Duration::from_secs(120);
 const NODES: usize = 3;
 /// Deadlines of the load's policies, against their shortest.
 const SCALE: u64 = 4;
@@ -86,6 +91,8 @@ pub struct Options {
     pub seed: u64,
     /// Whether the cluster has TLS, roles and an audit log.
     pub secure: bool,
+    /// Whether the shards double twice during the faults.
+    pub splits: bool,
     /// How long faults begin.
     pub span: Duration,
     /// How many.
@@ -167,6 +174,9 @@ fn header(options: &Options, plan: &[Planned]) -> Result<Header> {
     let mut header = Header::new("chaos on real processes", options.seed);
     header.nodes = u32::try_from(NODES)?;
     header.shards = SHARDS;
+    if options.splits {
+        header.shards_max = SPLIT_SHARDS;
+    }
     header.policies = recorder::policies(SCALE)?;
     header.clock.slack_ms = SLACK_MS;
     let told = |planned: &Planned| PlannedFault {
@@ -256,6 +266,10 @@ async fn phases(
         load: Arc::clone(&load),
         peak: Arc::new(Mutex::new(peak)),
     };
+    let admin = Client::connect(client_config(&fleet.direct().join(","))).await?;
+    if options.splits {
+        admin.set_shards(ShardsUpdate::to(SPLIT_SHARDS)).await?;
+    }
     let (faults_done, died) = faults(plan, &field, progress).await;
     drop(field);
     report.done = faults_done;
@@ -266,6 +280,15 @@ async fn phases(
     let served = probe.served(healed, SERVES_WITHIN).await;
     report.measure(&probe);
     served.context("after the faults")?;
+    if options.splits {
+        progress.begins("the splits end");
+        until("the splits to end", SPLIT_WITHIN, async || match admin.map(Vec::new()).await {
+            Ok(map) if map.modulus() == SPLIT_SHARDS => Ok(()),
+            other => Err(format!("{:?}", other.map(|map| Vec::from_iter(map.splits())))),
+        })
+        .await?;
+    }
+    drop(admin);
     let closing = |kind: Kind| closing.iter().find(|planned| planned.kind == kind).cloned();
     if let Some(planned) = closing(Kind::MoveRestarts) {
         progress.begins("both ends of a move are restarted");
