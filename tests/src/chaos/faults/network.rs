@@ -11,8 +11,9 @@ use tokio::time::{Instant, sleep};
 
 /// What was under way when a cut began has passed after this.
 const SETTLE: Duration = Duration::from_millis(250);
-/// How long the other side of a proof may take to show: bytes that come, a connection that is made again.
-const SHOWS_WITHIN: Duration = Duration::from_secs(30);
+/// How long the other side of a proof may take to show: bytes that come, a connection that is made again. Another
+/// fault may kill the node meanwhile, and keep it away until the log has gone on.
+const SHOWS_WITHIN: Duration = Duration::from_secs(120);
 /// The ends of a killed process's connections come at once, where it had any.
 const UNTOLD_WITHIN: Duration = Duration::from_secs(3);
 /// How long links are tried until one delivers late.
