@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hapax_checker::history::{Header, Phase};
 use hapax_client::map::{Change, Standing};
 use hapax_client::request::CompleteAsk;
-use hapax_client::{ClaimReply, ClaimRequest, Metadata, Outcome, OutcomeClass, address};
+use hapax_client::{ClaimReply, ClaimRequest, Metadata, Outcome, OutcomeClass, address, fingerprint};
 use hapax_tests::http::metric;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::rng::Rng;
@@ -141,7 +141,7 @@ async fn store_old_records(cluster: &TestCluster) -> Result<()> {
     let client = &cluster.client().await?;
     let store = |n: usize| async move {
         let address = address("old", "orders.ship", format!("order-{n}"))?;
-        let request = ClaimRequest::new(address.clone());
+        let request = ClaimRequest::new(address.clone()).fingerprint(fingerprint::bytes(b"ship"));
         let ClaimReply::Granted(granted) = client.claim(request).await?.reply else { bail!("{n} is taken") };
         let outcome =
             Outcome { class: OutcomeClass::Success, result: "sent".into(), metadata: Metadata::default() };
