@@ -123,7 +123,7 @@ async fn run(
     lists_once(&released, &["--operation", "payments.charge"], usize::try_from(orders)?).await?;
     lists_once(&released, &["--tenant", "old"], OLD_RECORDS).await?;
     let half = cluster.path("half").display().to_string();
-    released.fails(&["backup", &half], "the shard has split").await?;
+    released.fails(&["backup", &half], "the map has format 2").await?;
     released.fails(&["node", "drain", &name(left[0])], "use a newer `hapax`").await?;
     let compared = replicas_agree(&cluster.client().await?, 3).await?;
     let read = final_scan(&world, &targets(&left), &recorder, WITHIN).await?;
