@@ -7,6 +7,7 @@ use hapax_checker::history::{Header, Phase};
 use hapax_client::map::{Change, Standing};
 use hapax_client::request::CompleteAsk;
 use hapax_client::{ClaimReply, ClaimRequest, Metadata, Outcome, OutcomeClass, address, fingerprint};
+use hapax_tests::chaos::cold_starts;
 use hapax_tests::http::metric;
 use hapax_tests::ledger::replicas_agree;
 use hapax_tests::rng::Rng;
@@ -20,7 +21,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
 const NODES: usize = 6;
@@ -92,6 +93,7 @@ async fn run(
     header.clock.slack_ms = 50;
     header.expect.successes = [(Phase::Faults, 5_000)].into();
     store_old_records(cluster).await?;
+    let began = SystemTime::now();
     let (world, recorder) = (WorkloadWorld::real(arguments.seed), Recorder::in_memory(header, run_clock()));
     let addresses = |nodes: &[usize]| Vec::from_iter(nodes.iter().map(|i| cluster.client_addr(*i)));
     let targets = |nodes: &[usize]| Targets { nodes: addresses(nodes), shards: shards.0 };
@@ -127,7 +129,12 @@ async fn run(
     released.fails(&["node", "drain", &name(left[0])], "use a newer `hapax`").await?;
     let compared = replicas_agree(&cluster.client().await?, 3).await?;
     let read = final_scan(&world, &targets(&left), &recorder, WITHIN).await?;
-    let history = recorder.finish()?.context("the history is in memory")?;
+    let mut history = recorder.finish()?.context("the history is in memory")?;
+
+    // Each kill of the only node is followed by a cold start.
+    let (jumps, wrong) = cold_starts::jumps(cluster, &history.operations, began)?;
+    ensure!(wrong.is_empty() && (jumps.is_empty() || !arguments.replace), "{jumps:?} {wrong:?}");
+    history.header.clock.jumps = jumps;
     let verdict = hapax_checker::check(&history, &hapax_checker::Options::default());
     note!(
         "{verdict}\n{compared} replicas agree; {read} final reads; {orders} orders at the released gateway"

@@ -8,7 +8,7 @@
 //! as sharp as the load is dense: entries without calls of the load (ticks, probes) only make it see less. A replica
 //! that runs without having heard of any entry is not seen either: see `docs/verification.md`.
 
-use super::fleet::Fleet;
+use crate::TestCluster;
 use crate::spec::name;
 use anyhow::{Context as _, Result};
 use hapax_checker::history::{Basis, Operation, Window};
@@ -75,7 +75,11 @@ struct ReplicaRun {
 ///
 /// # Errors
 /// When a line of a log is not what it should be.
-pub fn jumps(fleet: &Fleet, said: &[Operation], began: SystemTime) -> Result<(Vec<Window>, Vec<String>)> {
+pub fn jumps(
+    fleet: &TestCluster,
+    said: &[Operation],
+    began: SystemTime,
+) -> Result<(Vec<Window>, Vec<String>)> {
     let mut turns = Vec::new();
     for (node, at) in fleet.turns() {
         turns.push(Turn { at_us: since(began, at)?, node, shard: None, runs: false });
