@@ -15,9 +15,11 @@ use hapax_core::{
     Operation, OutcomeClass, Payload, Principal, Reply, Tenant, Terms, Token, Witness,
 };
 use hapax_host::env::Env;
+use hapax_raft::base::grant_event::{GrantEnd, GrantEvent};
 use hapax_raft::base::served::{Served, Timing, address_hash};
 use hapax_server::config::{AnomalySection, ExplainSection, MetricsSection};
 use hapax_server::telemetry::anomaly::Alarms;
+use hapax_server::telemetry::balance::Balance;
 use hapax_server::telemetry::journal::Journal;
 use hapax_server::telemetry::metrics::{Families, Metrics};
 use hapax_server::telemetry::moment::Moment;
@@ -91,6 +93,7 @@ impl Answered {
             principal,
             from: Some([10, 0, 3, 7].into()),
             trace: None,
+            trace_state: None,
             timing: self.timing,
         }
     }
@@ -186,7 +189,13 @@ fn answers(name: &str, kind: Kind, env: &Env) -> Result<()> {
     let alarms = Alarms::new(&AnomalySection::default(), "node-1", [1; 16], now);
     let journal = Journal::open(&ExplainSection::default(), Arc::new(RealDisk), dir.path(), 0, "node-1", env);
     let watchers = Watchers::new("node-1", [1; 16]);
-    let mut times: [Vec<Duration>; 4] = Default::default();
+    let balance = Balance::new(60_000, now);
+    let event = match kind {
+        Kind::FirstClaim => Some(GrantEvent::Began),
+        Kind::Complete => Some(GrantEvent::Ended(GrantEnd::Succeeded, 180)),
+        Kind::Replay | Kind::Shadow => None,
+    };
+    let mut times: [Vec<Duration>; 5] = Default::default();
     for second in 0..SECONDS {
         let keys = second * PER_SECOND..(second + 1) * PER_SECOND;
         let answered = keys.map(|n| Answered::new(kind, n, (TENANTS, 8))).collect::<Result<Vec<_>>>()?;
@@ -198,7 +207,13 @@ fn answers(name: &str, kind: Kind, env: &Env) -> Result<()> {
                     0 => traffic.take(batch, now),
                     1 => alarms.take(batch, now),
                     2 => journal.take(batch, now),
-                    _ => watchers.take(batch, now),
+                    3 => watchers.take(batch, now),
+                    _ => {
+                        balance.take(batch);
+                        balance.take_grants(
+                            &batch.iter().filter_map(|it| it.address.zip(event)).collect::<Vec<_>>(),
+                        );
+                    }
                 }
             }
             times.push(started.elapsed());
@@ -209,7 +224,7 @@ fn answers(name: &str, kind: Kind, env: &Env) -> Result<()> {
     }
     let ns = times.map(|times| median(times).as_secs_f64() * 1e9 / PER_SECOND as f64);
     let sum: f64 = ns.iter().sum();
-    println!("{name:<12}{:>9.1}{:>9.1}{:>9.1}{:>9.1}{sum:>9.1}", ns[0], ns[1], ns[2], ns[3]);
+    println!("{name:<12}{:>9.1}{:>9.1}{:>9.1}{:>9.1}{:>9.1}{sum:>9.1}", ns[0], ns[1], ns[2], ns[3], ns[4]);
     Ok(())
 }
 
@@ -256,7 +271,10 @@ fn scrapes(env: &Env) -> Result<()> {
 fn main() -> Result<()> {
     let env = Env::real();
     println!("ns for each answer: {TENANTS} tenants, batches of {BATCH}, no watcher");
-    println!("{:<12}{:>9}{:>9}{:>9}{:>9}{:>9}", "", "traffic", "alarms", "journal", "watchers", "all");
+    println!(
+        "{:<12}{:>9}{:>9}{:>9}{:>9}{:>9}{:>9}",
+        "", "traffic", "alarms", "journal", "watchers", "balance", "all"
+    );
     answers("first claim", Kind::FirstClaim, &env)?;
     answers("complete", Kind::Complete, &env)?;
     answers("replay", Kind::Replay, &env)?;

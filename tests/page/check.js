@@ -3,7 +3,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Tab, launch } from "./browser.js";
 import { startDemo } from "./demo.js";
+import { startDesk } from "./desk.js";
 import { startMock } from "./mock.js";
+import { tests as withConsole } from "./with-console.js";
 import { tests as withDemo } from "./with-demo.js";
 import { tests as withMock } from "./with-mock.js";
 
@@ -48,10 +50,22 @@ async function checkWithMock(browser, served) {
   }
 }
 
+async function checkConsole(browser, dir) {
+  const desk = await startDesk(process.argv[2], dir);
+  try {
+    const tab = await Tab.open(browser, await desk.linkOf("dev"));
+    for (const [name, test] of Object.entries(withConsole)) await run(name, () => test({ tab, desk }));
+    await tab.page.close();
+  } finally {
+    await desk.stop();
+  }
+}
+
 const dir = await mkdtemp(fileURLToPath(new URL("run-", import.meta.url)));
 let browser;
 try {
   browser = await launch(dir);
+  await checkConsole(browser, dir);
   await checkWithMock(browser, await checkWithDemo(browser, dir));
 } catch (error) {
   failed++;

@@ -25,9 +25,10 @@ function freeBase() {
   });
 }
 
-/** Starts the demo below `dir`. Returns the page's address, as the program has printed it, and `stop`. */
-export async function startDemo(program, dir) {
-  const flags = ["--demo", "--dir", join(dir, "cluster"), "--base-port", String(await freeBase())];
+/** Starts the demo, or another kind of cluster, below `dir`. Returns the page's address, as the program has printed it, and `stop`. */
+export async function startDemo(program, dir, kind = ["--demo"]) {
+  const base = await freeBase();
+  const flags = [...kind, "--dir", join(dir, "cluster"), "--base-port", String(base)];
   const child = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "pipe"] });
   await once(child, "spawn");
   // The nodes end with it, however it ends.
@@ -45,11 +46,11 @@ export async function startDemo(program, dir) {
     return status;
   }
 
-  await until("the demo", () => said.includes("\ndemo: ") || child.exitCode !== null).catch(() => {});
+  await until("the demo", () => said.includes(kind.includes("--demo") ? "\ndemo: " : "\ntry in") || child.exitCode !== null).catch(() => {});
   const url = /status page: (\S+)/.exec(said)?.[1];
   if (!url) {
     await stop();
     throw new Error(`the demo did not start:\n${said}`);
   }
-  return { url, stop };
+  return { url, base, stop };
 }

@@ -1,4 +1,4 @@
-/** The rules for the page's script, which `lint` extracts, and for its tests. */
+/** The rules for the pages' scripts, which `lint` puts together, and for their tests. */
 import js from "@eslint/js";
 import globals from "globals";
 
@@ -21,9 +21,9 @@ export default [
     },
   },
   // The tests run in Node, and pass functions to the browser.
-  { ignores: ["page.html.js"], languageOptions: { globals: globals.nodeBuiltin } },
+  { ignores: ["*.html.js"], languageOptions: { globals: globals.nodeBuiltin } },
   {
-    files: ["page.html.js"],
+    files: ["*.html.js"],
     languageOptions: { sourceType: "script" },
     rules: {
       "no-restricted-properties": ["error", ...MARKUP.map((property) => ({ property, message: "Data stays text." }))],

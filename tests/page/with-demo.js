@@ -7,6 +7,7 @@ export const tests = {
     await tab.shows("#figures", /¥[\d,]+/);
     await tab.shows("#operations tbody", /payments\.charge/);
     await tab.shows("#tenants tbody", /demo-shop\/berlin/);
+    await tab.shows("#balance tbody", /demo-shop.*payments\.charge/);
     await tab.shows("#nodes .state", /^up\nup\nup$/);
     assert.equal((await tab.texts("#shards tbody tr")).length, 3);
     assert.doesNotMatch(await tab.text("main"), /\b(NaN|null|Invalid)\b|(?<!order-)undefined|\[object/);
@@ -23,7 +24,7 @@ export const tests = {
     assert.equal(await tab.page.$eval(":focus", (it) => getComputedStyle(it).outlineStyle), "solid");
     await tab.page.keyboard.press("Enter");
     assert.match(await tab.text("details[open] .evidence"), /Since.*Examples/);
-    assert.match(await tab.text("details[open] .command code"), /^hapax --tenant demo-shop\/osaka [^`]+$/);
+    assert.match(await tab.text("details[open] .command code"), /^hapax --cluster 127\.0\.0\.1:\d+ --tenant demo-shop\/osaka [^`]+$/);
   },
 
   async "axe finds nothing, and the page fits a phone"({ tab }) {

@@ -341,6 +341,16 @@ impl Access {
 }
 
 impl Grants<'_> {
+    /// The scopes in which the client has a role.
+    #[must_use]
+    pub fn scopes(self, role: Role) -> Vec<Scope> {
+        match self {
+            Self::Node | Self::All => vec![Scope::EVERYTHING],
+            Self::Unlisted => Vec::new(),
+            Self::Of(client) => client.scopes_of(role).cloned().collect(),
+        }
+    }
+
     /// As [`Access::check`], with the grants already looked up.
     ///
     /// # Errors

@@ -66,7 +66,8 @@ async fn forwarded_principals(cluster: &TestCluster) -> Result<()> {
         let ask = Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: true });
         let call =
             Call { id: 1, deadline_ms: 10_000, trace: None, request: Request { not_after: None, ask } };
-        let calls = vec![Forwarded { call, principal: Principal::new(principal)?, from: None }];
+        let calls =
+            vec![Forwarded { call, principal: Principal::new(principal)?, from: None, trace_state: None }];
         let mut out = bytes::BytesMut::new();
         PeerFrame { rpc: 1, body: Forward { hops: 0, calls, malformed: Vec::new() }.into() }.put(&mut out)?;
         write_out(&mut stream, &out).await?;

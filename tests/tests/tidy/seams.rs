@@ -30,6 +30,7 @@ const EFFECTS: [Effect; 6] = [
             ("src/client/src/env.rs", "the client's one alias"),
             ("src/tls/src/name_lookup.rs", "connects for both, on a real network"),
             ("src/server/src/gateway/", "a process of its own; never simulated"),
+            ("src/cli/src/commands/console/port.rs", "the same"),
         ],
     },
     Effect {

@@ -11,6 +11,7 @@ mod claim;
 mod cluster;
 mod complete;
 mod completions;
+mod console;
 mod copies;
 mod dev;
 mod doctor;
@@ -117,6 +118,7 @@ enum Command {
     Anomalies(anomalies::AnomaliesArgs),
     Explain(explain::ExplainArgs),
     Watch(watch::WatchArgs),
+    Console(console::ConsoleArgs),
     Policy(policy::PolicyArgs),
     Cluster(cluster::ClusterArgs),
     Node(node::NodeArgs),
@@ -237,6 +239,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Anomalies(args) => Box::pin(args.run(globals, screen)).await,
             Command::Explain(args) => Box::pin(args.run(globals, screen)).await,
             Command::Watch(args) => Box::pin(args.run(globals, screen)).await,
+            Command::Console(args) => Box::pin(args.run(globals, screen)).await,
             Command::Policy(args) => args.run(globals, screen).await,
             Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
@@ -309,6 +312,7 @@ async fn verb(
         | Command::Anomalies(_)
         | Command::Explain(_)
         | Command::Watch(_)
+        | Command::Console(_)
         | Command::Policy(_)
         | Command::Cluster(_)
         | Command::Node(_)

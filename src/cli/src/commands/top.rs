@@ -2,12 +2,12 @@
 
 use crate::args::Globals;
 use crate::exit::Exit;
-use crate::render::Screen;
 use crate::render::figures::{UNKNOWN, compact, count, decimal, known, millis, share};
 use crate::render::grid::Column::{Figure, Rest, Text};
 use crate::render::grid::Grid;
 use crate::render::reports::{self, Commands};
 use crate::render::sheet::{Sheet, Span};
+use crate::render::{Screen, balances};
 use crate::session::Session;
 use clap::{Args, ValueEnum};
 use hapax_server::telemetry::report::{HeavyKey, OTHER, PairRow, Question, Top};
@@ -22,6 +22,8 @@ const ROWS: usize = 20;
 /// STOPPED is the share of claims that were kept from running again. Claims that were superseded or in a revision conflict have
 /// a second table. A tenant without a label in the metrics is shown if many of its claims are refused or replayed. It needs the
 /// role monitor; keys are hashed without the role operator.
+///
+/// The balance of the last five minutes follows: how grants ended, what runs, what was refused, and what is not enforced.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
@@ -72,6 +74,7 @@ impl TopArgs {
         let limit = self.limit.map(usize::from);
         if screen.json {
             top.pairs.truncate(limit.unwrap_or(usize::MAX));
+            top.balances.iter_mut().for_each(|it| it.rows.truncate(limit.unwrap_or(usize::MAX)));
             top.keys.truncate(limit.unwrap_or(usize::MAX));
             screen.json(&serde_json::to_value(&top)?)?;
         } else if self.keys {
@@ -136,6 +139,7 @@ fn pairs(top: &Top, limit: usize, by: By) -> Sheet {
     if shown.iter().any(|row| row.pair.tenant == OTHER) {
         sheet.say(format!("{OTHER} is all tenants without a label in the metrics"));
     }
+    top.balances.iter().for_each(|all| balances::add_table(&mut sheet, all, limit));
     reports::missing(&mut sheet, &top.missing, "calls");
     sheet
 }

@@ -220,6 +220,7 @@ impl Plan {
              hapax claim payments.charge order-991\n  \
              hapax run jobs.hello today -- echo hello\n  \
              hapax status\n  \
+             hapax console    # prints the link to a page that settles claims in doubt\n  \
              {curl} {scheme}://{http}/metrics\n\n\
              or from any language (docs/guides/http.md):\n{nodes}  \
              {curl} {scheme}://{api}/v1/claim --json \

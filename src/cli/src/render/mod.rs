@@ -3,6 +3,7 @@
 //! Contract: nothing that is printed here can control a terminal, whatever its source: see [`printable`]. Only a stored
 //! result that goes to a file or a pipe keeps its bytes.
 
+pub(crate) mod balances;
 pub(crate) mod clamped;
 pub(crate) mod figures;
 pub(crate) mod grid;

@@ -21,6 +21,9 @@ enum Operations {
 }
 
 impl Scope {
+    /// The scope `*`.
+    pub(super) const EVERYTHING: Self = Self { tenant: None, operations: Operations::All };
+
     /// Parses `acme`, `acme:payments.charge`, `acme:payments.*` or `*`.
     ///
     /// # Errors
@@ -36,9 +39,21 @@ impl Scope {
         Ok(Self { tenant, operations })
     }
 
+    /// Its tenant; `None` for every tenant.
+    #[must_use]
+    pub fn tenant(&self) -> Option<&str> {
+        self.tenant.as_deref()
+    }
+
+    /// Whether it includes every operation of its tenants.
+    #[must_use]
+    pub fn has_all_operations(&self) -> bool {
+        self.operations == Operations::All
+    }
+
     /// Whether the scope includes an operation of a tenant; `None` asks for all its operations.
     #[must_use]
-    pub(super) fn covers(&self, tenant: &[u8], operation: Option<&[u8]>) -> bool {
+    pub fn covers(&self, tenant: &[u8], operation: Option<&[u8]>) -> bool {
         let covers_operation = || match (&self.operations, operation) {
             (Operations::All, _) => true,
             (Operations::One(own), Some(operation)) => own.as_bytes() == operation,
@@ -75,5 +90,17 @@ impl Scope {
     #[must_use]
     pub(super) fn covers_tenant(&self, tenant: &[u8]) -> bool {
         self.tenant.as_ref().is_none_or(|own| tenant_covers(own, tenant))
+    }
+}
+
+/// As [`Scope::new`] reads it.
+impl std::fmt::Display for Scope {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.tenant().unwrap_or("*"))?;
+        match &self.operations {
+            Operations::All => Ok(()),
+            Operations::One(name) => write!(f, ":{name}"),
+            Operations::From(start) => write!(f, ":{start}*"),
+        }
     }
 }

@@ -49,6 +49,7 @@ pub struct Origin {
 pub struct Caller {
     principal: Principal,
     origin: Origin,
+    trace_state: Option<String>,
     /// The resources that its client uses on this node; absent if clients are not identified.
     usage: Option<Arc<Usage>>,
     sink: Box<dyn ReplySink>,
@@ -93,6 +94,18 @@ impl Caller {
         Arc::new(Self::of(principal, (origin, usage), sink, open))
     }
 
+    /// The same for the calls of one HTTP request, which may have a `tracestate`.
+    #[must_use]
+    pub fn traced(
+        principal: Principal,
+        from: (Origin, Option<Arc<Usage>>),
+        sink: Box<dyn ReplySink>,
+        open: Arc<AtomicBool>,
+        trace_state: Option<String>,
+    ) -> Arc<Self> {
+        Arc::new(Self { trace_state, ..Self::of(principal, from, sink, open) })
+    }
+
     /// The same for a client whose calls another region has forwarded.
     #[must_use]
     pub fn of_region(
@@ -111,7 +124,17 @@ impl Caller {
         open: Arc<AtomicBool>,
     ) -> Self {
         let (outlives_connection, is_of_region, given_up) = (false, false, Arc::default());
-        Self { principal, origin, usage, sink, outlives_connection, is_of_region, open, given_up }
+        Self {
+            principal,
+            origin,
+            trace_state: None,
+            usage,
+            sink,
+            outlives_connection,
+            is_of_region,
+            open,
+            given_up,
+        }
     }
 
     /// Whether another region has forwarded its calls.
@@ -127,6 +150,7 @@ impl Caller {
         Arc::new(Self {
             principal: self.principal.clone(),
             origin: self.origin,
+            trace_state: self.trace_state.clone(),
             usage: self.usage.clone(),
             sink,
             outlives_connection: true,
@@ -140,6 +164,12 @@ impl Caller {
     #[must_use]
     pub fn usage(&self) -> Option<&Arc<Usage>> {
         self.usage.as_ref()
+    }
+
+    /// The `tracestate` of its calls.
+    #[must_use]
+    pub fn trace_state(&self) -> Option<&str> {
+        self.trace_state.as_deref()
     }
 
     /// The origin of its connection.
@@ -177,6 +207,7 @@ impl Caller {
             principal: &self.principal,
             from: self.origin.from.map(|from| from.ip()),
             trace: trace.or_else(|| TraceParent::parse(of_claim?.as_str())),
+            trace_state: self.trace_state(),
             timing: Timing::default(),
         }
     }

@@ -6,6 +6,7 @@ pub mod client_usage;
 pub mod codec;
 pub mod config;
 pub mod current_map;
+pub mod grant_event;
 pub mod layout;
 pub mod observe;
 pub mod own_replicas;

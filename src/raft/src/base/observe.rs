@@ -1,5 +1,6 @@
 //! Events that a node reports to its metrics.
 
+use crate::base::grant_event::GrantEvent;
 use crate::base::served::Served;
 use futures_util::future::BoxFuture;
 use hapax_core::{Address, Blob, ErrorCode, Money, Refusal};
@@ -15,6 +16,8 @@ pub trait Observer: Send + Sync + 'static {
     /// A second run was stopped for the first time in this record's incarnation. Only the replica that proposed the note
     /// reports it, whether or not it still leads.
     fn protected(&self, address: &Address, value: Money);
+    /// An entry has begun or ended these grants. Only the replica that proposed it reports them, under the lock of its state.
+    fn grants(&self, _events: &[(&Address, GrantEvent)]) {}
     /// An entry with this many commands was proposed.
     fn proposed(&self, shard: u32, commands: usize);
     /// An event worth counting happened, in apply or in an answer from applied state; only the shard's leader reports

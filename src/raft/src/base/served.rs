@@ -36,6 +36,8 @@ pub struct Served<'a> {
     pub from: Option<IpAddr>,
     /// The caller's trace.
     pub trace: Option<TraceParent>,
+    /// Its `tracestate`.
+    pub trace_state: Option<&'a str>,
     /// Where the time went.
     pub timing: Timing,
 }

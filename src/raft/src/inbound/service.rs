@@ -364,7 +364,9 @@ fn take_forward(
     while let Some(first) = calls.next() {
         let (principal, from) = (first.principal.clone(), first.from);
         let mut share = vec![first.call];
-        while let Some(next) = calls.next_if(|next| next.principal == principal && next.from == from) {
+        while let Some(next) = calls.next_if(|next| {
+            next.principal == principal && next.from == from && next.trace_state == first.trace_state
+        }) {
             share.push(next.call);
         }
         let share = share
@@ -381,7 +383,7 @@ fn take_forward(
         // The port of a forwarded call's client is not sent.
         let origin = Origin { from: from.map(|ip| (ip, 0).into()), certificate: None };
         let known = (origin, router.context().config.security.usage(&principal));
-        let caller = Caller::known(principal, known, sink, Arc::clone(&forwarded.open));
+        let caller = Caller::traced(principal, known, sink, Arc::clone(&forwarded.open), first.trace_state);
         forwarded.note(rpc, &caller);
         router.submit_here(share, &caller);
     }

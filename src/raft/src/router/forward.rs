@@ -20,7 +20,7 @@ use crate::transport::link_error::LinkError;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Forward, Forwarded, ForwardedAnswer};
-use hapax_wire::version::{VERSION_OF_TRACES, format_of};
+use hapax_wire::version::{VERSION_OF_TRACE_STATES, VERSION_OF_TRACES, format_of};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -176,7 +176,7 @@ fn send(
     if calls.is_empty() {
         return None;
     }
-    let body = body(&calls, format >= Some(format_of(VERSION_OF_TRACES)));
+    let body = body(&calls, format);
     match link.ok_or(LinkError::Down).and_then(|link| link.forward(body, bytes)) {
         Ok((replies, number)) => Some(Sent { out: (0..).zip(calls).collect(), replies, number }),
         Err(error) => {
@@ -188,7 +188,9 @@ fn send(
 }
 
 /// What the other node gets; with traces and origins if it can read them.
-fn body(calls: &[Out], has_context: bool) -> Forward {
+fn body(calls: &[Out], format: Option<u8>) -> Forward {
+    let has_context = format >= Some(format_of(VERSION_OF_TRACES));
+    let has_states = format >= Some(format_of(VERSION_OF_TRACE_STATES));
     let now = Instant::now();
     let forwarded = |(id, out): (u64, &Out)| {
         let left = out.deadline.saturating_duration_since(now);
@@ -196,7 +198,8 @@ fn body(calls: &[Out], has_context: bool) -> Forward {
         let (request, trace) = (out.request.clone(), out.trace.filter(|_| has_context));
         let call = hapax_wire::client::Call { id, deadline_ms, request, trace };
         let from = out.caller.origin().from.filter(|_| has_context).map(|from| from.ip());
-        Forwarded { call, principal: out.caller.principal().clone(), from }
+        let trace_state = out.caller.trace_state().filter(|_| has_states).map(str::to_owned);
+        Forwarded { call, principal: out.caller.principal().clone(), from, trace_state }
     };
     Forward { hops: 0, calls: (0..).zip(calls).map(forwarded).collect(), malformed: Vec::new() }
 }

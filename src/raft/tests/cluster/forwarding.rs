@@ -116,7 +116,7 @@ async fn forward(cluster: &Cluster, to: usize, hops: u32, ask: hapax_core::Ask) 
         dial(cluster.peer_addr(to), &me, Channel::Control, Duration::from_secs(5)).await.unwrap();
     let request = Request { not_after: None, ask };
     let call = hapax_wire::client::Call { id: 1, deadline_ms: 5_000, request, trace: None };
-    let calls = vec![Forwarded { call, principal: Principal::default(), from: None }];
+    let calls = vec![Forwarded { call, principal: Principal::default(), from: None, trace_state: None }];
     let mut out = BytesMut::new();
     PeerFrame { rpc: 1, body: Forward { hops, calls, malformed: vec![] }.into() }.put(&mut out).unwrap();
     stream.write_all(&out).await.unwrap();

@@ -127,6 +127,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         membership: decode_membership(&meta.membership).unwrap(),
         is_retired: false,
         digests: Default::default(),
+        running: Default::default(),
         split: Default::default(),
         routes: Default::default(),
     };

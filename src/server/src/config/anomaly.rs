@@ -1,6 +1,7 @@
 //! The section for anomalies. Its doc comments are the text of docs/reference/config.md.
 
 use super::check::Errors;
+use hapax_core::access::Scope;
 use serde::{Deserialize, Serialize};
 
 /// Detection of anomalies. The first three keys are for the node's overall scores; the others are for the alarms that
@@ -40,6 +41,11 @@ pub struct AnomalySection {
     /// A node is slow if its log's syncs take twice as long as every peer's, and this much longer, in milliseconds: 1 to
     /// 60000.
     pub slow_sync_ms: u64,
+    /// These raise no alarm, because they are as intended. Each is written as `KIND:TENANT` or `KIND:TENANT:OPERATION`, with
+    /// `*` as in access.toml. The kinds are refused, failed, rejected, released, stuck, unprotected, abandoned, fenced, mismatch
+    /// and late_retry.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub expected: Vec<String>,
 }
 
 impl Default for AnomalySection {
@@ -59,11 +65,17 @@ impl Default for AnomalySection {
             in_doubt_claims: 10,
             clock_offset_ms: 500,
             slow_sync_ms: 20,
+            expected: Vec::new(),
         }
     }
 }
 
 impl AnomalySection {
+    /// The valid entries of `expected`.
+    pub fn expected_alarms(&self) -> impl Iterator<Item = (&str, Scope)> {
+        self.expected.iter().filter_map(|text| expected_alarm(text))
+    }
+
     pub(super) fn check(&self, errors: &mut Errors) {
         errors.between("anomaly.bucket_ms", self.bucket_ms, 100, 3_600_000);
         errors.between("anomaly.history_buckets", self.history_buckets, 10, 100_000);
@@ -80,5 +92,16 @@ impl AnomalySection {
         errors.between("anomaly.in_doubt_claims", self.in_doubt_claims, 1, 1_000_000);
         errors.between("anomaly.clock_offset_ms", self.clock_offset_ms, 10, 3_600_000);
         errors.between("anomaly.slow_sync_ms", self.slow_sync_ms, 1, 60_000);
+        for (i, text) in self.expected.iter().enumerate() {
+            let why = "is not KIND:TENANT or KIND:TENANT:OPERATION, with a kind that has a plain limit, such as rejected";
+            errors.that(expected_alarm(text).is_some(), format!("anomaly.expected[{i}]"), why);
+        }
     }
+}
+
+fn expected_alarm(text: &str) -> Option<(&str, Scope)> {
+    const KINDS: &str =
+        "refused failed rejected released stuck unprotected abandoned fenced mismatch late_retry";
+    let (kind, scope) = text.split_once(':')?;
+    KINDS.split(' ').find(|known| *known == kind).zip(Scope::new(scope).ok())
 }

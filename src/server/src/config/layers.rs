@@ -220,7 +220,7 @@ pub(super) fn template() -> Table {
         metrics: super::MetricsSection { named: vec![String::new()], ..Default::default() },
         explain: super::ExplainSection::default(),
         tracing: super::TracingSection { endpoint: Some(String::new()) },
-        anomaly: super::AnomalySection::default(),
+        anomaly: super::AnomalySection { expected: vec![String::new()], ..Default::default() },
         policies: PolicyTable::default(),
     };
     Table::try_from(&config).expect("every field of a configuration has a TOML form")

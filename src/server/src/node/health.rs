@@ -13,6 +13,7 @@ use crate::telemetry::report::Question;
 use futures_util::future::BoxFuture;
 use hapax_client::http_rules::KeyPresence;
 use hapax_core::{Blob, Operation, Tenant};
+use hapax_raft::base::served::Served;
 use hapax_raft::cluster::founding::advice::advice;
 use hapax_raft::cluster::peer_state::PeerState;
 use hapax_raft::node::{Node, Readiness};
@@ -156,6 +157,19 @@ impl Backend for NodeHealth {
     fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         if let Some((_, inspection)) = self.inspection() {
             inspection.hub().count_key(tenant, operation, key);
+        }
+    }
+
+    fn count_refused(&self, served: Served<'_>) {
+        if let Some((node, _)) = self.inspection() {
+            let shard = served.address.map_or(0, |address| node.map().owner(address).0);
+            node.context().observer.refused(&[Served { shard, ..served }]);
+        }
+    }
+
+    fn count_without_key(&self, pair: &[u8]) {
+        if let Some((_, inspection)) = self.inspection() {
+            inspection.hub().count_without_key(pair);
         }
     }
 

@@ -24,6 +24,10 @@ pub(crate) async fn answer(
     watches: &mut Watches,
     caller: &Caller,
 ) -> Result<Blob, Refusal> {
+    if *question == Question::Inbox {
+        return inspection.inbox(caller.principal()).await;
+    }
+
     let access = node.context().config.security.access();
     let sees = |pair: Option<&Pair>| {
         let (tenant, operation) = pair.map(|it| (it.tenant.as_str(), it.operation.as_str())).unzip();

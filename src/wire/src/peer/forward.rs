@@ -31,6 +31,9 @@ pub struct Forwarded {
     /// The client's address, as 16 bytes after the principal; only for a node that speaks
     /// [`crate::version::VERSION_OF_TRACES`].
     pub from: Option<IpAddr>,
+    /// The `tracestate` of its request, after `from` and only with it; only for a node that speaks
+    /// [`crate::version::VERSION_OF_TRACE_STATES`].
+    pub trace_state: Option<String>,
 }
 
 impl Body for Forward {
@@ -41,14 +44,16 @@ impl Body for Forward {
             return Err(EncodeError::Other("calls"));
         }
         body.u32(self.hops)?;
-        self.calls.iter().try_for_each(|Forwarded { call, principal, from }| {
+        self.calls.iter().try_for_each(|Forwarded { call, principal, from, trace_state }| {
             let from = from.map(|from| match from {
                 IpAddr::V4(from) => from.to_ipv6_mapped().octets(),
                 IpAddr::V6(from) => from.octets(),
             });
             body.section(|section| {
                 section.value(principal)?;
-                from.map_or(Ok(()), |from| section.value(&from))
+                let Some(from) = from else { return Ok(()) };
+                section.value(&from)?;
+                trace_state.as_ref().map_or(Ok(()), |state| section.value(state))
             })?;
             put_call(body, call.id, call.deadline_ms, &call.request, call.trace)
         })
@@ -62,10 +67,11 @@ impl Body for Forward {
             }
             let mut client = body.section()?;
             let principal = client.value()?;
-            let from: Option<[u8; 16]> = if client.is_empty() { None } else { Some(client.whole()?) };
+            let from: Option<[u8; 16]> = if client.is_empty() { None } else { Some(client.value()?) };
+            let trace_state = if client.is_empty() { None } else { Some(client.whole()?) };
             let from = from.map(|from| Ipv6Addr::from(from).to_canonical());
             match take_call(body.section()?)? {
-                Ok(call) => taken.calls.push(Forwarded { call, principal, from }),
+                Ok(call) => taken.calls.push(Forwarded { call, principal, from, trace_state }),
                 Err(malformed) => taken.malformed.push(malformed),
             }
         }

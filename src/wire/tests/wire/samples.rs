@@ -493,7 +493,7 @@ fn forward() -> Forward {
     let principal = Principal::new("alice").unwrap();
     Forward {
         hops: 0,
-        calls: vec![Forwarded { call: call(1), principal, from: None }],
+        calls: vec![Forwarded { call: call(1), principal, from: None, trace_state: None }],
         malformed: Vec::new(),
     }
 }

@@ -397,6 +397,7 @@ pub(crate) fn peer_frame() -> impl Strategy<Value = PeerFrame> {
         let calls = calls
             .into_iter()
             .map(|(call, principal)| Forwarded {
+                trace_state: None,
                 from: [None, Some([10, 0, 3, 7].into()), Some([1_u16; 8].into())][(call.id % 3) as usize],
                 call,
                 principal,

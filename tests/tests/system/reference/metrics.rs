@@ -19,8 +19,8 @@ use tokio::net::TcpListener;
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Labels whose values depend on the cluster, the build or the traffic.
-const OPEN_LABELS: [&str; 8] =
-    ["shard", "version", "currency", "engine", "tenant", "operation", "route", "voter"];
+const OPEN_LABELS: [&str; 10] =
+    ["shard", "version", "currency", "engine", "tenant", "operation", "route", "voter", "group", "entry"];
 
 const INTRODUCTION: &str = "# Metrics
 

@@ -1,6 +1,7 @@
 //! Clusters as regions. A route fails over by itself, or has a short horizon, only where a test is about that: a slow machine
 //! must not move its home.
 
+mod console;
 mod copies;
 mod drills;
 mod failures;

@@ -3,6 +3,7 @@
 mod adoption;
 mod alerts;
 mod anomalies;
+mod balance;
 mod commands;
 mod explain;
 mod http_warnings;

@@ -1,6 +1,6 @@
 //! `hapax export`: write records in a form that `hapax import` reads.
 
-mod spreadsheet;
+pub(super) mod spreadsheet;
 
 use super::copies::Copies;
 use crate::args::named_tenant::NamedTenant;

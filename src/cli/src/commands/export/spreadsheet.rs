@@ -28,14 +28,21 @@ pub(super) fn begin(out: &mut Stdout) -> io::Result<()> {
 
 /// The rows of these records.
 pub(super) fn lines(records: &[(Address, Portable)]) -> anyhow::Result<String> {
+    rows(records.iter().map(|(address, record)| cells(address, record)))
+}
+
+/// The same for any cells.
+pub(crate) fn rows<const N: usize>(
+    rows: impl Iterator<Item = [Option<String>; N]>,
+) -> anyhow::Result<String> {
     let mut builder = csv::WriterBuilder::new();
     // All in quotes: a spreadsheet that also splits at semicolons must not find a formula after one.
     let mut writer = builder
         .quote_style(csv::QuoteStyle::Always)
         .terminator(csv::Terminator::CRLF)
         .from_writer(Vec::new());
-    for (address, record) in records {
-        writer.write_record(cells(address, record).map(|cell| kept_as_text(cell.unwrap_or_default())))?;
+    for cells in rows {
+        writer.write_record(cells.map(|cell| kept_as_text(cell.unwrap_or_default())))?;
     }
     Ok(String::from_utf8(writer.into_inner()?)?)
 }

@@ -108,7 +108,7 @@ pub(super) async fn list(
 }
 
 /// Whether a run has a result, and the kept run has none of the same request. A result without its claim names no revision.
-pub(super) fn may_be_only_run(run: &RunRow, kept: &RunRow) -> bool {
+pub(crate) fn may_be_only_run(run: &RunRow, kept: &RunRow) -> bool {
     run.outcome.is_some() && run.revision.is_none() && (kept.outcome.is_none() || kept.revision.is_some())
 }
 

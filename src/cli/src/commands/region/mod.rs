@@ -3,8 +3,8 @@
 //! Contract: an order is sent once. If its answer is lost, the error says that it may have taken effect.
 
 mod ack;
-mod conflicts;
-mod order;
+pub(super) mod conflicts;
+pub(super) mod order;
 pub(super) mod status;
 #[cfg(test)]
 mod tests;

@@ -22,7 +22,7 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(50);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends an order once. The outer error means that it was not sent.
-pub(super) async fn send<T: DeserializeOwned>(
+pub(crate) async fn send<T: DeserializeOwned>(
     session: &Session,
     order: &Question,
     within: Duration,

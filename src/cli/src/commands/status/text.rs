@@ -7,7 +7,7 @@ use crate::render::grid::Column::{Figure, Text};
 use crate::render::grid::Grid;
 use crate::render::reports::{self, Commands};
 use crate::render::sheet::{Sheet, Span, Tone};
-use crate::render::splits;
+use crate::render::{balances, splits};
 use hapax_server::telemetry::report::{ClusterState, Condition, Doubts};
 
 /// The most reasons that are shown for a node that is not ready.
@@ -23,6 +23,7 @@ pub(super) fn as_text(found: &Findings, commands: &Commands, now_ms: u64) -> She
         Ok(state) => {
             sheet.say(day(state));
             reports::missing(&mut sheet, &state.missing, "calls and alarms");
+            state.balances.iter().for_each(|all| balances::add_not_enforced(&mut sheet, all, SHOWN_MAX));
             add_alarms(&mut sheet, state, commands);
             add_doubts(&mut sheet, &state.doubts, commands);
         }

@@ -14,6 +14,7 @@ pub mod network;
 mod pipeline;
 pub mod retained_log;
 pub mod roles;
+pub mod running_claims;
 pub mod snapshot;
 pub mod snapshot_out;
 pub mod state;

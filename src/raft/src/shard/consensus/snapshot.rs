@@ -104,6 +104,7 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
         applied.split = installed.split.clone();
         shard.show_routes(&applied.routes);
         applied.digests.clear();
+        applied.running = Default::default();
         shard.uncounted.notify_one();
         // A replica that knows the current time is never behind its own state. One that does not learns nothing about
         // the current time from an old snapshot.

@@ -13,6 +13,7 @@ use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
 use crate::shard::consensus::retained_log::RetainedLog;
+use crate::shard::consensus::running_claims::RunningClaims;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, ShardRoutes};
@@ -49,6 +50,8 @@ pub struct AppliedState {
     pub is_retired: bool,
     /// Recent digests, to compare with those of the peers.
     pub digests: DigestRing,
+    /// The claims that are running.
+    pub running: RunningClaims,
 }
 
 /// Leadership of this replica, ready to stamp and propose.

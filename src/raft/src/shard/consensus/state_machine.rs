@@ -10,6 +10,7 @@
 //! which openraft stops this replica rather than let it differ from its peers.
 
 use crate::base::codec;
+use crate::base::grant_event::GrantEvent;
 use crate::base::routes::RouteCount;
 use crate::base::types::{
     Applied, Entry, Payload, Proposal, SnapshotMeta, StoredMembership, Types, log_id, position,
@@ -19,7 +20,7 @@ use crate::shard::consensus::snapshot::{SnapshotBuilder, SnapshotData};
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use futures_util::{Stream, TryStreamExt};
 use hapax_core::split::SplitVerb;
-use hapax_core::{Address, Batch, Record, Records};
+use hapax_core::{Address, Batch, Record, Records, Verb};
 use hapax_host::env;
 use hapax_store::address_map::AddressMap;
 use hapax_store::log::LogPosition;
@@ -126,13 +127,20 @@ impl StateMachine {
         // reported at most once, even if leadership has moved on since it was proposed.
         let is_own = self.shard.led_term.load(Ordering::Relaxed) == at.term;
         let mut facts = Vec::with_capacity(if is_own { batch.commands.len() } else { 0 });
-        let AppliedState { state, format, routes, split, .. } = applied;
+        let mut grants = Vec::with_capacity(facts.capacity());
+        let AppliedState { state, format, routes, split, running, .. } = applied;
         let version = routes.table.as_ref().map(|table| table.version);
         let was_open = split.is_open();
         let replies =
             hapax_core::apply_entry(state, routes, split, &batch, at.index, &mut view, |step, table| {
                 if is_own {
                     facts.push(self.shard.report(&step));
+                    // The other region counts the grants that it has made.
+                    if !matches!(step.command.verb, Verb::Region(_)) {
+                        let address = &batch.commands[step.at.position as usize].address;
+                        let events = running.lapse_before(&step).into_iter().chain(GrantEvent::of(&step));
+                        grants.extend(events.map(|event| (address, event)));
+                    }
                     if let Some((route, reply)) =
                         table.and_then(|table| hapax_core::regions::gap_reply(&step, table))
                     {
@@ -150,7 +158,15 @@ impl StateMachine {
             self.shard.clock.lock().hold(state.time, self.shard.env.clock.boot_ms());
         }
         *format = batch.commands.iter().map(|command| command.format).fold(*format, u8::max);
-        Ok((Applied { replies, time: state.time, facts, took: Duration::ZERO }, view.into_changes()))
+
+        let changes = view.into_changes();
+        for (address, change) in &changes {
+            running.follow(address, change.after.as_ref(), state.time);
+        }
+        if !grants.is_empty() {
+            self.shard.observer.grants(&grants);
+        }
+        Ok((Applied { replies, time: state.time, facts, took: Duration::ZERO }, changes))
     }
 }
 

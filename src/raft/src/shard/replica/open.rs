@@ -132,6 +132,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         format: meta.format,
         is_retired: false,
         digests: Default::default(),
+        running: Default::default(),
     };
     opened.records.count_quotas(context.counting(placement.shard));
     context.links.note_format(meta.format);

@@ -98,6 +98,7 @@ impl Outgoing {
             principal: call.caller.principal(),
             from: call.caller.origin().from.map(|from| from.ip()),
             trace: call.trace.or_else(|| TraceParent::parse(claim?.trace.as_ref()?.as_str())),
+            trace_state: call.caller.trace_state(),
             timing: stopwatch.timing(),
         }
     }

@@ -6,6 +6,8 @@
 use super::requests::{Asked, Verb};
 use super::status_codes::{Rendered, json, render};
 use super::strict_json::{Member, Members, invalid};
+use super::trace_context::TraceContext;
+use super::unread_calls::Sender;
 use super::{Api, calls};
 use crate::security::Identified;
 use axum::extract::{Extension, Request, State};
@@ -42,10 +44,10 @@ pub(super) async fn serve(
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
-    let trace = calls::trace_of(request.headers());
+    let trace = TraceContext::of(request.headers());
     let read = async {
         let body = api.room.read(request).await?;
-        Ok((read(&api, body.text()?)?, api.service()?))
+        Ok((read(Sender { api: &api, caller: &caller, trace: &trace }, body.text()?)?, api.service()?))
     };
     let (asked, service) = match read.await {
         Ok(read) => read,
@@ -66,21 +68,25 @@ pub(super) async fn serve(
 }
 
 /// Parses each call of a batch.
-fn read(api: &Api, text: &str) -> Result<Vec<Result<Asked, Refusal>>, Refusal> {
+fn read(sender: Sender<'_>, text: &str) -> Result<Vec<Result<Asked, Refusal>>, Refusal> {
     let mut members = Members::read(text, "the body")?;
     let calls: Calls = members.take("calls")?;
     members.end()?;
     if calls.0.len() > limits::BATCH_VERBS {
         return Err(invalid("calls", "has more than 1024 calls"));
     }
-    Ok(calls.0.iter().map(|call| read_call(api, call)).collect())
+    Ok(calls.0.iter().map(|call| read_call(sender, call)).collect())
 }
 
-fn read_call(api: &Api, text: &RawValue) -> Result<Asked, Refusal> {
+fn read_call(sender: Sender<'_>, text: &RawValue) -> Result<Asked, Refusal> {
     let mut members = Members::read(text.get(), "the call")?;
-    let asked = members.take::<Verb>("verb")?.read(members, &|| api.env.nonce(), api.env.clock.wall_ms())?;
-    // A waiting call would delay the answers to all others.
-    if asked.wait_ms > 0 { Err(invalid("wait_ms", "is not allowed in a batch")) } else { Ok(asked) }
+    let verb: Verb = members.take("verb")?;
+    let env = &sender.api.env;
+    let asked = verb.read(members, &|| env.nonce(), env.clock.wall_ms()).and_then(|asked| {
+        // A waiting call would delay the answers to all others.
+        if asked.wait_ms > 0 { Err(invalid("wait_ms", "is not allowed in a batch")) } else { Ok(asked) }
+    });
+    asked.inspect_err(|refusal| sender.report(verb.name(), text.get(), refusal))
 }
 
 struct Calls(Vec<Box<RawValue>>);

@@ -4,10 +4,10 @@
 //! granted afterwards.
 
 use super::strict_json::invalid;
+use super::trace_context::TraceContext;
 use crate::security::Identified;
 use crate::service::{Service, payload_bytes};
-use axum::http::HeaderMap;
-use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
+use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request};
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::base::security::Security;
 use hapax_raft::router::is_between_leaders;
@@ -102,14 +102,7 @@ pub(super) struct Line<'a> {
     pub(super) caller: Identified,
     pub(super) security: &'a Arc<Security>,
     /// The trace of all its calls.
-    pub(super) trace: Option<TraceParent>,
-}
-
-/// The `traceparent` of a request. One that is invalid or repeated counts as absent.
-pub(super) fn trace_of(headers: &HeaderMap) -> Option<TraceParent> {
-    let mut values = headers.get_all("traceparent").iter();
-    let (Some(only), None) = (values.next(), values.next()) else { return None };
-    TraceParent::parse(only.to_str().ok()?)
+    pub(super) trace: TraceContext,
 }
 
 impl Line<'_> {
@@ -124,7 +117,7 @@ impl Line<'_> {
 
     fn over_rate(&self, ask: &Ask) -> Answer {
         let (answer, caller) = (Answer::refused(refusals::over_rate()), self.caller(Sink(Arc::default())));
-        self.service.refused((ask, self.trace), &answer, &caller);
+        self.service.refused((ask, self.trace.parent), &answer, &caller);
         answer
     }
 
@@ -132,7 +125,7 @@ impl Line<'_> {
         let principal = self.caller.principal.clone();
         let usage = self.security.usage(&principal);
         let (known, open) = ((self.caller.origin(), usage), Arc::new(AtomicBool::new(true)));
-        Caller::known(principal, known, Box::new(sink), open)
+        Caller::traced(principal, known, Box::new(sink), open, self.trace.state.clone())
     }
 
     /// Completes when a waiting caller's permission is revoked; for a short call this is not needed.
@@ -194,7 +187,7 @@ async fn all(line: &Line<'_>, requests: Vec<Request>, wait_ms: u64) -> Vec<Answe
     let deadline_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).saturating_add(CALL_TIMEOUT_MS);
     let end = Duration::from_millis(deadline_ms.into()) + LATE_ANSWER_TIMEOUT;
     let marks: Vec<bool> = requests.iter().map(|it| matches!(&it.ask, Ask::Renew(ask) if ask.mark)).collect();
-    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request, trace: line.trace };
+    let call = |(id, request)| Call { id, deadline_ms, frame: 0, request, trace: line.trace.parent };
     line.service.submit((0..).zip(requests).map(call).collect(), &waiting.caller);
     let missing = tokio::select! {
         biased;

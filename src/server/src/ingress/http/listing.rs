@@ -6,6 +6,7 @@
 use super::answers::{Body, Page, Row};
 use super::shared_fields::TENANT;
 use super::strict_json::{invalid, shown};
+use super::trace_context::TraceContext;
 use super::{Api, calls, status_codes};
 use crate::security::Identified;
 use crate::text::values;
@@ -43,7 +44,7 @@ pub(super) async fn serve(
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
-    let trace = calls::trace_of(request.headers());
+    let trace = TraceContext::of(request.headers());
     let query = Query::read(request.uri().query().unwrap_or_default());
     let (query, service) = match query.and_then(|query| Ok((query, api.service()?))) {
         Ok(read) => read,

@@ -29,6 +29,8 @@ mod strict_json;
 #[cfg(test)]
 mod tests;
 mod timeouts;
+mod trace_context;
+mod unread_calls;
 
 pub use answers::{Body as ReplyBody, Page, Witnessed};
 pub use serve::Port;
@@ -46,16 +48,18 @@ use axum::routing::{get, post};
 use body::Room;
 use connection_slots::Connection;
 use hapax_client::http_rules::{KeyPresence, SeenPlaces};
-use hapax_core::{ErrorCode, Operation, Refusal, Tenant, TraceParent};
+use hapax_core::{ErrorCode, Operation, Refusal, Tenant};
 use hapax_host::env::Env;
 use hapax_raft::base::call::Origin;
 use hapax_raft::base::security::{Denied, Security};
+use hapax_raft::base::served::Served;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
-use strict_json::Members;
+use trace_context::TraceContext;
+use unread_calls::Sender;
 
 /// The node that the API serves.
 pub trait Backend: Health {
@@ -69,6 +73,10 @@ pub trait Backend: Health {
     fn count_key(&self, _: &Tenant, _: &Operation, _: KeyPresence) {}
     /// Counts what was notable of such a request, for its [pair](hapax_core::Address::pair_bytes).
     fn count_notable(&self, _pair: &[u8], _: Notable) {}
+    /// Counts such a request that passes without a key.
+    fn count_without_key(&self, _pair: &[u8]) {}
+    /// Counts a call that the API has refused itself. Its shard is not set.
+    fn count_refused(&self, _: Served<'_>) {}
 }
 
 /// The state shared by all requests.
@@ -94,7 +102,7 @@ impl Api {
         &'a self,
         service: &'a dyn Service,
         caller: Identified,
-        trace: Option<TraceParent>,
+        trace: TraceContext,
     ) -> calls::Line<'a> {
         calls::Line { service, caller, security: &self.security, trace }
     }
@@ -223,11 +231,14 @@ fn router(api: Arc<Api>) -> Router {
 
 /// Handles one call.
 async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) -> Response {
-    let trace = calls::trace_of(request.headers());
+    let trace = TraceContext::of(request.headers());
     let asked = async {
         let body = api.room.read(request).await?;
-        let members = Members::read(body.text()?, "the body")?;
-        let asked = verb.read(members, &|| api.env.nonce(), api.env.clock.wall_ms())?;
+        let asked = Sender { api: &api, caller: &caller, trace: &trace }.read(
+            verb.name(),
+            body.text()?,
+            |members| verb.read(members, &|| api.env.nonce(), api.env.clock.wall_ms()),
+        )?;
         Ok((api.service()?, asked))
     };
     match asked.await {

@@ -5,18 +5,13 @@
 
 use super::serve::Sender;
 use super::{Health, Shared, refuse};
+use crate::telemetry::page::STATUS;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use sha2::{Digest as _, Sha256};
-use std::sync::LazyLock;
 
 /// The path of the state.
 pub(super) const STATE_PATH: &str = "/state.json";
-
-const PAGE: &str = include_str!("../../telemetry/page.html");
 
 const HEADERS: [(HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -25,26 +20,12 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (header::CONNECTION, "close"),
 ];
 
-static POLICY: LazyLock<String> = LazyLock::new(|| {
-    format!(
-        "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; connect-src 'self'; img-src data:; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-        digest_of("script"),
-        digest_of("style")
-    )
-});
-
-/// The SHA-256 of the content of the page's one element of this name, in base64.
-fn digest_of(element: &str) -> String {
-    let rest = PAGE.split_once(&format!("<{element}>")).map_or("", |(_, rest)| rest);
-    let content = rest.split_once(&format!("</{element}>")).map_or("", |(content, _)| content);
-    STANDARD.encode(Sha256::digest(content))
-}
-
 pub(super) async fn show_page() -> Response {
-    let own =
-        [(header::CONTENT_TYPE, "text/html; charset=utf-8"), (header::CONTENT_SECURITY_POLICY, &POLICY)];
-    (HEADERS, own, PAGE).into_response()
+    let own = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, &STATUS.policy),
+    ];
+    (HEADERS, own, STATUS.html.as_str()).into_response()
 }
 
 pub(super) async fn show_state<H: Health>(

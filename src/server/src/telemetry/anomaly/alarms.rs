@@ -5,13 +5,16 @@
 use super::answers::Tables;
 use super::book::{Book, Changes};
 use super::compare::Rule;
-use super::limits;
+use super::pairs::Learned;
 use super::series::Totals;
+use super::{limits, plain_limits};
 use crate::config::AnomalySection;
+use crate::telemetry::balance::Reading;
 use crate::telemetry::metrics::Families;
 use crate::telemetry::moment::Moment;
-use crate::telemetry::report::{Alarm, Doubts, Heavy};
+use crate::telemetry::report::{Alarm, Doubts, Heavy, ShownKey};
 use crate::telemetry::traffic::LabelList;
+use hapax_core::Address;
 use hapax_raft::base::served::Served;
 use parking_lot::Mutex;
 use std::cmp::Reverse;
@@ -23,6 +26,8 @@ pub struct Readings<'a> {
     pub labels: &'a LabelList,
     /// The claims in doubt, in the shards that this node leads.
     pub doubts: &'a [Doubts],
+    /// The balances of the pairs.
+    pub balances: &'a [Reading],
     /// Its wall clock minus the median of the quorum's, ms.
     pub clock_offset_ms: Option<i64>,
     /// How far log time is held behind the wall clocks, ms; `None` if it is not.
@@ -76,9 +81,17 @@ impl Alarms {
     /// Judges the minute that ends now, and logs the alarms that begin or end. Call it every `anomaly.minute_ms`.
     pub fn end_minute(&self, readings: &Readings<'_>, now: Moment) {
         let mut symptoms = limits::symptoms(readings, &self.section);
+        symptoms.extend(readings.balances.iter().flat_map(|it| plain_limits::symptoms(it, &self.section)));
+        let expected: Vec<_> = self.section.expected_alarms().collect();
         let changes = {
             let state = &mut *self.state.lock();
             symptoms.extend(state.tables.end_minute(&self.rule, readings.labels, now));
+            symptoms.retain(|symptom| {
+                let Some(pair) = &symptom.pair else { return true };
+                let mut of_kind = expected.iter().filter(|(kind, _)| *kind == symptom.kind.name());
+                !of_kind
+                    .any(|(_, scope)| scope.covers(pair.tenant.as_bytes(), Some(pair.operation.as_bytes())))
+            });
             let changes =
                 state.book.end_minute(symptoms, &mut state.tables, (&self.section, &self.node), now);
             state.totals.end_minute(&changes.began, readings.labels);
@@ -112,6 +125,23 @@ impl Alarms {
     pub fn heavy(&self, now: Moment) -> Heavy {
         let tables = &self.state.lock().tables;
         tables.heavy.report(&tables.evidence, now)
+    }
+
+    /// The key of an address, as an operator sees it.
+    #[must_use]
+    pub fn shown_key(&self, address: &Address) -> ShownKey {
+        self.state.lock().tables.evidence.shown(address)
+    }
+
+    /// What is usual, for a restart.
+    pub(crate) fn learned(&self) -> Learned {
+        self.state.lock().tables.learned()
+    }
+
+    /// Continues from that.
+    pub(crate) fn restore_learned(&self, learned: Learned) {
+        let state = &mut *self.state.lock();
+        state.minutes = state.minutes.max(state.tables.restore(learned));
     }
 
     /// Adds the metrics of the alarms.

@@ -12,9 +12,10 @@ use super::evidence::{Evidence, FileKey};
 use super::grants::{Fate, Followed, Grants};
 use super::heavy::HeavyHitters;
 use super::once::OnceAnHour;
-use super::pairs::{Measure, Pairs, Row, SAMPLES_MAX};
+use super::pairs::{Learned, Measure, Pairs, Row, SAMPLES_MAX};
 use super::shards::Shards;
 use crate::config::AnomalySection;
+use crate::telemetry::balance::Entry;
 use crate::telemetry::meaning::{is_transfer, other_revision, revision_of};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{AlarmKind, Pair};
@@ -49,6 +50,15 @@ impl Call<'_> {
         if is_key && share.is_rising() {
             self.file(measure.kind(), evidence);
         }
+    }
+}
+
+/// The plain limit for which an answer is evidence. Rejections and releases are too common to be filed.
+fn plain_kind(served: &Served<'_>) -> Option<AlarmKind> {
+    match &served.answer.reply {
+        Reply::Error(_) => Entry::of_answer(served).map(|_| AlarmKind::Refused),
+        Reply::Granted(granted) if granted.token.is_none() => Some(AlarmKind::Unprotected),
+        _ => served.facts.end.filter(|end| end.how == How::Error).map(|_| AlarmKind::Failed),
     }
 }
 
@@ -90,6 +100,9 @@ impl Tables {
         };
         let call =
             Call { served, address, pair_hash: xxh3_64_with_seed(address.pair_bytes(), self.seed), now };
+        if let Some(kind) = plain_kind(served) {
+            call.file(kind, &mut self.evidence);
+        }
         match &served.answer.reply {
             Reply::Granted(Granted { shadow_of: Some(reply), .. }) => self.refused(&call, reply),
             Reply::Granted(granted) if granted.recovered || granted.token.is_none() => {}
@@ -121,6 +134,15 @@ impl Tables {
         self.once.end_minute();
         self.contents.end_minute();
         symptoms
+    }
+
+    pub(super) fn learned(&self) -> Learned {
+        self.pairs.learned()
+    }
+
+    /// Continues from that, and returns for how many minutes it was learned.
+    pub(super) fn restore(&mut self, learned: Learned) -> usize {
+        self.pairs.restore(learned, |pair| xxh3_64_with_seed(pair, self.seed))
     }
 
     /// Where the evidence for a pair is filed; `None` if no address can have its names.

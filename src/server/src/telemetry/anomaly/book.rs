@@ -7,6 +7,7 @@ use super::answers::Tables;
 use super::latch::Latch;
 use super::wording;
 use crate::config::AnomalySection;
+use crate::telemetry::balance::Entry;
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{Alarm, AlarmKind, Pair};
 use std::collections::{BTreeMap, VecDeque};
@@ -27,11 +28,27 @@ pub(super) struct Symptom {
     pub(super) since_ms: Option<u64>,
     /// Whether most claims of a hot key are mismatches.
     pub(super) is_mostly_mismatch: bool,
+    /// The commonest entry of the balance that exceeds a plain limit, and the field that its last refusal named.
+    pub(super) cause: Option<Entry>,
+    pub(super) field: Option<String>,
+    /// Whether it need not last to be an alarm.
+    pub(super) is_alarm_at_once: bool,
 }
 
 impl Symptom {
     pub(super) fn new(kind: AlarmKind, pair: Option<Pair>, now: f64, keys: u64) -> Self {
-        Self { kind, pair, now, usual: None, keys, since_ms: None, is_mostly_mismatch: false }
+        Self {
+            kind,
+            pair,
+            now,
+            usual: None,
+            keys,
+            since_ms: None,
+            is_mostly_mismatch: false,
+            cause: None,
+            field: None,
+            is_alarm_at_once: false,
+        }
     }
 }
 
@@ -40,6 +57,8 @@ struct Case {
     latch: Latch,
     since_ms: u64,
     alarm: Option<Box<Alarm>>,
+    /// The most claims in doubt that its alarm has had.
+    doubts: u64,
 }
 
 /// What changed in one minute.
@@ -86,8 +105,7 @@ impl Book {
         (section, node): (&AnomalySection, &str),
         now: Moment,
     ) -> Changes {
-        let symptoms: BTreeMap<_, _> =
-            symptoms.into_iter().map(|it| ((it.kind, it.pair.clone()), it)).collect();
+        let symptoms = by_subject(symptoms);
         let mut changes = Changes { ended: self.calm(&symptoms, now), ..Changes::default() };
         let mut active: BTreeMap<AlarmKind, usize> = BTreeMap::new();
         self.active().for_each(|alarm| *active.entry(alarm.kind).or_default() += 1);
@@ -95,8 +113,11 @@ impl Book {
         for (subject, symptom) in symptoms {
             let kind = symptom.kind;
             let since_ms = symptom.since_ms.unwrap_or(now.wall_ms);
-            let new = || Case { latch: Latch::new(kind, section), since_ms, alarm: None };
+            let new = || Case { latch: Latch::new(kind, section), since_ms, alarm: None, doubts: 0 };
             let case = self.cases.entry(subject).or_insert_with(new);
+            if symptom.is_alarm_at_once {
+                case.latch.switch_on();
+            }
             if !case.latch.step(true) {
                 continue;
             }
@@ -131,8 +152,16 @@ impl Book {
         let mut ended = Vec::new();
         self.cases.retain(|subject, case| {
             let goes_on = symptoms.contains_key(subject) || case.latch.step(false) && case.alarm.is_some();
+            if let Some(alarm) = case.alarm.as_mut().filter(|it| it.kind == AlarmKind::InDoubt && goes_on) {
+                // Until a symptom counts them again: the shard's next leader may have the same claims.
+                case.doubts = case.doubts.max(std::mem::take(&mut alarm.keys));
+            }
             if let Some(alarm) = case.alarm.take_if(|_| !goes_on) {
-                let alarm = Alarm { until_ms: Some(now.wall_ms.max(alarm.since_ms)), ..*alarm };
+                let alarm = Alarm {
+                    until_ms: Some(now.wall_ms.max(alarm.since_ms)),
+                    keys: alarm.keys.max(case.doubts),
+                    ..*alarm
+                };
                 self.past.push_front((alarm.clone(), Some(0)));
                 ended.push(alarm);
             }
@@ -146,16 +175,28 @@ impl Book {
     }
 }
 
+/// Of two symptoms with one subject, the later one gives the figures, and the more urgent one the time of the alarm.
+fn by_subject(symptoms: Vec<Symptom>) -> BTreeMap<(AlarmKind, Option<Pair>), Symptom> {
+    let mut all = BTreeMap::<_, Symptom>::new();
+    for mut symptom in symptoms {
+        let subject = (symptom.kind, symptom.pair.clone());
+        symptom.is_alarm_at_once |= all.get(&subject).is_some_and(|earlier| earlier.is_alarm_at_once);
+        all.insert(subject, symptom);
+    }
+    all
+}
+
 fn alarm(symptom: Symptom, since_ms: u64, node: &str, tables: &Tables) -> Alarm {
     let file = symptom.pair.as_ref().and_then(|pair| tables.file_key(symptom.kind, pair));
     let (clients, examples) = file.map(|file| tables.evidence.of(file)).unwrap_or_default();
     let advice = wording::advice(&symptom, node);
+    let summary = wording::summary(symptom.kind, symptom.now, symptom.usual) + &wording::cause(&symptom);
     let Symptom { kind, pair, now, usual, keys, .. } = symptom;
     Alarm {
         kind,
         pair,
         nodes: vec![node.to_owned()],
-        summary: wording::summary(kind, now, usual),
+        summary,
         advice,
         since_ms,
         until_ms: None,

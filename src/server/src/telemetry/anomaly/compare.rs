@@ -104,7 +104,19 @@ pub(super) struct Share {
     limit: f64,
 }
 
+/// What a share has learned: its minutes, its usual keys, and their base.
+pub(super) type Usual = (u32, f64, f64);
+
 impl Share {
+    /// A share that has learned this, and has seen nothing recently.
+    pub(super) fn with((minutes, usual_keys, usual_base): Usual) -> Self {
+        Self { age: minutes as usize, usual_keys, usual_base, ..Self::default() }
+    }
+
+    pub(super) fn learned(&self) -> Usual {
+        (u32::try_from(self.age).unwrap_or(u32::MAX), self.usual_keys, self.usual_base)
+    }
+
     /// Adds to the minute in progress.
     pub(super) fn add(&mut self, count: Count) {
         self.open.keys = self.open.keys.saturating_add(count.keys);

@@ -5,7 +5,6 @@
 
 use super::book::Symptom;
 use super::evidence::Evidence;
-use super::pairs::named;
 use crate::config::AnomalySection;
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{AlarmKind, Heavy, HeavyKey, HeavyPair, Pair};
@@ -117,7 +116,7 @@ impl HeavyHitters {
     pub(super) fn end_minute(&mut self, labels: &LabelList, now: Moment, symptoms: &mut Vec<Symptom>) {
         let mut hottest: BTreeMap<Pair, (Tally, u64)> = BTreeMap::new();
         let hot = self.keys.at_least(1).filter(|(_, tally)| tally.repeats >= self.hot_key_claims.into());
-        for (pair, tally) in hot.filter_map(|(key, it)| Some((named(key)?, it))) {
+        for (pair, tally) in hot.filter_map(|(key, it)| Some((Pair::of_bytes(key)?, it))) {
             let (most, keys) = hottest.entry(pair).or_default();
             *most = std::cmp::max_by_key(*most, tally, |tally| tally.claims);
             *keys += 1;
@@ -127,7 +126,7 @@ impl HeavyHitters {
             ..Symptom::new(AlarmKind::HotKey, Some(pair), tally.claims as f64, keys)
         }));
         for (bytes, tally) in self.pairs.at_least(self.storm_claims) {
-            if let Some(pair) = named(bytes).filter(|pair| !labels.has(pair)) {
+            if let Some(pair) = Pair::of_bytes(bytes).filter(|pair| !labels.has(pair)) {
                 let keys = self.keys.current.iter().filter(|counter| counter.key.starts_with(bytes)).count();
                 symptoms.push(Symptom::new(AlarmKind::Storm, Some(pair), tally.claims as f64, keys as u64));
             }
@@ -142,7 +141,7 @@ impl HeavyHitters {
         let seconds = (now.steady_ms.saturating_sub(self.began_ms[0]) as f64 / 1000.0).max(1.0);
         let pairs = self.pairs.top_of_both().into_iter().filter_map(|(bytes, tally)| {
             Some(HeavyPair {
-                pair: named(bytes)?,
+                pair: Pair::of_bytes(bytes)?,
                 per_second: tally.claims as f64 / seconds,
                 stopped_per_second: tally.special as f64 / seconds,
             })

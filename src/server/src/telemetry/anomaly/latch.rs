@@ -18,7 +18,7 @@ impl Latch {
     pub(super) fn new(kind: AlarmKind, section: &AnomalySection) -> Self {
         // A state ends as soon as two readings agree. Traffic comes and goes, so it needs a longer calm.
         let (minutes_to_begin, minutes_to_end) = match kind {
-            AlarmKind::InDoubt | AlarmKind::TimeHeld => (1, 2),
+            AlarmKind::InDoubt | AlarmKind::TimeHeld | AlarmKind::Stuck => (1, 2),
             AlarmKind::Clock => (2, 2),
             AlarmKind::ClockKeys => (1, section.calm_minutes),
             AlarmKind::HotKey | AlarmKind::Storm => (2, section.calm_minutes),
@@ -26,6 +26,11 @@ impl Latch {
             _ => (3, section.calm_minutes),
         };
         Self { minutes_to_begin, minutes_to_end, is_on: false, against: 0 }
+    }
+
+    /// Makes it an alarm without waiting.
+    pub(super) fn switch_on(&mut self) {
+        self.is_on = true;
     }
 
     /// Ends a minute with or without the symptom, and returns whether it is an alarm now.

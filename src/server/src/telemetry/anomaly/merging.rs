@@ -53,7 +53,11 @@ fn join(mut group: Vec<Alarm>) -> Option<Alarm> {
         all.nodes.extend(other.nodes);
         all.keys = all.keys.saturating_add(other.keys);
         if matches!(all.kind, AlarmKind::Storm | AlarmKind::InDoubt) {
-            all.now += other.now;
+            all.now = if all.kind == AlarmKind::InDoubt && all.keys > 0 {
+                all.keys as f64
+            } else {
+                all.now + other.now
+            };
             all.summary = wording::summary(all.kind, all.now, all.usual);
         }
         for client in other.clients {

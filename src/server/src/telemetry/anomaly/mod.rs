@@ -7,7 +7,7 @@
 //! |---|---|
 //! | shares of keys, now against usual | `compare`, `pairs`, `answers`; fed by `once`, `content`, `grants` |
 //! | heavy hitters | `heavy` |
-//! | fixed limits | `limits`, `clock_keys` |
+//! | fixed limits | `limits`, `plain_limits`, `clock_keys` |
 //! | a node against its peers | `limits` |
 //!
 //! `book` turns lasting symptoms into alarms, with `evidence` and `wording`. A node sees only the shards that it leads, so
@@ -31,6 +31,7 @@ mod limits;
 mod merging;
 mod once;
 mod pairs;
+mod plain_limits;
 mod series;
 mod shards;
 #[cfg(test)]
@@ -41,4 +42,5 @@ mod wording;
 pub use alarms::{Alarms, Readings};
 pub use detector::{Detector, Settings};
 pub use merging::merge;
+pub(crate) use pairs::Learned;
 pub use watch::{Counts, Finding, Signal, Watch};

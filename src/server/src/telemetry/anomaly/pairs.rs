@@ -5,7 +5,7 @@
 
 use super::book::Symptom;
 use super::clock_keys::ClockKeys;
-use super::compare::{Rule, Share, Unusual};
+use super::compare::{Rule, Share, Unusual, Usual};
 use crate::telemetry::report::{AlarmKind, Pair};
 use foldhash::HashMap;
 use hapax_core::Address;
@@ -18,6 +18,9 @@ const ELECTION_MINUTES: u32 = 10;
 const SAMPLES_USUAL: u32 = 128;
 /// No pair has more grants sampled in one minute, or followed at once.
 pub(super) const SAMPLES_MAX: u32 = 512;
+
+/// What is usual for each pair, as it is saved: its bytes, its shares, its calls a minute, and whether it has revisions.
+pub(crate) type Learned = Vec<(Vec<u8>, [Usual; 7], f64, bool)>;
 
 /// A share that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +109,7 @@ impl Row {
 
     fn end_minute(&mut self, rule: &Rule, widening: f64, symptoms: &mut Vec<Symptom>) {
         let mut found = |kind, Unusual { now, usual, keys }, has_usual: bool| {
-            let symptom = Symptom::new(kind, named(&self.bytes), now, keys.into());
+            let symptom = Symptom::new(kind, Pair::of_bytes(&self.bytes), now, keys.into());
             symptoms.push(Symptom { usual: has_usual.then_some(usual), ..symptom });
         };
         for (measure, share) in Measure::ALL.into_iter().zip(&mut self.shares) {
@@ -175,6 +178,33 @@ impl Pairs {
         Some(row)
     }
 
+    pub(super) fn learned(&self) -> Learned {
+        let of = |it: &Row| {
+            (it.bytes.to_vec(), it.shares.each_ref().map(Share::learned), it.usual_calls, it.has_revisions)
+        };
+        self.rows.iter().map(of).collect()
+    }
+
+    /// Begins with these rows, and returns the minutes of the oldest.
+    pub(super) fn restore(&mut self, learned: Learned, hash_of: impl Fn(&[u8]) -> u64) -> usize {
+        debug_assert!(self.rows.is_empty(), "nothing is counted before the start");
+        for (bytes, usual, usual_calls, has_revisions) in learned.into_iter().take(ROWS_MAX) {
+            let hash = hash_of(&bytes);
+            let shares = usual.map(Share::with);
+            self.row_of.insert(hash, self.rows.len());
+            self.rows.push(Row {
+                hash,
+                bytes: bytes.into(),
+                shares,
+                usual_calls,
+                has_revisions,
+                minutes: usual[0].0,
+                ..Row::default()
+            });
+        }
+        self.rows.iter().map(|row| row.minutes as usize).max().unwrap_or(0)
+    }
+
     pub(super) fn get(&mut self, hash: u64) -> Option<&mut Row> {
         self.row_of.get(&hash).map(|index| &mut self.rows[*index])
     }
@@ -214,10 +244,4 @@ impl Pairs {
             *row = Row { hash, bytes: address.pair_bytes().into(), ..Row::default() };
         }
     }
-}
-
-/// The names in the start of an address.
-pub(super) fn named(bytes: &[u8]) -> Option<Pair> {
-    let (tenant, operation) = Address::pair_of(bytes)?;
-    Some(Pair { tenant: tenant.to_owned(), operation: operation.to_owned() })
 }

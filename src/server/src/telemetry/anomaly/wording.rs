@@ -4,21 +4,24 @@
 //! backticks and can be pasted: the names of tenants and operations need no quoting.
 
 use super::book::Symptom;
-use crate::telemetry::report::{AlarmKind, Unit};
+use crate::telemetry::balance::Entry;
+use crate::telemetry::report::{AlarmKind, Group, Unit};
 use crate::text::times::span;
 
 pub(super) fn unit(kind: AlarmKind) -> Unit {
     match kind {
         AlarmKind::HotKey | AlarmKind::Storm => Unit::PerMinute,
         AlarmKind::InDoubt => Unit::Claims,
-        AlarmKind::Clock | AlarmKind::TimeHeld | AlarmKind::SlowNode => Unit::Ms,
+        AlarmKind::Clock | AlarmKind::TimeHeld | AlarmKind::SlowNode | AlarmKind::Stuck => Unit::Ms,
         _ => Unit::Share,
     }
 }
 
 pub(super) fn summary(kind: AlarmKind, now: f64, usual: Option<f64>) -> String {
-    let usual = usual.unwrap_or_default();
-    let share = |what: &str| format!("{} {what}, usually {}", percent(now), percent(usual));
+    let usually = |lead: &str, show: fn(f64) -> String| {
+        usual.map_or(String::new(), |it| format!(", {lead} {}", show(it)))
+    };
+    let share = |what: &str| format!("{} {what}{}", percent(now), usually("usually", percent));
     match kind {
         AlarmKind::Mismatch => share("mismatches"),
         AlarmKind::Duplicates => share("duplicates"),
@@ -37,9 +40,56 @@ pub(super) fn summary(kind: AlarmKind, now: f64, usual: Option<f64>) -> String {
         AlarmKind::TimeHeld => format!("log time is held {} behind the clocks", time(now)),
         AlarmKind::ClockKeys => format!("{} of new keys are the current time", percent(now)),
         AlarmKind::SlowNode => {
-            format!("its log syncs take {} at p99, its peers' at most {}", time(now), time(usual))
+            format!(
+                "its log syncs take {} at p99, its peers' at most {}",
+                time(now),
+                time(usual.unwrap_or_default())
+            )
         }
+        AlarmKind::Refused => share("of calls are refused"),
+        AlarmKind::Failed => share("of runs fail"),
+        AlarmKind::Rejected => share("of runs are rejected"),
+        AlarmKind::Released => share("of grants are released without an outcome"),
+        AlarmKind::Stuck => format!("a claim has run for {}{}", time(now), usually("usually under", time)),
+        AlarmKind::Unprotected => share("of requests run unprotected"),
         AlarmKind::Unknown => String::new(),
+    }
+}
+
+/// The end of a summary whose kind has several causes.
+pub(super) fn cause(symptom: &Symptom) -> String {
+    let field = symptom.field.as_ref().map_or(String::new(), |field| format!(" ({field})"));
+    match (symptom.kind, symptom.cause) {
+        (AlarmKind::Refused, Some(Entry(Group::HolderRefused, code))) => {
+            format!(" after their grant: {code}{field}")
+        }
+        (AlarmKind::Refused, Some(Entry(_, code))) => format!(": {code}{field}"),
+        (AlarmKind::Failed, Some(Entry(_, "in_doubt"))) => ", and end in doubt".to_owned(),
+        (AlarmKind::Unprotected, Some(Entry::WITHOUT_KEY)) => ": they have no key".to_owned(),
+        (AlarmKind::Unprotected, Some(Entry(_, mode))) => format!(": the mode is {mode}"),
+        _ => String::new(),
+    }
+}
+
+/// What helps against refusals with this code.
+fn remedy(code: &str) -> &'static str {
+    match code {
+        "quota" => {
+            "The tenant's quota is full: raise max_records or max_inflight in its policy, or end its hanging claims"
+        }
+        "invalid" | "too_large" => {
+            "A client sends what the API or the policy does not take: check the last change of either"
+        }
+        "forbidden" | "unauthenticated" => {
+            "A client lacks the role caller here: check its entry in access.toml"
+        }
+        "overloaded" => "A client is over its rate in access.toml, or a queue of the cluster is full",
+        "too_late" => "Calls arrive after their not_after: check the client's clock and its queue",
+        "conflict" => "Holders report another outcome than the stored one: check your ledger for these keys",
+        "superseded" | "revision_conflict" => {
+            "Nearly no revision is taken: check whether the sender's numbers began again"
+        }
+        _ => "The cluster does not serve them: check its nodes, disks and regions",
     }
 }
 
@@ -123,6 +173,44 @@ pub(super) fn advice(symptom: &Symptom, node: &str) -> String {
             "The disk of {node} is much slower than its peers', so writes become slow if another node fails. Look there \
              with `iostat -x 1`; if the disk is failing, move its replicas away: `hapax node drain {node}`"
         ),
+        AlarmKind::Refused => {
+            let code = symptom.cause.map_or("", |Entry(_, code)| code);
+            let is_reply = matches!(code, "conflict" | "superseded" | "revision_conflict");
+            format!("{}. See the calls and their senders: {}", remedy(code), watch(if is_reply { code } else { "error" }))
+        }
+        AlarmKind::Failed if symptom.cause == Some(Entry(Group::Ended, "in_doubt")) => {
+            "The work raises an error, dies or outlasts its lease after its point of no return. Check the provider that it \
+             calls, and the workers. Read their reasons, and settle the doubts: `hapax console`"
+                .to_owned()
+        }
+        AlarmKind::Failed => format!(
+            "The work itself fails, and retries get the stored error. Check the provider that it calls, and the workers' \
+             last release. See the outcomes: {}",
+            watch("completed")
+        ),
+        AlarmKind::Rejected => format!(
+            "The work is refused for good, and retries get that answer. Check the provider's account and what the \
+             workers send to it. See the outcomes: {}",
+            watch("completed")
+        ),
+        AlarmKind::Released => format!(
+            "Workers give their grants back, so the work is not done. Check whether they reach their provider. Read \
+             their reasons: {}",
+            list("open")
+        ),
+        AlarmKind::Stuck => format!(
+            "A worker hangs while it holds a key, and all retries wait for it. Stop that worker, and bound such runs \
+             with max_hold_ms. List the running claims: {}",
+            list("claimed")
+        ),
+        AlarmKind::Unprotected if symptom.cause == Some(Entry::WITHOUT_KEY) => {
+            "A middleware lets requests without a key pass, so their retries run again. Check whether a client or a proxy \
+             drops the header, and then let the route require it."
+                .to_owned()
+        }
+        AlarmKind::Unprotected => "The policy is not enforced, so duplicates run again. Check your ledger, and set its \
+             mode to enforce in the file that this prints: `hapax policy show`"
+            .to_owned(),
         AlarmKind::Unknown => String::new(),
     }
 }

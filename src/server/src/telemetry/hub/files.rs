@@ -4,6 +4,7 @@
 //! written while the disk is short of room. After the close nothing is written, since the directory is then unlocked.
 
 use super::Hub;
+use crate::telemetry::{anomaly, balance};
 use hapax_host::env;
 use hapax_raft::base::atomic_file::Kind;
 use hapax_store::disk::Disk;
@@ -23,6 +24,12 @@ const FILE_NAME: &str = "telemetry";
 const KIND: Kind = Kind { magic: b"HPXTELEM", version: 1 };
 /// Just below what a file of this kind may hold.
 const FIGURES_BYTES_MAX: usize = (1 << 20) - 1024;
+
+const USUAL_FILE_NAME: &str = "telemetry-usual";
+const USUAL_KIND: Kind = Kind { magic: b"HPXUSUAL", version: 1 };
+
+/// What the alarms and the balance have learned.
+type Usual = (anomaly::Learned, balance::Learned);
 
 /// What the traffic and the alarms have saved.
 type Figures = (Vec<u8>, Vec<u8>);
@@ -45,6 +52,8 @@ struct State {
     /// The mark of the figures in the file.
     saved: Option<Mark>,
     has_failed: bool,
+    /// When what is usual was last written, by the steady clock.
+    usual_saved_ms: u64,
 }
 
 impl Files {
@@ -80,10 +89,15 @@ impl Files {
         if traffic.len() + alarms.len() > FIGURES_BYTES_MAX {
             alarms.clear();
         }
+        self.check_room()?;
+        KIND.save(self.disk.as_ref(), &self.dir.join(FILE_NAME), &(traffic, alarms))
+    }
+
+    fn check_room(&self) -> io::Result<()> {
         if self.disk.free_bytes(&self.dir)? < self.reserve_bytes.saturating_mul(2) {
             return Err(io::Error::other("less than twice storage.reserve_bytes is free"));
         }
-        KIND.save(self.disk.as_ref(), &self.dir.join(FILE_NAME), &(traffic, alarms))
+        Ok(())
     }
 }
 
@@ -104,6 +118,40 @@ impl Hub {
             Err(why) => why,
         };
         tracing::warn!(file = FILE_NAME, why, "the saved figures cannot be read: counting begins again");
+    }
+
+    /// Continues from what was learned, if anything was.
+    pub(super) fn restore_usual(&self) {
+        match USUAL_KIND.load::<Usual>(self.files.disk.as_ref(), &self.files.dir.join(USUAL_FILE_NAME)) {
+            Ok(None) => {}
+            Ok(Some((shares, run_times))) => {
+                self.alarms.restore_learned(shares);
+                self.balance.restore(run_times);
+            }
+            Err(error) => {
+                tracing::warn!(file = USUAL_FILE_NAME, %error, "what is usual cannot be read: learning begins again")
+            }
+        }
+    }
+
+    /// Writes what is usual: at most once a minute, and at the close.
+    fn save_usual(&self, state: &mut State) {
+        let now_ms = self.now().steady_ms;
+        if !state.is_closed
+            && Duration::from_millis(now_ms.saturating_sub(state.usual_saved_ms)) < self.minute
+        {
+            return;
+        }
+        state.usual_saved_ms = now_ms;
+
+        let usual: Usual = (self.alarms.learned(), self.balance.learned());
+        if usual != Usual::default()
+            && self.files.check_room().is_ok()
+            && let Err(error) =
+                USUAL_KIND.save(self.files.disk.as_ref(), &self.files.dir.join(USUAL_FILE_NAME), &usual)
+        {
+            tracing::warn!(%error, "what is usual was not saved");
+        }
     }
 
     pub(super) async fn write_files(self: Arc<Self>) {
@@ -142,6 +190,7 @@ impl Hub {
         let alarms = self.alarms.save();
         let mark = [answers, changes, self.traffic.labels().version(), xxh3_64(&alarms)];
         self.files.save(state, mark, || (self.traffic.save(self.now()), alarms));
+        self.save_usual(state);
     }
 }
 

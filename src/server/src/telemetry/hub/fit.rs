@@ -1,5 +1,7 @@
 //! Cuts a report until its JSON fits a frame. Pure.
 
+use crate::telemetry::balance;
+use crate::telemetry::report::Balances;
 use hapax_core::{Blob, ErrorCode, Refusal};
 use hapax_wire::limits::REPORT_BYTES;
 use serde::Serialize;
@@ -43,6 +45,11 @@ pub(crate) fn cut_longer<A: Serialize, B: Serialize>(one: &mut Vec<A>, other: &m
     let bytes = |json: serde_json::Result<Vec<u8>>| json.map_or(0, |json| json.len());
     let is_longer = bytes(serde_json::to_vec(one)) > bytes(serde_json::to_vec(other));
     0 < if is_longer { cut_end(one) } else { cut_end(other) }
+}
+
+/// Leaves only the most urgent balances a row of their own; returns whether there were more.
+pub(crate) fn cut_balances(balances: &mut Option<Balances>) -> bool {
+    balances.as_mut().is_some_and(|it| balance::keep_first(it, 20))
 }
 
 /// Adds the sign of a cut to a list, unless it is there.

@@ -9,7 +9,7 @@
 //! | `peers` | asks all nodes, and names those that give no answer |
 //! | `fit` | cuts a report until it fits a frame |
 //! | `labels` | keeps the label list the same on all nodes |
-//! | `doubts`, `clocks`, `syncs` | read what no answer shows |
+//! | `doubts`, `running`, `clocks`, `syncs` | read what no answer shows |
 //! | `files` | writes the journal, and saves the figures that outlive a restart |
 
 mod clocks;
@@ -19,6 +19,7 @@ pub(super) mod fit;
 mod labels;
 pub(super) mod parts;
 pub(super) mod peers;
+mod running;
 mod splits;
 mod syncs;
 
@@ -26,6 +27,7 @@ pub(super) use doubts::PairDoubts;
 
 use crate::config::{Config, MetricsSection};
 use crate::telemetry::anomaly::{Alarms, Readings};
+use crate::telemetry::balance::{Balance, Entry};
 use crate::telemetry::journal::Journal;
 use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::{Families, Kind, Metrics};
@@ -37,6 +39,7 @@ use futures_util::future::BoxFuture;
 use hapax_client::http_rules::KeyPresence;
 use hapax_core::{Address, Blob, ErrorCode, Event, Money, Operation, Refusal, Tenant};
 use hapax_host::env::{self, Env};
+use hapax_raft::base::grant_event::GrantEvent;
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::served::Served;
 use hapax_raft::node::Node;
@@ -63,6 +66,7 @@ pub struct Hub {
     minute: Duration,
     metrics: Arc<Metrics>,
     traffic: Traffic,
+    balance: Balance,
     alarms: Alarms,
     journal: Journal,
     watchers: Watchers,
@@ -92,6 +96,7 @@ impl Hub {
             minute: Duration::from_millis(config.anomaly.minute_ms),
             metrics,
             traffic: Traffic::new(&config.metrics, now),
+            balance: Balance::new(config.anomaly.minute_ms, now),
             alarms: Alarms::new(&config.anomaly, name, secret, now),
             journal: Journal::open(&config.explain, Arc::clone(disk), dir, reserve_bytes, name, env),
             watchers: Watchers::new(name, secret),
@@ -104,6 +109,7 @@ impl Hub {
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
         };
         hub.restore();
+        hub.restore_usual();
         Arc::new(hub)
     }
 
@@ -114,6 +120,7 @@ impl Hub {
         vec![
             hapax_host::task::spawn(Arc::clone(self).write_files()),
             hapax_host::task::spawn(Arc::clone(self).end_minutes()),
+            hapax_host::task::spawn(Arc::clone(self).count_lapses()),
             hapax_host::task::spawn(Arc::clone(self).compare_syncs()),
             hapax_host::task::spawn(Arc::clone(self).share_labels()),
         ]
@@ -135,7 +142,9 @@ impl Hub {
     /// Adds the families of every part.
     pub fn scrape(&self, node: &Node, families: &mut Families) {
         let doubts = doubts::sums(&self.doubts.read(node));
+        self.traffic.follow_balance(&self.balance);
         self.traffic.scrape(&doubts, families);
+        self.traffic.scrape_running(&running::by_pair(node), families);
         self.alarms.scrape(&self.traffic.labels(), families);
         self.journal.scrape(families);
         self.spans.scrape(families);
@@ -149,6 +158,11 @@ impl Hub {
     /// Counts a request that a middleware has brought, by its key.
     pub fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         self.traffic.count_key(&Address::operation_prefix(tenant, operation), key, self.now());
+    }
+
+    /// Counts a request that a middleware lets pass without a key.
+    pub fn count_without_key(&self, pair: &[u8]) {
+        self.balance.count(pair, Entry::WITHOUT_KEY);
     }
 
     /// Counts what was notable of a request that a middleware has brought.
@@ -182,7 +196,10 @@ impl Hub {
         let now = self.now();
         self.syncs.lock().advance(node.context().log.stats().sync_buckets, now.steady_ms);
         let peer_sync_p99_ms = self.peer_sync_p99_ms.lock().clone();
+        // Before the end of the minute takes rows away from pairs.
+        self.traffic.follow_balance(&self.balance);
         let readings = Readings {
+            balances: &self.balance.end_minute(&running::by_pair(node)),
             labels: &self.traffic.labels(),
             doubts: &doubts::sums(&self.doubts.read(node)),
             clock_offset_ms: clocks::offset_ms(node),
@@ -227,6 +244,7 @@ impl Hub {
     fn take(&self, served: &[Served<'_>]) {
         let now = self.now();
         self.traffic.take(served, now);
+        self.balance.take(served);
         self.alarms.take(served, now);
         self.journal.take(served, now);
         self.watchers.take(served, now);
@@ -251,6 +269,10 @@ impl Observer for Hub {
     fn protected(&self, address: &Address, value: Money) {
         self.traffic.protected(address, value, self.now());
         self.changes.fetch_add(1, Ordering::Release);
+    }
+
+    fn grants(&self, events: &[(&Address, GrantEvent)]) {
+        self.balance.take_grants(events);
     }
 
     fn proposed(&self, _shard: u32, commands: usize) {

@@ -3,8 +3,10 @@
 //! Contract: they travel between nodes as JSON, so a released field keeps its name and meaning, and a new one needs a default.
 //! Keys are shown: the node that was asked by the client hides them. Each answer fits a frame, and says if it was cut for that.
 
-use super::{Hub, PairDoubts, clocks, fit, not_running, splits};
-use crate::telemetry::report::{Alarm, Heavy, Pair, SplitRow, WatchFilter, Watched};
+use super::{Hub, PairDoubts, clocks, doubts, fit, not_running, running, splits};
+use crate::telemetry::report::{
+    Alarm, Balances, Heavy, Pair, RunningClaim, SplitRow, TenantReport, WatchFilter, Watched,
+};
 use crate::telemetry::traffic::TrafficReport;
 use crate::text::values;
 use hapax_core::{Address, Blob, ErrorCode, Key, Operation, Refusal, Tenant};
@@ -27,6 +29,8 @@ pub(crate) enum Ask {
     State,
     /// Answered with [`AlarmsPart`].
     Alarms { past_ms: u64 },
+    /// Answered with its part of [`TenantReport`].
+    Tenant { tenant: String },
     /// Answered with the journal's lines.
     Lines { pair: Pair, key_hex: String },
     /// Answered with what the watch has seen since it last asked.
@@ -54,6 +58,8 @@ pub(crate) struct StatePart {
     pub(crate) alarms: Vec<Alarm>,
     #[serde(default)]
     pub(crate) splits: Vec<SplitRow>,
+    #[serde(default)]
+    pub(crate) balances: Option<Balances>,
     pub(crate) is_cut: bool,
 }
 
@@ -119,7 +125,7 @@ impl Hub {
         match ask {
             Ask::State => fit::json(self.state_part(&node), |part| {
                 part.is_cut = true;
-                fit::cut_longer(&mut part.alarms, &mut part.doubts)
+                fit::cut_balances(&mut part.balances) || fit::cut_longer(&mut part.alarms, &mut part.doubts)
             }),
             Ask::Alarms { past_ms } => {
                 let (alarms, is_learning) = (self.alarms.list(past_ms, now), self.alarms.is_learning());
@@ -128,6 +134,7 @@ impl Hub {
                     fit::cut_end(&mut part.alarms) > 0
                 })
             }
+            Ask::Tenant { tenant } => fit::whole(self.tenant_part(&node, &Tenant::new(tenant)?)),
             Ask::Lines { pair, key_hex } => {
                 // A scan may outlast the node.
                 drop(node);
@@ -143,6 +150,28 @@ impl Hub {
             Ask::Labels { newer_than } => {
                 fit::whole(Some(self.traffic.labels()).filter(|list| list.version() > newer_than))
             }
+        }
+    }
+
+    fn balances(&self, node: &Node, tenant: Option<&Tenant>) -> Balances {
+        self.balance.report(tenant, &running::by_pair(node), &node.context().map.policies().index, self.now())
+    }
+
+    fn tenant_part(&self, node: &Node, tenant: &Tenant) -> TenantReport {
+        let claim = |(age_ms, address)| RunningClaim {
+            pair: Pair::of(&address),
+            key: self.alarms.shown_key(&address),
+            age_ms,
+        };
+        let doubts =
+            doubts::sums(&self.doubts.read(node)).into_iter().filter(|it| tenant.covers(&it.pair.tenant));
+        TenantReport {
+            balances: self.balances(node, Some(tenant)),
+            minutes: self.balance.minutes(tenant),
+            minute_ms: u64::try_from(self.minute.as_millis()).unwrap_or(u64::MAX),
+            oldest: running::oldest(node, tenant).into_iter().map(claim).collect(),
+            doubts: doubts.take(DOUBTS_MAX).collect(),
+            ..TenantReport::default()
         }
     }
 
@@ -163,6 +192,7 @@ impl Hub {
             doubts: self.doubts.read(node).iter().take(DOUBTS_MAX).cloned().collect(),
             alarms,
             splits: splits::rows(node),
+            balances: Some(self.balances(node, None)),
             is_cut: false,
         }
     }

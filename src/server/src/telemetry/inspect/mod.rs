@@ -3,6 +3,7 @@
 //! Contract: it needs no quorum, and a silent node delays an answer only briefly. The state and the busiest pairs are gathered
 //! at most once a second, however many ask. Every answer fits a client's frame; one that was cut for that says so.
 
+mod inbox;
 mod question;
 mod reports;
 mod routes;
@@ -15,9 +16,9 @@ pub use routes::{Trouble, TroubleKind, route_reasons, troubles};
 
 use crate::telemetry::hub::parts::{Ask, StatePart};
 use crate::telemetry::hub::peers::{self, Absence};
-use crate::telemetry::hub::{Hub, not_running};
+use crate::telemetry::hub::{Hub, fit, not_running};
 use crate::telemetry::report::{ClusterState, Pair, Question, Top, WatchFilter};
-use hapax_core::{Blob, Refusal};
+use hapax_core::{Blob, Principal, Refusal};
 use hapax_host::env;
 use hapax_raft::node::Node;
 use routes::LatestRoutes;
@@ -78,10 +79,37 @@ impl Inspection {
                 reports::explanation_json(self.ask_all(&node, &ask).await, me)
             }
             Question::Watch(filter) => self.watch(&node, watch, filter).await,
-            Question::Region(_) => {
+            Question::Tenant { tenant } => {
+                let parts = self.ask_all(&node, &Ask::Tenant { tenant: tenant.clone() }).await;
+                reports::tenant_json(parts, tenant, &node.context().map.policies().index, sees)
+            }
+            Question::Region(_) | Question::Inbox => {
                 Err(Refusal::definite(hapax_core::ErrorCode::Invalid, "this is no question for telemetry"))
             }
         }
+    }
+
+    /// The JSON of the answer to [`Question::Inbox`].
+    ///
+    /// # Errors
+    /// `unavailable` if the node does not run.
+    pub async fn inbox(&self, client: &Principal) -> Result<Blob, Refusal> {
+        let node = self.hub.node()?;
+        let access = node.context().config.security.access();
+        let grants = access.grants(client);
+        let needs_pairs = !inbox::scopes(grants).iter().all(inbox::is_one_range);
+        let gathered = if needs_pairs { Some(self.gathered(&node).await?) } else { None };
+
+        let mut ranges = inbox::ranges(grants, gathered.as_ref().map(|it| &it.0));
+        match Arc::clone(&self.routes).get(&node).await {
+            Some(Ok(status)) => inbox::add_routes(&mut ranges, grants, &status),
+            Some(Err(why)) => {
+                ranges.gaps.push(format!("Homes, gaps and conflicts of regions are not known: {why}."))
+            }
+            None => {}
+        }
+        client.as_str().clone_into(&mut ranges.client);
+        fit::whole(ranges)
     }
 
     async fn watch(&self, node: &Node, id: u64, filter: &WatchFilter) -> Result<Blob, Refusal> {
@@ -127,8 +155,10 @@ async fn gather(hub: &Arc<Hub>, node: &Node, routes: Arc<LatestRoutes>) -> Optio
     );
     let heard: Vec<_> =
         statuses.into_iter().zip(parts).map(|(status, part)| state::Heard { status, part }).collect();
+    let own = node.table().nodes.into_iter().find(|it| it.id == node.context().config.node.as_u64());
     let merge = move || {
         let (mut state, top) = state::merge(&map, &heard, me, at_ms);
+        state.client_addr = own.map(|it| it.client_addr);
         if let Some(routes) = routes {
             routes::add(&mut state, routes);
         }

@@ -33,9 +33,14 @@ pub fn parse(json: &[u8]) -> Result<Question, Refusal> {
 /// `invalid`, with the field.
 pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
     let (verb, tenant, operation, key_hex) = match question {
-        Question::State | Question::Top | Question::Anomalies { .. } | Question::Region(_) => {
+        Question::State
+        | Question::Top
+        | Question::Anomalies { .. }
+        | Question::Region(_)
+        | Question::Inbox => {
             return Ok(None);
         }
+        Question::Tenant { tenant } => return Ok(Tenant::new(tenant).map(|_| None)?),
         Question::Explain { pair, key_hex } => {
             ("explain", Some(&pair.tenant), Some(&pair.operation), Some(key_hex))
         }
@@ -54,8 +59,17 @@ pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
 /// # Errors
 /// `forbidden` or `unauthenticated`.
 pub fn check(access: &Access, client: &Principal, question: &Question) -> Result<(), Refusal> {
-    if let Question::Region(question) = question {
-        return check_region(access, client, question);
+    match question {
+        Question::Region(question) => return check_region(access, client, question),
+        Question::Tenant { tenant } if access.check_operator(client, Some(tenant), None).is_ok() => {
+            return Ok(());
+        }
+        Question::Inbox if super::inbox::scopes(access.grants(client)).is_empty() => {
+            let why = "this needs the role resolver, reader or operator";
+            return Err(Refusal::definite(hapax_core::ErrorCode::Forbidden, why));
+        }
+        Question::Inbox => return Ok(()),
+        _ => {}
     }
     let Some(Target { tenant, operation, .. }) = target(question)? else {
         return access.check_monitor(client);

@@ -3,9 +3,14 @@
 use super::{Named, SeesKeys};
 use crate::telemetry::hub::fit;
 use crate::telemetry::hub::parts::{AlarmsPart, cut_watched};
-use crate::telemetry::report::{Alarm, Anomalies, ClusterState, Lines, Missing, Top, Watched};
-use crate::telemetry::{anomaly, journal};
-use hapax_core::{Blob, Refusal};
+use crate::telemetry::report::{
+    Alarm, Anomalies, ClusterState, Lines, Missing, OTHER, Pair, TenantReport, Top, Watched,
+};
+use crate::telemetry::{anomaly, balance, journal};
+use hapax_core::{Blob, Policies, Refusal};
+
+/// The pairs of a tenant whose policies are shown.
+const POLICIES_MAX: usize = 50;
 
 /// The sign that a node has cut its part, or the whole report.
 pub(super) fn was_cut(node: &str) -> Missing {
@@ -17,7 +22,7 @@ pub(super) fn state_json(mut state: ClusterState, sees: SeesKeys<'_>) -> Result<
     hide_keys(&mut state.alarms, sees);
     fit::json(state, |state| {
         fit::note(&mut state.missing, was_cut(&state.node));
-        fit::cut_longer(&mut state.alarms, &mut state.shards)
+        fit::cut_balances(&mut state.balances) || fit::cut_longer(&mut state.alarms, &mut state.shards)
     })
 }
 
@@ -25,7 +30,7 @@ pub(super) fn top_json(mut top: Top, me: &str, sees: SeesKeys<'_>) -> Result<Blo
     top.keys.iter_mut().filter(|it| !sees(Some(&it.pair))).for_each(|it| it.key.hide());
     fit::json(top, |top| {
         fit::note(&mut top.missing, was_cut(me));
-        fit::cut_longer(&mut top.pairs, &mut top.keys)
+        fit::cut_balances(&mut top.balances) || fit::cut_longer(&mut top.pairs, &mut top.keys)
     })
 }
 
@@ -43,6 +48,31 @@ pub(super) fn anomalies_json(
     fit::json(Anomalies { at_ms, alarms, learning, missing }, |it| {
         fit::note(&mut it.missing, was_cut(me));
         fit::cut_end(&mut it.alarms) > 0
+    })
+}
+
+pub(super) fn tenant_json(
+    parts: Vec<Named<TenantReport>>,
+    tenant: &str,
+    policies: &Policies,
+    sees: SeesKeys<'_>,
+) -> Result<Blob, Refusal> {
+    let (parts, missing) = split(parts);
+    let mut report = balance::merge_tenant(parts.into_iter().map(|(_, part)| part).collect());
+    report.missing = missing;
+    report.oldest.iter_mut().filter(|it| !sees(Some(&it.pair))).for_each(|it| it.key.hide());
+
+    let named = report.balances.rows.iter().map(|row| row.pair.clone()).filter(|it| it.tenant != OTHER);
+    let others = Pair { tenant: tenant.to_owned(), operation: OTHER.to_owned() };
+    let with_policy = |pair: Pair| {
+        let policy = policies.find(&pair.tenant, &pair.operation).clone();
+        (pair, policy)
+    };
+    report.policies =
+        named.take(POLICIES_MAX).chain([others]).filter(|it| sees(Some(it))).map(with_policy).collect();
+    fit::json(report, |it| {
+        it.balances.is_partial = true;
+        fit::cut_end(&mut it.doubts) > 0
     })
 }
 

@@ -10,7 +10,7 @@ use crate::telemetry::report::{
     ClusterState, Condition, Doubts, HeavyKey, Missing, NodeRow, NodeState, Pair, ReplicaRow, ShardRow,
     SplitRow, Top,
 };
-use crate::telemetry::{anomaly, traffic};
+use crate::telemetry::{anomaly, balance, traffic};
 use hapax_core::META_SHARD;
 use hapax_wire::ids::{NodeId, ReplicaId};
 use hapax_wire::map::{Map, MapNode, Row, SplitStage};
@@ -57,9 +57,13 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
     let missing: Vec<Missing> = nodes.iter().filter_map(|(node, heard)| missing(node, heard)).collect();
     let roles = heard.iter().flat_map(Heard::replicas).map(|it| ((it.shard, it.replica), it.role)).collect();
     let rows = map.rows.iter().filter(|row| row.shard != META_SHARD && map.unopened(row.shard).is_none());
+    let balances = heard.iter().map(|it| it.part.as_ref().ok()?.balances.as_ref());
+    let balances = balances.clone().any(|it| it.is_some()).then(|| balance::merge(balances));
     let mut state = ClusterState {
         at_ms,
         node: me,
+        client_addr: None,
+        balances: balances.clone(),
         condition: Condition::Healthy,
         reasons: Vec::new(),
         claims_per_second: traffic.claims_per_second,
@@ -78,7 +82,7 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
     };
     (state.condition, state.reasons) = judge(&state, &nodes);
     let keys = keys(heavy.into_iter().flat_map(|it| it.keys));
-    (state, Top { at_ms, pairs: traffic.pairs, keys, missing })
+    (state, Top { at_ms, pairs: traffic.pairs, keys, balances, missing })
 }
 
 fn leaders<'a>(nodes: &Nodes<'a>) -> Leaders<'a> {

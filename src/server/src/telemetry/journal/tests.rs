@@ -63,6 +63,7 @@ impl Given {
             principal: &self.principal,
             from: Some([10, 0, 3, 9].into()),
             trace: TraceParent::new([0x4b; 16], [1; 8], 1),
+            trace_state: None,
             timing: Timing::default(),
         }
     }

@@ -54,6 +54,8 @@ pub fn of_node(node: &Node) -> Families {
     let help = "Shows the newest command format that all nodes are known to support; see \
              docs/operating/upgrade.md.";
     families.single(Kind::Gauge, "hapax_command_format", help, format);
+    let help = "Shows how many nodes the cluster has, by this node's map.";
+    families.single(Kind::Gauge, "hapax_members", help, node.map().nodes.len() as f64);
     let changes = float(*node.table_changes().borrow());
     let help = "Counts the leader changes that this node's replicas have seen.";
     families.single(Kind::Counter, "hapax_leader_changes_total", help, changes);

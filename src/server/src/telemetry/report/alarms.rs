@@ -37,6 +37,18 @@ pub enum AlarmKind {
     ClockKeys,
     /// A node's log syncs much more slowly than its peers'.
     SlowNode,
+    /// Many calls are refused with an error.
+    Refused,
+    /// Many runs end as an error.
+    Failed,
+    /// Most runs end as rejected.
+    Rejected,
+    /// Most grants are released without an outcome.
+    Released,
+    /// A claim runs far longer than usual.
+    Stuck,
+    /// Requests run without protection.
+    Unprotected,
     /// A kind that a newer node reports.
     #[serde(other)]
     Unknown,
@@ -44,7 +56,7 @@ pub enum AlarmKind {
 
 impl AlarmKind {
     /// All kinds that this version raises.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 21] = [
         Self::Mismatch,
         Self::Duplicates,
         Self::NoDuplicates,
@@ -60,6 +72,12 @@ impl AlarmKind {
         Self::TimeHeld,
         Self::ClockKeys,
         Self::SlowNode,
+        Self::Refused,
+        Self::Failed,
+        Self::Rejected,
+        Self::Released,
+        Self::Stuck,
+        Self::Unprotected,
     ];
 
     /// Whether it is about a node, not about a tenant and an operation.
@@ -87,6 +105,12 @@ impl AlarmKind {
             Self::TimeHeld => "time_held",
             Self::ClockKeys => "clock_keys",
             Self::SlowNode => "slow_node",
+            Self::Refused => "refused",
+            Self::Failed => "failed",
+            Self::Rejected => "rejected",
+            Self::Released => "released",
+            Self::Stuck => "stuck",
+            Self::Unprotected => "unprotected",
             Self::Unknown => "unknown",
         }
     }

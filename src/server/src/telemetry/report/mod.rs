@@ -7,12 +7,16 @@
 
 mod alarms;
 mod answers;
+mod balance;
+mod inbox;
 mod regions;
 mod state;
 mod traffic;
 
 pub use alarms::{Alarm, AlarmKind, Anomalies, ClientCount, Example, Heavy, HeavyKey, HeavyPair, Unit};
 pub use answers::{AnswerLine, Explanation, Lines, Reach, WatchFilter, Watched};
+pub use balance::{BalanceRow, Balances, Counts, Group, RunningClaim, TenantReport};
+pub use inbox::{DoubtRange, InboxRanges};
 pub use regions::{ConflictPage, ConflictRow, RegionQuestion, RunRow};
 pub use state::{ClusterState, Condition, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow};
 pub use traffic::{Amount, Day, Doubts, OperationRow, PairRow, Top};
@@ -33,6 +37,13 @@ pub struct Pair {
 }
 
 impl Pair {
+    /// The names in the start of an address.
+    #[must_use]
+    pub fn of_bytes(bytes: &[u8]) -> Option<Self> {
+        let (tenant, operation) = Address::pair_of(bytes)?;
+        Some(Self { tenant: tenant.to_owned(), operation: operation.to_owned() })
+    }
+
     /// The pair of an address.
     #[must_use]
     pub fn of(address: &Address) -> Self {
@@ -97,6 +108,13 @@ pub enum Question {
     },
     /// Answered with [`Watched`]: the answers since this connection last asked with the same filter. Role operator.
     Watch(WatchFilter),
+    /// Answered with [`TenantReport`]. Role monitor, or operator for the tenant.
+    Tenant {
+        /// The tenant.
+        tenant: String,
+    },
+    /// Answered with [`InboxRanges`]. Role resolver, reader or operator, for any tenant.
+    Inbox,
     /// About routes.
     Region(RegionQuestion),
 }

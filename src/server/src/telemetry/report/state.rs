@@ -1,6 +1,6 @@
 //! The state of the whole cluster, for the page and `hapax status`.
 
-use super::{Alarm, Day, Doubts, Missing, OperationRow, PairRow};
+use super::{Alarm, Balances, Day, Doubts, Missing, OperationRow, PairRow};
 use hapax_core::regions::orders::RegionStatus;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,9 @@ pub struct ClusterState {
     pub at_ms: u64,
     /// The node that gathered it.
     pub node: String,
+    /// That node's address for clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_addr: Option<String>,
     /// Whether the cluster serves.
     pub condition: Condition,
     /// Why it is not healthy, each a short clause such as "node-3 is silent".
@@ -29,6 +32,9 @@ pub struct ClusterState {
     pub operations: Vec<OperationRow>,
     /// The 20 busiest pairs.
     pub pairs: Vec<PairRow>,
+    /// The balances of the last five minutes; absent if no node keeps any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub balances: Option<Balances>,
     /// All nodes of the map.
     pub nodes: Vec<NodeRow>,
     /// All data shards that serve.
@@ -50,7 +56,7 @@ pub struct ClusterState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Condition {
-    /// Every node is ready, every shard has a leader, and no claim is in doubt.
+    /// Every node is ready, every shard has a leader, no claim is in doubt, and no alarm is active.
     Healthy,
     /// Every shard has a leader, but something needs attention.
     Degraded,

@@ -1,6 +1,6 @@
 //! Reports of traffic, and of what it is worth.
 
-use super::{HeavyKey, Missing, Pair};
+use super::{Balances, HeavyKey, Missing, Pair};
 use serde::{Deserialize, Serialize};
 
 /// The last 24 hours.
@@ -28,6 +28,18 @@ pub struct Amount {
     pub minor_units: u128,
     /// The decimal places of the currency: 2 for EUR, 0 for JPY; `None` for an unknown code.
     pub decimals: Option<u8>,
+}
+
+impl Amount {
+    /// So many minor units of a currency.
+    #[must_use]
+    pub fn new(currency: &str, minor_units: u128) -> Self {
+        Self {
+            currency: currency.to_owned(),
+            minor_units,
+            decimals: crate::text::currencies::decimals(currency),
+        }
+    }
 }
 
 /// The claims in doubt of one pair.
@@ -97,6 +109,9 @@ pub struct Top {
     pub pairs: Vec<PairRow>,
     /// The keys with most refused and replayed claims, the busiest first.
     pub keys: Vec<HeavyKey>,
+    /// The balances of the last five minutes; absent if no node keeps any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub balances: Option<Balances>,
     /// The nodes whose traffic is missing.
     pub missing: Vec<Missing>,
 }

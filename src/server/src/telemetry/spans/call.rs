@@ -32,6 +32,7 @@ fn parts(timing: &Timing) -> impl Iterator<Item = (&'static str, u32)> {
 /// What the spans of a call are made from.
 pub(super) struct SampledCall {
     parent: TraceParent,
+    trace_state: Option<String>,
     verb: &'static str,
     shard: u32,
     /// [`Address::pair_bytes`]; `None` for a listing.
@@ -54,6 +55,7 @@ impl SampledCall {
         let reply = &served.answer.reply;
         let mut call = Self {
             parent: served.trace?,
+            trace_state: served.trace_state.map(str::to_owned),
             verb: served.verb,
             shard: served.shard,
             pair: served.address.map(|address| address.pair_bytes().into()),
@@ -84,8 +86,9 @@ impl SampledCall {
 
     /// The call's span, then its children. `random` gives their ids.
     pub(super) fn spans(&self, scope: &InstrumentationScope, random: &impl Fn() -> u64) -> Vec<SpanData> {
+        let state: TraceState = self.trace_state.as_ref().and_then(|it| it.parse().ok()).unwrap_or_default();
         let span = |name: &str, parent_span_id, start: Duration, us: u64| SpanData {
-            span_context: context(self.parent, random().max(1).to_be_bytes(), false),
+            span_context: context(self.parent, random().max(1).to_be_bytes(), false, state.clone()),
             parent_span_id,
             parent_span_is_remote: false,
             span_kind: SpanKind::Internal,
@@ -109,7 +112,8 @@ impl SampledCall {
             status: self.status(),
             ..span(self.verb, SpanId::from_bytes(self.parent.span_id()), start, total_us)
         };
-        let link = |first: TraceParent| Link::with_context(context(first, first.span_id(), true));
+        let link =
+            |first: TraceParent| Link::with_context(context(first, first.span_id(), true, TraceState::NONE));
         whole.links.links.extend(self.first_run.map(link));
         let id = whole.span_context.span_id();
         let mut spans = vec![whole];
@@ -148,7 +152,7 @@ impl SampledCall {
 }
 
 /// A span in the trace of `parent`.
-fn context(parent: TraceParent, span_id: [u8; 8], is_remote: bool) -> SpanContext {
+fn context(parent: TraceParent, span_id: [u8; 8], is_remote: bool, state: TraceState) -> SpanContext {
     let (trace_id, span_id) = (TraceId::from_bytes(parent.trace_id()), SpanId::from_bytes(span_id));
-    SpanContext::new(trace_id, span_id, TraceFlags::new(parent.flags()), is_remote, TraceState::NONE)
+    SpanContext::new(trace_id, span_id, TraceFlags::new(parent.flags()), is_remote, state)
 }

@@ -1,24 +1,26 @@
 //! Sends the queued spans to the receiver.
 //!
-//! Contract: one request at a time, each with a time limit and sent once. The address is the configured one, whatever
+//! Contract: one request at a time. The address is the configured one, whatever
 //! the `OTEL_*` variables say. Losses are logged at most once a minute.
 
 use super::queue::{Counts, Queue};
+use super::receiver::Receiver;
 use hapax_host::env::Env;
 use opentelemetry::{InstrumentationScope, KeyValue};
-use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _};
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
+use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::resource::EnvResourceDetector;
-use opentelemetry_sdk::trace::{SpanData, SpanExporter as _};
+use opentelemetry_sdk::trace::SpanData;
 use parking_lot::Mutex;
+use prost::Message as _;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// The pause after the queue was emptied.
 const EXPORT_INTERVAL: Duration = Duration::from_millis(500);
-/// The time limit of one request.
-const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The least time between two log lines about losses.
 const LOSS_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The most spans in one request.
@@ -27,8 +29,8 @@ const BATCH_SPANS: u64 = 512;
 /// The way from the queue to the receiver.
 pub(super) struct Exporter {
     url: String,
-    /// The client, or why there is none.
-    client: Result<SpanExporter, String>,
+    receiver: Receiver,
+    resource: ResourceAttributesWithSchema,
     scope: InstrumentationScope,
     env: Env,
     queue: Arc<Mutex<Queue>>,
@@ -38,12 +40,18 @@ pub(super) struct Exporter {
 
 impl Exporter {
     pub(super) fn new(url: String, node: &str, env: &Env, queue: Arc<Mutex<Queue>>) -> Self {
-        let client = client(&url, node);
-        if let Err(error) = &client {
-            tracing::error!(error, "no spans can be sent: unset OTEL_EXPORTER_OTLP_COMPRESSION, and restart");
-        }
+        let receiver = Receiver::new(url.clone(), env);
+        let resource = (&resource(node)).into();
         let scope = InstrumentationScope::builder("hapax").build();
-        Self { url, client, scope, env: env.clone(), queue, sending: tokio::sync::Mutex::default() }
+        Self {
+            url,
+            receiver,
+            resource,
+            scope,
+            env: env.clone(),
+            queue,
+            sending: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Sends until the task is aborted.
@@ -92,13 +100,9 @@ impl Exporter {
     }
 
     async fn send(&self, spans: Vec<SpanData>) -> Result<(), String> {
-        let client = self.client.as_ref().map_err(String::clone)?;
-        match timeout(EXPORT_TIMEOUT, client.export(spans)).await {
-            Ok(Ok(())) => Ok(()),
-            // The library reports a status other than 2xx as a network error, too.
-            Ok(Err(_)) => Err("the receiver cannot be reached, or refused the request".to_owned()),
-            Err(_) => Err("the receiver did not answer in time".to_owned()),
-        }
+        let resource_spans = group_spans_by_resource_and_scope(spans, &self.resource);
+        let body = ExportTraceServiceRequest { resource_spans }.encode_to_vec();
+        self.receiver.send(body).await.map_err(|error| error.to_string())
     }
 
     /// Logs what was lost between two readings, and returns whether anything was.
@@ -114,16 +118,13 @@ impl Exporter {
     }
 }
 
-/// The library takes headers and compression from the environment, and so does the resource its further attributes.
-fn client(url: &str, node: &str) -> Result<SpanExporter, String> {
-    let builder = SpanExporter::builder().with_http().with_protocol(Protocol::HttpBinary).with_endpoint(url);
-    // The library's own limit leaves out the answer's body, so the one in `send` comes first.
-    let mut client = builder.with_timeout(EXPORT_TIMEOUT * 2).build().map_err(|error| error.to_string())?;
+/// The attributes of the node, and those that the environment adds or replaces.
+fn resource(node: &str) -> Resource {
     let resource = Resource::builder_empty()
         .with_service_name("hapax")
         .with_attribute(KeyValue::new("service.instance.id", node.to_owned()))
         .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
         .with_detector(Box::new(EnvResourceDetector::new()));
-    client.set_resource(&resource.build());
-    Ok(client)
+    let name = std::env::var("OTEL_SERVICE_NAME").ok().filter(|name| !name.is_empty());
+    resource.with_attributes(name.map(|name| KeyValue::new("service.name", name))).build()
 }

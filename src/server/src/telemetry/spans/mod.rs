@@ -7,6 +7,7 @@
 mod call;
 mod export;
 mod queue;
+mod receiver;
 #[cfg(test)]
 mod tests;
 

@@ -39,6 +39,7 @@ impl Call {
             principal: &self.2,
             from: None,
             trace: TraceParent::new([1; 16], [2; 8], flags),
+            trace_state: None,
             timing: TIMING,
         }
     }

@@ -2,7 +2,9 @@
 
 use super::call::{ClaimReply, Level};
 use super::histogram::{Histogram, LONG_BOUNDS, SHORT_BOUNDS};
+use super::labels::LabelList;
 use super::rows::{Counts, OperationCounts, PairCounts, Row, others_of};
+use crate::telemetry::balance::{Entry, Running, Runs};
 use crate::telemetry::meaning::{Import, Notable};
 use crate::telemetry::metrics::{Families, Kind};
 use crate::telemetry::report::{Doubts, OTHER, Pair};
@@ -18,6 +20,7 @@ type OperationRows = [Row<String, OperationCounts>];
 /// Adds all families; `doubts` are those of the shards that this node leads.
 pub(super) fn add(counts: &Counts, doubts: &[Doubts], families: &mut Families) {
     of_claims(&counts.pairs, families);
+    of_balance(&counts.pairs, families);
     of_adoption(&counts.pairs, families);
     of_notable(&counts.pairs, families);
     of_money(&counts.pairs, families);
@@ -44,6 +47,42 @@ fn of_claims(rows: &PairRows, families: &mut Families) {
     let help = "Counts the logical calls that were kept from running an operation again; each once, however \
                 often it is sent to the same leader.";
     families.labelled(Kind::Counter, "hapax_duplicates_stopped_total", help, stopped);
+}
+
+fn of_balance(rows: &PairRows, families: &mut Families) {
+    let samples = rows.iter().flat_map(|row| {
+        row.counts.balance.iter().map(|(Entry(group, entry), count)| {
+            let mut labels = of_pair(&row.label, Some(("group", group.name())));
+            labels.push(("entry", (*entry).to_owned()));
+            (labels, count.shown() as f64)
+        })
+    });
+    let help = "Counts the entries of the balance. Each claim is in one of the groups granted, stopped, refused and \
+                unprotected; each new grant is running, or in ended. A new series is 0 at its first scrape.";
+    families.labelled(Kind::Counter, "hapax_balance_total", help, samples);
+}
+
+/// Adds the running claims of the shards that this node leads.
+pub(super) fn of_running(running: &Running, labels: &LabelList, families: &mut Families) {
+    let mut sums = BTreeMap::from([(others_of(OTHER), Runs::default())]);
+    sums.extend(labels.pairs.iter().map(|pair| (pair.clone(), Runs::default())));
+    for (pair, runs) in &running.pairs {
+        let label = match Pair::of_bytes(pair) {
+            Some(pair) if labels.has(&pair) => pair,
+            Some(pair) if labels.operations.contains(&pair.operation) => others_of(&pair.operation),
+            _ => others_of(OTHER),
+        };
+        let sum = sums.entry(label).or_default();
+        sum.claims += runs.claims;
+        sum.oldest_ms = sum.oldest_ms.max(runs.oldest_ms);
+    }
+
+    let claims = sums.iter().map(|(label, runs)| (of_pair(label, None), runs.claims as f64));
+    let help = "Shows how many claims are running in the shards that this node leads.";
+    families.labelled(Kind::Gauge, "hapax_running_claims", help, claims);
+    let oldest = sums.iter().map(|(label, runs)| (of_pair(label, None), runs.oldest_ms as f64 / 1000.0));
+    let help = "Shows for how long the oldest of those claims has run, in seconds.";
+    families.labelled(Kind::Gauge, "hapax_running_oldest_seconds", help, oldest);
 }
 
 fn of_adoption(rows: &PairRows, families: &mut Families) {

@@ -23,6 +23,7 @@ pub use labels::{Candidates, LabelList, next_labels};
 pub use summary::{Merged, TrafficReport, merge};
 
 use crate::config::MetricsSection;
+use crate::telemetry::balance::{Balance, Running};
 use crate::telemetry::meaning::Import;
 use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::Families;
@@ -118,6 +119,18 @@ impl Traffic {
         let (currency, minor_units) = (currencies.of(&value), u128::from(value.minor_units()));
         rows.protect(rows.route(address.pair_bytes()), currency, minor_units);
         day.at(*elapsed_ms).protect(currency, minor_units);
+    }
+
+    /// Counts what the balance has gained since the last call.
+    pub fn follow_balance(&self, balance: &Balance) {
+        let gained = balance.take_unscraped();
+        let rows = &mut self.state.lock().rows;
+        gained.iter().for_each(|(pair, tally)| rows.count_balance(rows.route(pair), tally));
+    }
+
+    /// Adds the families of running claims.
+    pub fn scrape_running(&self, running: &Running, families: &mut Families) {
+        families::of_running(running, &self.labels(), families);
     }
 
     /// Adds the families by pair and operation, and applies `metrics.shard_details`. New labels count from now on, so the

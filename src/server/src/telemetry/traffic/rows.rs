@@ -10,6 +10,7 @@ use super::call::{Call, ClaimReply, Grade, Level, operation_in};
 use super::currency::Currency;
 use super::histogram::Histogram;
 use super::labels::{LabelList, pair_bytes};
+use crate::telemetry::balance::{Entry, Tally};
 use crate::telemetry::meaning::{Import, Notable};
 use crate::telemetry::report::{OTHER, Pair};
 use foldhash::HashMap;
@@ -71,6 +72,7 @@ pub(super) struct PairCounts {
     pub(super) keys: Option<OnDemand<[u64; KeyPresence::ALL.len()]>>,
     pub(super) notable: BTreeMap<Notable, OnDemand<u64>>,
     pub(super) imports: Option<OnDemand<[u64; Import::NAMES.len()]>>,
+    pub(super) balance: BTreeMap<Entry, OnDemand<u64>>,
 }
 
 /// The counters of an operation.
@@ -137,6 +139,7 @@ impl Rows {
             Place::OPTIONS.map(Notable::UnseenPlace).into_iter().chain([Notable::StatusRelease(401)]);
         rest.counts.notable = notable.map(|it| (it, OnDemand::at_once())).collect();
         rest.counts.imports = Some(OnDemand::at_once());
+        rest.counts.balance.insert(Entry::GRANTED, OnDemand::at_once());
         let (pairs, operations) = (vec![rest], vec![Row::new(OTHER.to_owned())]);
         let counts = Counts { pairs, operations, stages: Default::default(), held: Histogram::default() };
         Self {
@@ -199,6 +202,11 @@ impl Rows {
         self.counts.pairs[route.pair].counts.imports.get_or_insert_default().value[import as usize] += 1;
     }
 
+    pub(super) fn count_balance(&mut self, route: Route, tally: &Tally) {
+        let balance = &mut self.counts.pairs[route.pair].counts.balance;
+        tally.iter().for_each(|(entry, count)| balance.entry(entry).or_default().value += count);
+    }
+
     /// Adds a protected amount.
     pub(super) fn protect(&mut self, route: Route, currency: Currency, minor_units: u128) {
         let mut row = route.pair;
@@ -238,6 +246,7 @@ impl Rows {
             counts.shadows.iter_mut().for_each(|shadows| shadows.was_shown = true);
             counts.keys.iter_mut().for_each(|keys| keys.was_shown = true);
             counts.notable.values_mut().for_each(|count| count.was_shown = true);
+            counts.balance.values_mut().for_each(|count| count.was_shown = true);
             counts.imports.iter_mut().for_each(|imports| imports.was_shown = true);
         }
         let pairs = self.counts.pairs.iter_mut().map(|row| &mut row.retired);

@@ -53,7 +53,7 @@ async fn send(at: &str, line: &str, parents: &[String], body: &str, status: u16)
     let parents: String = parents.iter().map(|parent| format!("traceparent: {parent}\r\n")).collect();
     let request = format!(
         "{line} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json\r\n\
-         authorization: Bearer 1\r\nidempotency-key: {SECRET}\r\n{parents}content-length: {}\r\n\r\n{body}",
+         tracestate: ot=th:8, shop=1\r\nauthorization: Bearer 1\r\nidempotency-key: {SECRET}\r\n{parents}content-length: {}\r\n\r\n{body}",
         body.len()
     );
     let answer = exchange(at, &request).await?;
@@ -179,7 +179,9 @@ async fn the_http_api(receiver: &Receiver, cluster: &TestCluster) -> Result<()> 
         send(&cluster.api_addr(i), "POST /v1/get", &header(number), &call("http").to_string(), 200).await?;
     }
     for (i, number) in [(0, 10), (1, 11), (2, 12)] {
-        let node = text(&receiver.call(parent(number), "get", "state").await?, "service.instance.id");
+        let span = receiver.call(parent(number), "get", "state").await?;
+        ensure!(span.trace_state == "ot=th:8,shop=1", "{span:?}");
+        let node = text(&span, "service.instance.id");
         ensure!(node.starts_with("node-"), "{node}");
         forwarded += usize::from(node != hapax_tests::spec::name(i));
     }
@@ -247,6 +249,8 @@ async fn a_bad_receiver_loses_spans_which_are_counted_and_delays_no_call() -> Re
         .extra(&format!("[tracing]\nendpoint = \"{}/v1/traces\"", receiver.url))
         .environment("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", &format!("{}/not-this", receiver.url))
         .environment("OTEL_EXPORTER_OTLP_HEADERS", "x-api-key=1234")
+        .environment("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip")
+        .environment("OTEL_SERVICE_NAME", "keys")
         .environment("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=test");
     let cluster = TestCluster::start(program!(), spec).await?;
     let client = cluster.client().await?.within(WITHIN);
@@ -268,10 +272,12 @@ async fn a_bad_receiver_loses_spans_which_are_counted_and_delays_no_call() -> Re
     let logged = || cluster.log(0).matches("spans were dropped").count();
     until("a log line", WITHIN, async || if logged() > 0 { Ok(()) } else { Err(cluster.log(0)) }).await?;
 
-    receiver.inbox.lock().mode = Mode::Accept;
+    receiver.inbox.lock().mode = Mode::Busy;
     client.with_trace(parent(2)).get(get("accepted")?).await?;
     let span = receiver.call(parent(2), "get", "state").await?;
     ensure!(text(&span, "deployment.environment.name") == "test", "{span:?}");
+    ensure!(text(&span, "service.name") == "keys", "{span:?}");
+    ensure!(receiver.inbox.lock().requests.iter().all(|(headers, _)| headers["content-encoding"] == "gzip"));
     ensure!(receiver.inbox.lock().requests.iter().all(|(headers, _)| headers["x-api-key"] == "1234"));
     until("a success", WITHIN, async || is_above_0("hapax_spans_exported_total", &[]).await).await?;
 

@@ -26,6 +26,8 @@ pub(super) enum Mode {
     #[default]
     Accept,
     Refuse,
+    /// Once, and then it accepts.
+    Busy,
     Stall,
 }
 
@@ -55,7 +57,13 @@ impl Receiver {
     /// All spans so far, each with the attributes of its resource added to its own.
     pub(super) fn spans(&self) -> Vec<Span> {
         let mut spans = Vec::new();
-        for (_, body) in &self.inbox.lock().requests {
+        for (headers, sent) in &self.inbox.lock().requests {
+            let mut body = Vec::new();
+            if headers.contains_key("content-encoding") {
+                std::io::copy(&mut flate2::read::GzDecoder::new(&sent[..]), &mut body).expect("gzip");
+            } else {
+                body.extend(sent);
+            }
             for of_node in ExportTraceServiceRequest::decode(&body[..]).expect("OTLP").resource_spans {
                 let resource = of_node.resource.unwrap_or_default();
                 for mut span in of_node.scope_spans.into_iter().flat_map(|scope| scope.spans) {
@@ -99,6 +107,10 @@ async fn receive(State(inbox): State<Arc<Mutex<Inbox>>>, headers: HeaderMap, bod
             StatusCode::OK
         }
         Mode::Refuse => StatusCode::INTERNAL_SERVER_ERROR,
+        Mode::Busy => {
+            inbox.lock().mode = Mode::Accept;
+            StatusCode::SERVICE_UNAVAILABLE
+        }
         Mode::Stall => {
             inbox.lock().stalled += 1;
             std::future::pending().await

@@ -10,7 +10,9 @@ use super::answers::Body;
 use super::calls::{self, Line};
 use super::encoding::{self, Encoding, Shown};
 use super::status_codes::{self, Rendered};
-use super::strict_json::{Members, invalid};
+use super::strict_json::invalid;
+use super::trace_context::TraceContext;
+use super::unread_calls::{Sender, without_key};
 use super::{Api, Backend, shared_fields};
 use crate::security::Identified;
 use crate::telemetry::meaning::Notable;
@@ -21,8 +23,7 @@ use bodies::{HttpClaim, HttpEnd, HttpResolve};
 use hapax_client::first_sent;
 use hapax_client::http_rules::remote::{Context, Ended, Handled, Keyed, Step};
 use hapax_client::http_rules::{Calls, KeyPresence, Place, Problem, SeenPlaces};
-use hapax_core::request::ReleaseAsk;
-use hapax_core::{Address, Answer, Ask, Key, Nonce, Operation, Reason, Refusal, Reply, Tenant, Token};
+use hapax_core::{Address, Answer, Ask, Key, Nonce, Operation, Reason, Refusal, Reply, Tenant};
 use hapax_host::env::Env;
 use messages::ReadyResponse;
 use serde::Serialize;
@@ -85,6 +86,7 @@ impl HttpReply {
 /// The cluster, as one caller reaches it.
 struct Cluster<'a> {
     line: Line<'a>,
+    sender: Sender<'a>,
     env: &'a Env,
     backend: &'a dyn Backend,
     places: &'a SeenPlaces,
@@ -94,10 +96,14 @@ impl Cluster<'_> {
     /// Whether the caller may use these names. Otherwise it must not get a label for them.
     fn may_use(&self, tenant: &Tenant, operation: &Operation) -> bool {
         // The role for a holder's call does not depend on its key.
-        let Ok(any) = Key::new("-") else { return false };
-        let ask =
-            ReleaseAsk { address: Address::new(tenant, operation, &any), token: Token::NONE, reason: None };
-        self.line.security.access().check(&self.line.caller.principal, &Ask::Release(ask)).is_ok()
+        Key::new("-").is_ok_and(|any| self.sender.may_call(Address::new(tenant, operation, &any)))
+    }
+
+    /// Counts a call that is refused before it reaches a shard.
+    fn count_refused(&self, verb: &'static str, tenant: Option<&str>, operation: &str, refusal: &Refusal) {
+        if let Some(address) = without_key(tenant, operation) {
+            self.sender.report_at(verb, &address, refusal);
+        }
     }
 
     /// Counts a request by its key.
@@ -147,21 +153,34 @@ impl Calls for Cluster<'_> {
 
 /// Handles one call.
 pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request: Request) -> Response {
-    let trace = calls::trace_of(request.headers());
+    let trace = TraceContext::of(request.headers());
     let served = async {
         let body = api.room.read_up_to(request, CALL_BYTES_MAX).await?;
-        let members = Members::read(body.text()?, "the body")?;
+        let sender = Sender { api: &api, caller: &caller, trace: &trace };
         let service = api.service()?;
         let cluster = Cluster {
-            line: api.as_caller(&*service, caller, trace),
+            line: api.as_caller(&*service, caller.clone(), trace.clone()),
+            sender,
             env: &api.env,
             backend: &*api.backend,
             places: &api.places,
         };
         match call {
-            Call::Claim => claim(&cluster, HttpClaim::read(members)?, body).await,
-            Call::End => end(&cluster, HttpEnd::read(members)?).await,
-            Call::Resolve => resolve(&cluster, HttpResolve::read(members)?).await,
+            Call::Claim => {
+                let call = sender.read("claim", body.text()?, HttpClaim::read)?;
+                let tenant = call.tenant.clone();
+                let operation = call.operation.clone();
+                let claimed = claim(&cluster, call, body).await;
+                claimed.inspect_err(|it| cluster.count_refused("claim", tenant.as_deref(), &operation, it))
+            }
+            Call::End => {
+                let text = body.text()?;
+                let ended = end(&cluster, sender.read("complete", text, HttpEnd::read)?).await;
+                ended.inspect_err(|refusal| sender.report("complete", text, refusal))
+            }
+            Call::Resolve => {
+                resolve(&cluster, sender.read("resolve", body.text()?, HttpResolve::read)?).await
+            }
         }
     };
     match Box::pin(served).await {
@@ -178,6 +197,11 @@ async fn claim(
 ) -> Result<Rendered, Refusal> {
     let tenant = Tenant::new(call.tenant.as_deref().unwrap_or(shared_fields::TENANT))?;
     let operation = Operation::new(&*call.operation)?;
+    let refused = |problem| {
+        render_refusal(problem, |it| {
+            cluster.count_refused("claim", Some(tenant.as_str()), operation.as_str(), it)
+        })
+    };
     let route = bodies::route(call.route.take(), &call.operation)?;
     let found =
         call.key.as_ref().map(|key| shared_fields::key_bytes(&key.0, call.key_encoding)).transpose()?;
@@ -206,6 +230,9 @@ async fn claim(
     let (Keyed { key, print, context, fallback, places }, route, request) = match identified {
         (Ok(Some(keyed)), route, request) => (keyed, route, request),
         (Ok(None), route, _) => {
+            if cluster.may_use(&tenant, &operation) {
+                cluster.backend.count_without_key(&Address::operation_prefix(&tenant, &operation));
+            }
             let warnings =
                 cluster.warn_of_unseen(&tenant, &operation, route.key_place(false).into_iter().collect());
             let without_key =
@@ -281,12 +308,13 @@ async fn resolve(cluster: &Cluster<'_>, call: HttpResolve) -> Result<Rendered, R
 }
 
 /// Renders the refusal of the end client's request.
-fn refused(problem: Problem) -> Rendered {
+fn render_refusal(problem: Problem, count: impl FnOnce(&Refusal)) -> Rendered {
     let response = problem.into_bytes();
     let refusal = match response.status() {
         StatusCode::PAYLOAD_TOO_LARGE => Refusal::too_large("http.body", 1 << 20),
         _ => invalid("http", "cannot be protected; the response in http says why"),
     };
+    count(&refusal);
     render(
         Step { answer: Answer::refused(refusal), response: Some(response), warnings: Vec::new() },
         HttpReply::default(),

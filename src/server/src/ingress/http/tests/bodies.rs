@@ -1,5 +1,6 @@
 //! What bodies ask for, and what is refused by name.
 
+use super::super::strict_json::Members;
 use super::*;
 use hapax_core::request::Ask;
 use hapax_core::{Blob, Fingerprint, Nonce, Payload, Token};

@@ -228,8 +228,12 @@ async fn a_call_outlasts_a_hand_over_unless_it_was_overtaken_but_not_an_election
     ] {
         let (fake, security) =
             (Fake { leaderless: Mutex::new(leaderless.into()), ..Fake::default() }, Security::open());
-        let line =
-            calls::Line { service: &fake, caller: Identified::default(), security: &security, trace: None };
+        let line = calls::Line {
+            service: &fake,
+            caller: Identified::default(),
+            security: &security,
+            trace: Default::default(),
+        };
         let answers = calls::answers(&line, keys.iter().copied().map(release).collect(), 0).await;
         assert_eq!(Vec::from_iter(answers.iter().map(|it| it.reply == Reply::Released)), released);
     }

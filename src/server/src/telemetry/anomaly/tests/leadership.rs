@@ -105,3 +105,14 @@ fn the_alarms_of_a_node_that_leads_no_more_end() {
     rig.pass(20, |_| {});
     assert_eq!(rig.active(), []);
 }
+
+#[test]
+fn doubts_that_have_moved_to_another_leader_count_once() {
+    let mut rig = Rig::new();
+    rig.doubts = vec![doubts("acme", 50, rig.now, 0)];
+    rig.pass(1, |_| {});
+    let of_next = Alarm { nodes: vec!["node-2".to_owned()], ..rig.only(AlarmKind::InDoubt) };
+    rig.pass(1, |rig| rig.doubts.clear());
+    let merged = super::super::merge(vec![rig.only(AlarmKind::InDoubt), of_next]);
+    assert_eq!(merged[0].summary, "50 claims in doubt");
+}

@@ -3,12 +3,14 @@
 mod bounds;
 mod kinds;
 mod leadership;
+mod plain_limits;
 mod reports;
 mod revisions;
 mod week;
 
 use super::{Alarms, Readings};
 use crate::config::{AnomalySection, MetricsSection};
+use crate::telemetry::balance::{Balance, Running};
 use crate::telemetry::metrics::{Families, render};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{Alarm, AlarmKind, Doubts, Pair};
@@ -29,6 +31,8 @@ const OPERATION: &str = "pay";
 /// One node's alarms, and a world that the test makes up.
 struct Rig {
     alarms: Alarms,
+    balance: Balance,
+    running: Running,
     now: Moment,
     labels: LabelList,
     doubts: Vec<Doubts>,
@@ -55,6 +59,8 @@ impl Rig {
         let now = Moment { wall_ms: 1_800_000_000_000, steady_ms: 0 };
         Self {
             alarms: Alarms::new(section, "node-1", [7; 16], now),
+            balance: Balance::new(MINUTE_MS, now),
+            running: Running::default(),
             now,
             labels: LabelList::default(),
             doubts: Vec::new(),
@@ -107,6 +113,7 @@ impl Rig {
             principal: &self.client,
             from: Some([10, 0, 3, 7].into()),
             trace: TraceParent::new([0xab; 16], [1; 8], 1),
+            trace_state: None,
             timing: Timing::default(),
         };
         self.alarms.take(&[served], self.now);
@@ -161,6 +168,7 @@ impl Rig {
             let readings = Readings {
                 labels: &self.labels,
                 doubts: &self.doubts,
+                balances: &self.balance.end_minute(&self.running),
                 clock_offset_ms: self.clock_offset_ms,
                 time_held_ms: self.time_held_ms,
                 sync_p99_ms: self.sync_p99_ms.0,

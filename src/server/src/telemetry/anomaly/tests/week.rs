@@ -1,7 +1,7 @@
-//! A synthetic week for the comparison of shares: how often it raises a false alarm, and how soon it finds a trouble.
+//! A synthetic week for the comparison of shares and the plain limits: how often they raise a false alarm, and how soon they find a trouble.
 //!
 //! A pair has 0.02 to 500 claims a second, of which 1 to 8 % are duplicates, and up to 0.1 % each are mismatches and
-//! takeovers. These come in clumps, and their shares vary by a third from minute to minute. None of this is a trouble:
+//! takeovers; 0.5 % fail. These come in clumps, and their shares vary by a third from minute to minute. None of this is a trouble:
 //!
 //! - the load follows the day, between a quarter and 1.75 times its mean;
 //! - one pair in five is a batch job, which runs for two hours each night;
@@ -12,12 +12,16 @@
 use super::super::compare::{Count, Rule, Share};
 use super::super::latch::Latch;
 use super::super::pairs::Measure;
+use super::super::plain_limits::LIMITS;
 use crate::config::AnomalySection;
-use crate::telemetry::report::AlarmKind::{self, Duplicates, Mismatch, NoDuplicates, Takeover};
+use crate::telemetry::balance::WINDOWS;
+use crate::telemetry::report::AlarmKind::{
+    self, Abandoned, Duplicates, Failed, Mismatch, NoDuplicates, Takeover,
+};
 
 const DAY: u32 = 1440;
 const WEEK: u32 = 7 * DAY;
-const KINDS: [AlarmKind; 4] = [Mismatch, Takeover, Duplicates, NoDuplicates];
+const KINDS: [AlarmKind; 6] = [Mismatch, Takeover, Duplicates, NoDuplicates, Abandoned, Failed];
 
 /// SplitMix64.
 struct Dice(u64);
@@ -88,7 +92,11 @@ struct Simulated {
     restart: (u32, u32),
     rule: Rule,
     shares: [Share; 3],
-    latches: [Latch; 4],
+    latches: [Latch; 6],
+    section: AnomalySection,
+    /// For the plain limits: the claims, mismatches, lapses and failures until each minute. Failures have dice of their own.
+    totals: Vec<[u64; 4]>,
+    failures: Dice,
 }
 
 impl Simulated {
@@ -106,11 +114,14 @@ impl Simulated {
             rule: Rule::of(&section),
             shares: Default::default(),
             latches: KINDS.map(|kind| Latch::new(kind, &section)),
+            section,
+            totals: vec![[0; 4]],
+            failures: Dice(!seed),
         }
     }
 
     /// Runs a minute, and returns which of [`KINDS`] are alarms after it.
-    fn minute(&mut self, minute: u32, trouble: Option<Trouble>) -> [bool; 4] {
+    fn minute(&mut self, minute: u32, trouble: Option<Trouble>) -> [bool; 6] {
         let (dice, of_day) = (&mut self.dice, (minute + DAY - self.peak) % DAY);
         let mut load = self.per_minute;
         if !self.is_batch {
@@ -148,32 +159,61 @@ impl Simulated {
         }
 
         let [of_mismatches, of_takeovers, of_duplicates] = &mut self.shares;
+        let mut counts = [0; 4];
         if load > 0.0 {
             let varied = load * (dice.normal() / 3.0 - 1.0 / 18.0).exp();
             let first = dice.poisson(load * (1.0 - duplicates - mismatches).max(0.1));
             let (mismatches, takeovers) = (dice.clumps(varied * mismatches), dice.clumps(varied * takeovers));
             let duplicates = dice.clumps(varied * duplicates);
+            counts =
+                [first + takeovers, mismatches, takeovers, self.failures.clumps(varied * 0.005).min(first)];
             of_mismatches.add(Count { keys: mismatches, base: first + mismatches + duplicates });
             of_duplicates.add(Count { keys: duplicates, base: first + mismatches + duplicates });
             of_takeovers.add(Count { keys: takeovers, base: first + takeovers });
         }
-        let (rule, [mismatch, takeover, up, down]) = (&self.rule, &mut self.latches);
+        let (rule, [mismatch, takeover, up, down, abandoned, failed]) = (&self.rule, &mut self.latches);
+        let before = self.totals[self.totals.len() - 1];
+        let now: [u64; 4] = std::array::from_fn(|i| before[i] + u64::from(counts[i]));
+        self.totals.push(now);
+        let is_beyond = |kind, i: usize, latch: &mut Latch| {
+            let since = |minutes: usize| {
+                let then = self.totals[self.totals.len().saturating_sub(minutes + 1)];
+                (now[i] - then[i], now[0] - then[0])
+            };
+            let mut is_beyond = false;
+            for limit in if counts[i] > 0 { &LIMITS[..] } else { &[] } {
+                if limit.kind == kind && limit.exceeded(WINDOWS.map(since), &self.section).is_some() {
+                    is_beyond = true;
+                    if !limit.must_last {
+                        latch.switch_on();
+                    }
+                }
+            }
+            is_beyond
+        };
+        let plain = [
+            is_beyond(Mismatch, 1, mismatch),
+            is_beyond(Abandoned, 2, abandoned),
+            is_beyond(Failed, 3, failed),
+        ];
         of_mismatches.end_minute(rule, Measure::Mismatch.floor(), 1.0);
         of_takeovers.end_minute(rule, Measure::Takeover.floor(), 1.0);
         of_duplicates.end_minute(rule, Measure::Duplicates.floor(), 1.0);
         [
-            mismatch.step(of_mismatches.up(rule).is_some()),
+            mismatch.step(plain[0] || of_mismatches.up(rule).is_some()),
             takeover.step(of_takeovers.up(rule).is_some()),
             up.step(of_duplicates.up(rule).is_some()),
             down.step(of_duplicates.down(rule).is_some()),
+            abandoned.step(plain[1]),
+            failed.step(plain[2]),
         ]
     }
 }
 
 fn has_at_most_1_false_alarm_per_100(pairs: u64) {
-    let mut began = [0u64; 4];
+    let mut began = [0u64; 6];
     for seed in 0..pairs {
-        let (mut pair, mut before) = (Simulated::new(seed, (0.02, 500.0)), [false; 4]);
+        let (mut pair, mut before) = (Simulated::new(seed, (0.02, 500.0)), [false; 6]);
         for minute in 0..WEEK {
             let now = pair.minute(minute, None);
             if now != before {

@@ -157,6 +157,7 @@ impl Answered {
             principal: &self.principal,
             from: None,
             trace: None,
+            trace_state: None,
             timing: self.timing,
         }
     }

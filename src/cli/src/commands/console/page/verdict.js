@@ -1,0 +1,159 @@
+// @ts-check
+// The dialog that settles doubts and conflicts: first the verdict and its reason, then what the next retry will do.
+
+/** @typedef {{ verdict: string, reason: string, is_json: boolean, status: number | null, items: (Item & { result: string })[] }} Order */
+
+/** @type {Record<string, { title: string, when: string, next: string, tone: string }>} */
+const VERDICTS = {
+  happened: {
+    title: "It happened", when: "You have found its effect, such as the charge.", tone: "good",
+    next: "The next retry gets this result as a success, and the work does not run again.",
+  },
+  refused: {
+    title: "It was refused", when: "It was declined for good.", tone: "good",
+    next: "The next retry gets this result as a rejection, and the work does not run again.",
+  },
+  nothing_happened: {
+    title: "Nothing happened", when: "It had no effect, and its worker has stopped.", tone: "bad",
+    next: "The next retry runs the work again. If it did happen, or its worker still runs, it happens twice.",
+  },
+  acknowledge: {
+    title: "Stay with the kept run", when: "You have dealt with the other run, for example by a refund.", tone: "bad",
+    next: "The next retry gets the kept run; if that has no outcome, the key may be left in doubt. The other run's result is deleted.",
+  },
+  keep_other: {
+    title: "Keep the other run", when: "It is the one that counts.", tone: "bad",
+    next: "The next retry gets the other run. If the kept run has ended, its result is deleted.",
+  },
+};
+
+const verdictDialog = /** @type {HTMLDialogElement} */ (element("verdict"));
+
+/** @type {(verdict: unknown) => boolean} */
+const hasResult = (verdict) => verdict === "happened" || verdict === "refused";
+/** @type {(item: Item) => unknown} */
+const itemLine = (item) => [el("b", {}, named(keyText(item))), soft(" · ", named(item.tenant), " · ", named(item.operation)),
+  item.value && [soft(" · "), money(item.value)]];
+/** @type {(run: Run) => string} */
+const runLine = (run) =>
+  `${spaced(run.outcome ?? run.state)}${run.is_verdict ? " by a verdict" : ""} in ${run.region ?? "a former region"}, ${dateOf(run.since_ms)}, token ${run.token}`;
+
+/** @type {(items: Item[]) => HTMLFormElement} */
+function verdictForm(items) {
+  const [{ runs, reason }] = items;
+  /** @type {(value: string) => Element} */
+  const choice = (value) => el("label", {}, el("input", { type: "radio", name: "verdict", value, required: "" }),
+    VERDICTS[value].title, el("small", { class: "soft" }, VERDICTS[value].when));
+  const results = el("fieldset", { hidden: "", disabled: "" },
+    items.map((item, i) => item.kind === "doubt" && el("label", {},
+      el("span", {}, items.length === 1 ? "Result, as your application would have stored it" : ["Result of ", itemLine(item)]),
+      el("textarea", { name: `result-${i}`, rows: items.length === 1 ? 3 : 1, spellcheck: false }))),
+    el("div", { class: "fields" },
+      el("label", {}, "Written as", el("select", { name: "as" }, el("option", { value: "json" }, "JSON"), el("option", { value: "text" }, "Text"))),
+      el("label", { class: "grows" }, "HTTP status, for a middleware or gateway", el("input", { name: "status", type: "number", min: 200, max: 599 }))));
+
+  const form = el("form", {},
+    items.length === 1 && el("p", {}, itemLine(items[0])),
+    runs && facts([["Conflict", reason], ["Kept run", runLine(runs[0])], ["Other run", runLine(runs[1])]]),
+    el("fieldset", { class: "choices" }, el("legend", {}, "What did you find?"),
+      (runs ? ["acknowledge", "keep_other"] : ["happened", "refused", "nothing_happened"]).map(choice)),
+    results,
+    el("label", {}, "Reason, which is kept with your name", el("input", { name: "reason", required: "", pattern: ".*\\S.*", maxlength: 512 })),
+    el("div", { class: "fields ends" }, actionButton("cancel", "Cancel"), el("button", { class: "primary" }, "Review")));
+  form.addEventListener("change", () => {
+    const verdict = new FormData(form).get("verdict");
+    results.hidden = results.disabled = !hasResult(verdict);
+    form.elements.status.placeholder = verdict === "refused" ? "422" : "200";
+  });
+  return form;
+}
+
+/** @type {(text: string) => boolean} */
+function isJson(text) {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** @type {(items: Item[], given: FormData) => Order} */
+const orderOf = (items, given) => ({
+  verdict: String(given.get("verdict")), reason: String(given.get("reason")), is_json: given.get("as") === "json",
+  status: given.get("status") ? Number(given.get("status")) : null,
+  items: items.map((item, i) => ({ ...item, result: String(given.get(`result-${i}`) ?? "") })),
+});
+
+/** @type {(order: Order, gaps: string[]) => HTMLFormElement} */
+function confirmationForm({ verdict, reason, status: httpStatus, items }, gaps) {
+  const { title, next, tone } = VERDICTS[verdict];
+  return el("form", { id: "confirmation", tabindex: -1, "aria-label": "Confirm" },
+    notice(tone, `${title}.`, next),
+    gaps.map((gap) => notice("warn", "Take care.", gap)),
+    el("ul", { class: "stack" }, items.map((item) => el("li", {}, itemLine(item), hasResult(verdict) &&
+      (item.kind === "erased" ? el("p", {}, "It was erased, so retries get spent and no result.") : block(item.result))))),
+    facts([["HTTP status", httpStatus], ["Reason", reason]]),
+    el("div", { class: "fields ends" }, el("button", { type: "reset" }, "Back"),
+      el("button", { class: `primary ${tone === "bad" ? tone : ""}` }, `Settle ${plural(items.length, "key")}`)));
+}
+
+/** @type {(items: Item[]) => void} */
+function openVerdict(items) {
+  const form = verdictForm(items);
+  const title = el("h2", { id: "verdict-title" }, `Settle ${plural(items.length, isDoubt(items[0]) ? "doubt" : "conflict")}`);
+  verdictDialog.replaceChildren(el("div", { class: "stack" }, title, el("div", { id: "verdict-problem", role: "alert" }), form));
+  verdictDialog.showModal();
+
+  form.addEventListener("submit", async () => {
+    const gaps = await call("gaps").catch((error) => [`It is not known whether a region has a gap: ${textOf(error)}.`]);
+    if (!form.isConnected) return;
+
+    const order = orderOf(items, new FormData(form));
+    const faulty = order.items.find((item) => order.is_json && item.kind === "doubt" && !isJson(item.result));
+    if (faulty) return fill("verdict-problem", notice("bad", "Nothing was settled:", `${keyText(faulty)}: its result is not JSON`));
+
+    const confirmation = confirmationForm(order, gaps);
+    const back = () => {
+      confirmation.replaceWith(form);
+      /** @type {HTMLElement} */ (form.querySelector("input:checked")).focus();
+    };
+    confirmation.addEventListener("reset", back);
+    confirmation.addEventListener("submit", () => send(order, confirmation, back));
+    fill("verdict-problem");
+    form.replaceWith(confirmation);
+    // Not its button: a key that is held down must not confirm.
+    confirmation.focus();
+  });
+}
+
+/** @type {(order: Order, confirmation: HTMLFormElement, back: () => void) => Promise<void>} */
+async function send(order, confirmation, back) {
+  for (const button of confirmation.querySelectorAll("button")) button.disabled = true;
+  const isStillOpen = () => verdictDialog.open && confirmation.isConnected;
+  /** @type {{ end: string, text?: string }[]} */
+  let ends;
+  try {
+    ends = await call("verdict", order);
+  } catch (error) {
+    if (error instanceof Refusal && isStillOpen()) {
+      fill("verdict-problem", notice("bad", "Nothing was settled:", textOf(error)));
+      return back();
+    }
+    ends = order.items.map(() => ({ end: error instanceof Refusal ? "refused" : "unknown", text: textOf(error) }));
+  }
+
+  /** @type {Record<string, string>} */
+  const leads = { changed: "Changed meanwhile, and left alone:", refused: "Not settled:", unknown: "It is not known whether this was settled:" };
+  const settled = order.items.filter((_, i) => ends[i].end === "settled");
+  fill("outcome",
+    settled.length > 0 && notice("good", "Settled:", settled.length === 1 ? keyLink(settled[0]) : plural(settled.length, "key"),
+      `. ${VERDICTS[order.verdict].title}.`),
+    ends.map(({ end, text }, i) => end !== "settled" && notice(end === "changed" ? "warn" : "bad", leads[end], keyLink(order.items[i]), `: ${text}.`)));
+  if (isStillOpen()) verdictDialog.close();
+  element("outcome").focus();
+
+  choose(order.items, false);
+  inbox.needsReload ||= settled.length < ends.length || !order.items.every(isDoubt);
+  return refresh();
+}

@@ -1,0 +1,186 @@
+/** The tests of `hapax console`, against a secure cluster of one node. They run in order, in one tab. */
+import assert from "node:assert/strict";
+import { readFile, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { Tab, until } from "./browser.js";
+import { startMock } from "./mock.js";
+
+const HOSTILE = "=<img src=x onerror=alert(1)>";
+
+/** Fills the open dialog, and asks for its confirmation. */
+async function review(tab, verdict, ...results) {
+  await tab.page.click(`[value=${verdict}]`);
+  for (const [i, result] of results.entries()) await tab.page.type(`[name=result-${i}]`, result);
+  await tab.page.type("[name=reason]", "seen in the ledger\n");
+}
+
+const confirmIt = (tab) => tab.page.locator("#confirmation .primary").click();
+const settle = (tab, key) => tab.page.locator(`[aria-label="Settle ${key}"]`).click();
+const go = (tab, hash) => tab.page.evaluate((it) => (location.hash = it), hash);
+
+async function tabTo(tab, selector) {
+  for (let presses = 0; !(await tab.page.evaluate((it) => document.activeElement.matches(it), selector)); presses++) {
+    assert.ok(presses < 60, `the tab key does not reach ${selector}`);
+    await tab.page.keyboard.press("Tab");
+  }
+}
+
+async function assertUsable(tab) {
+  for (const width of [500, 1200]) {
+    await tab.assertFits(width);
+    await tab.assertAccessible();
+  }
+}
+
+export const tests = {
+  async "the inbox has the doubts of all tenants, with their money, as text"({ tab, desk }) {
+    await tab.shows("#inbox", /Nothing is in doubt/);
+    for (const n of [1, 2, 3, 4, 5]) await desk.doubt("acme/eu", `order-${n}`, `${n}0.50EUR`, `Basket ${n}`);
+    await desk.call("complete", "acme/eu", "paid", "--token", (await desk.claim("acme/eu", "paid")).token);
+    await desk.doubt("zeta", HOSTILE, "900JPY", HOSTILE);
+    await tab.page.click("[data-do=reload]");
+    await tab.shows("#totals", /Waiting6.*€152\.50¥900/);
+    await tab.shows(".inbox tbody tr:first-child", /order-1acme\/eu · payments\.charge€10\.50Basket 1the bank timed outsent to the bank/);
+    assert.ok((await tab.text(".inbox")).includes(HOSTILE));
+    assert.doesNotMatch(tab.page.url(), /token/);
+    await assertUsable(tab);
+  },
+
+  async "a filter narrows the totals and the CSV"({ tab, desk }) {
+    await tab.page.type("[name=text]", "jpy");
+    await tab.shows("#totals", /Waiting1of 6.*stake¥900/);
+    await (await tab.page.createCDPSession()).send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: desk.dir });
+    await tab.page.click("[data-do=csv]");
+    const file = await until("the file", async () => (await readdir(desk.dir)).find((it) => it.endsWith(".csv")));
+    assert.match(await readFile(join(desk.dir, file), "utf8"), /^\ufefftenant,.*\r\n"zeta","payments.charge","'=<img.*\r\n$/);
+    await go(tab, "doubts");
+    await tab.shows("#totals", /Waiting6/);
+  },
+
+  async "a doubt is settled by keyboard, its retry is replayed, and the audit log names the user"({ tab, desk }) {
+    await tabTo(tab, '[aria-label="Settle order-1"]');
+    await tab.page.keyboard.type("\n ");
+    await tabTo(tab, "textarea");
+    await tab.page.keyboard.type('{"charge":12345678901234567890}');
+    await assertUsable(tab);
+    await tabTo(tab, "[name=reason]");
+    await tab.page.keyboard.type("found at the bank\n\n");
+    await tab.shows("#confirmation", /next retry gets this result as a success/);
+    assert.equal((await desk.claim("acme/eu", "order-1")).reply, "in_doubt");
+    await assertUsable(tab);
+
+    await tabTo(tab, "#confirmation .primary");
+    await tab.page.keyboard.press("Enter");
+    await tab.shows("#outcome", /Settled: order-1/);
+    assert.equal((await desk.claim("acme/eu", "order-1")).reply, "replayed");
+    const line = (await desk.audited()).find((it) => it.verb === "resolve");
+    assert.deepEqual([line.client, line.key, line.reason], ["dev", "order-1", "found at the bank"]);
+  },
+
+  async "a key has its result and a timeline"({ tab }) {
+    await tab.page.click("#outcome a");
+    await tab.shows("#record", /completed: success.*\{"charge":12345678901234567890\}/);
+    await tab.shows("#timeline", /claim → in doubt.*found at the bank.*claim → replayed/);
+    await assertUsable(tab);
+    await go(tab, "doubts");
+    await tab.shows("#totals", /Waiting5/);
+  },
+
+  async "of many, none is settled while one has a bad result"({ tab, desk }) {
+    for (const key of ["order-2", "order-3"]) await tab.page.click(`[aria-label="Choose ${key}"]`);
+    await tab.page.click("[data-do=settleChosen]");
+    await review(tab, "refused", '"no funds"');
+    await tab.shows("#verdict-problem", /Nothing was settled: order-3: its result is not JSON/);
+    assert.equal((await desk.claim("acme/eu", "order-2")).reply, "in_doubt");
+
+    await review(tab, "refused", "", '"expired"');
+    await confirmIt(tab);
+    await tab.shows("#outcome", /Settled: 2 keys/);
+    const { outcome, result } = await desk.claim("acme/eu", "order-3");
+    assert.match(`${outcome} ${result}`, /^rejected "?expired/);
+  },
+
+  async "a doubt of a later attempt is shown again, and not released"({ tab, desk }) {
+    await settle(tab, "order-4");
+    await review(tab, "nothing_happened");
+    await tab.shows("#confirmation", /runs the work again/);
+    const { token } = await desk.claim("acme/eu", "order-4");
+    await desk.call("resolve", "acme/eu", "order-4", "--token", token, "--release", "--reason", "by another");
+    await desk.doubt("acme/eu", "order-4", "40.50EUR", "Second attempt");
+
+    await confirmIt(tab);
+    await tab.shows("#outcome", /Changed meanwhile.*order-4.*attempt 2/);
+    await tab.shows(".inbox", /Second attempt/);
+    assert.equal((await desk.claim("acme/eu", "order-4")).reply, "in_doubt");
+  },
+
+  async "a resolver of some operations sees and settles only those"({ tab, desk }) {
+    const own = await Tab.open(tab.page.browser(), await desk.linkOf("resolver"));
+    await own.shows("#totals", /Waiting2/);
+    await own.shows(".inbox", /needs the role reader/);
+    await settle(own, "order-4");
+    await review(own, "nothing_happened");
+    await confirmIt(own);
+    await own.shows("#outcome", /Settled/);
+    assert.equal((await desk.call("claim", "acme/eu", "order-4", "--lease", "1h")).reply, "granted");
+    await own.page.close();
+  },
+
+  async "a user without the role is refused, and sees no empty list"({ tab, desk }) {
+    const own = await Tab.open(tab.page.browser(), await desk.linkOf("reader"));
+    await settle(own, "order-5");
+    await review(own, "nothing_happened");
+    await confirmIt(own);
+    await own.shows("#outcome", /Not settled: order-5.*needs the role/);
+    assert.equal((await desk.claim("acme/eu", "order-5")).reply, "in_doubt");
+
+    await own.page.goto(await desk.linkOf("monitor"));
+    await own.shows("#view", /needs the role resolver, reader or operator.*not known whether/);
+    await go(own, "tenants?tenant=acme");
+    await own.shows("#running", /needs the role operator/);
+    assert.doesNotMatch(await own.text("#view"), /order-4|lease_ms/);
+    await own.page.close();
+  },
+
+  async "a page of another origin is refused even with the token, and so is a tab without it"({ tab, desk }) {
+    const { origin, hash } = new URL(await desk.linkOf("dev"));
+    const mock = await startMock({ html: "<!doctype html>", policy: "" }, () => null);
+    const own = await Tab.open(tab.page.browser(), mock.url);
+    const request = { method: "POST", headers: { Authorization: `Bearer ${hash.slice(7)}` }, body: '{"ask":"state"}' };
+    const seen = await own.page.evaluate((...call) => fetch(...call).then(() => "answered", () => "refused"), `${origin}/api`, request);
+    mock.stop();
+    assert.equal(seen, "refused");
+    const statusFrom = async (from) => (await fetch(`${origin}/api`, { ...request, headers: { ...request.headers, origin: from } })).status;
+    assert.deepEqual([await statusFrom(origin), await statusFrom(new URL(mock.url).origin)], [200, 403]);
+    assert.equal((await fetch(`${origin}/api`, { headers: request.headers })).status, 405);
+
+    await own.page.goto(origin);
+    await own.shows("#problem", /open the link/);
+    await own.page.close();
+  },
+
+  async "an alarm shows its runbook, and leads to the tenant"({ tab }) {
+    await tab.page.bringToFront();
+    await go(tab, "tenants");
+    await tab.shows("#alarms summary", /stuck.*acme\/eu/, 400_000);
+    await tab.page.click("[data-key*=stuck] > summary");
+    await tab.page.click("[open] .runbook summary");
+    await tab.shows(".runbook[open]", /What to do.*max_hold_ms/);
+    await assertUsable(tab);
+
+    await tab.page.click("[open] a");
+    await tab.shows("#running", /order-4/);
+    await tab.shows("#balance", /6 ended in doubt/);
+    await tab.shows("#policies", /mode enforce/);
+    assert.doesNotMatch(await tab.text("main"), /\b(NaN|null|undefined|Invalid)\b|\[object/);
+    await assertUsable(tab);
+    assert.deepEqual(tab.complaints, []);
+    assert.equal(new Set(tab.requests.map((it) => new URL(it).origin)).size, 1);
+  },
+
+  async "a cluster that is silent is said to be so"({ tab, desk }) {
+    await desk.stopCluster();
+    await go(tab, "doubts");
+    await tab.shows("#view", /incomplete.*not known whether/);
+  },
+};
