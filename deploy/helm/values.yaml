@@ -3,6 +3,13 @@
 # Identifies the cluster for good. Generate it once: openssl rand -hex 16
 clusterId: ""
 
+# The name of the StatefulSet, and the beginning of all other names; by default RELEASE-hapax. Never change it: it names the volumes.
+fullnameOverride: ""
+# Labels of all objects and pods.
+commonLabels: {}
+# Where nodes and gateways listen: "0.0.0.0", or "::" for pods with IPv6.
+listenAddress: "0.0.0.0"
+
 image:
   # No image is published: push the one that `just dist` builds to your registry.
   repository: ""
@@ -23,6 +30,9 @@ found: true
 config: ""
 # Further variables of the nodes. They reach those sections as well, such as HAPAX_CLUSTER_PROTOCOL_VERSION.
 env: []
+# Further volumes of the nodes, and their mounts.
+extraVolumes: []
+extraVolumeMounts: []
 
 # The clients with their roles; see docs/operating/security.md. Each has a certificate in the secret NAME-client-CLIENT, where
 # NAME is the StatefulSet's. The chart adds admin, and gateway, prometheus and backup if it runs those. A change needs no restart.
@@ -113,6 +123,12 @@ gateway:
   config: ""
   # What the gateway may claim.
   scopes: ["*"]
+  # The Service NAME-gateway. With another type than ClusterIP, the metrics move to NAME-gateway-monitor.
+  service:
+    type: ClusterIP
+    port: 80
+    annotations: {}
+    loadBalancerSourceRanges: []
   # More than drain_ms and 5 s: a request that is cut off ends in doubt.
   terminationGracePeriodSeconds: 90
   resources:
@@ -125,6 +141,8 @@ monitoring:
   serviceMonitor: false
   # The rules and alerts cover all releases: turn them on in one for each Prometheus.
   rules: false
+  # Where your pager finds docs/runbooks, for the annotation runbook_url.
+  runbookUrl: ""
   # A ConfigMap for the dashboard sidecar of Grafana.
   dashboards: false
   # The labels by which your Prometheus selects monitors and rules, such as {release: kube-prometheus-stack}.
@@ -146,6 +164,9 @@ backup:
   keep: 7
   # A backup that takes longer fails, so that it cannot block the next ones.
   deadlineSeconds: 21600
+  # Adds the alert HapaxBackupOld, after this long without a backup: 129600 suits a daily one. It needs the Prometheus operator
+  # and kube-state-metrics.
+  staleSeconds: 0
   # A claim of your own, best on storage outside this Kubernetes cluster. Without one the chart makes NAME-backups, and
   # `helm uninstall` keeps it.
   claim: ""

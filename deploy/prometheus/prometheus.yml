@@ -3,6 +3,8 @@
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
+  # Where your pager finds docs/runbooks, for the annotation runbook_url.
+  # external_labels: {runbooks: "https://git.example.com/hapax/blob/main/docs/runbooks"}
 
 rule_files:
   - rules.yml

@@ -40,6 +40,7 @@ tests:
       - expr: hapax:error:ratio5m > bool 0.46
         eval_time: 10m
         exp_samples: [{labels: '{job="hapax"}', value: 1}]
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxErrors
         eval_time: 10m
@@ -49,6 +50,7 @@ tests:
               summary: "46.15% of all operations end with an error"
               action: "See `hapax top --by errors`, and hapax_errors_total by code."
               runbook: docs/runbooks/error-rate-high.md
+              runbook_url: https://docs.example.com/error-rate-high.md
 
   - name: imports and exports neither hide nor add errors
     interval: 15s
@@ -73,6 +75,7 @@ tests:
     promql_expr_test:
       - {expr: 'hapax:hit:ratio5m', eval_time: 10m, exp_samples: []}
       - {expr: 'hapax:error:ratio5m', eval_time: 10m, exp_samples: []}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxErrors, eval_time: 10m, exp_alerts: []}
 
@@ -110,6 +113,7 @@ tests:
       - {series: 'hapax_shard_leader{job="hapax", instance="b", shard="1"}', values: "0x20"}
       - {series: 'hapax_shard_leader{job="hapax", instance="a", shard="2"}', values: "1x8 0x12"}
       - {series: 'hapax_shard_leader{job="hapax", instance="b", shard="2"}', values: "0x8 1x12"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxShardWithoutLeader, eval_time: 2m, exp_alerts: []}
       - alertname: HapaxShardWithoutLeader
@@ -120,6 +124,7 @@ tests:
               summary: "shard 1 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
               runbook: docs/runbooks/shard-without-leader.md
+              runbook_url: https://docs.example.com/shard-without-leader.md
 
   # As the survivor reports it: the shard that it led has no quorum, and it hears from no other leader.
   - name: two of three nodes are dead
@@ -132,6 +137,7 @@ tests:
       - {series: 'hapax_shard_leader{job="hapax", instance="a", shard="2"}', values: "0x20"}
       - {series: 'hapax_shard_leader{job="hapax", instance="b", shard="1"}', values: "0x8 stale"}
       - {series: 'hapax_shard_leader{job="hapax", instance="b", shard="2"}', values: "1x8 stale"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxShardWithoutLeader, eval_time: 2m, exp_alerts: []}
       - {alertname: HapaxMajorityDown, eval_time: 2m, exp_alerts: []}
@@ -143,11 +149,13 @@ tests:
               summary: "shard 1 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
               runbook: docs/runbooks/shard-without-leader.md
+              runbook_url: https://docs.example.com/shard-without-leader.md
           - exp_labels: {severity: page, job: hapax, shard: "2"}
             exp_annotations:
               summary: "shard 2 has no leader: its keys are refused"
               action: "See `hapax status`; a majority of the shard's replicas must be up and see each other."
               runbook: docs/runbooks/shard-without-leader.md
+              runbook_url: https://docs.example.com/shard-without-leader.md
       - alertname: HapaxMajorityDown
         eval_time: 4m
         exp_alerts:
@@ -156,12 +164,14 @@ tests:
               summary: "2 nodes do not answer, half or more: keys are refused"
               action: "Start them again: a majority of each shard's replicas is enough."
               runbook: docs/runbooks/shard-without-leader.md
+              runbook_url: https://docs.example.com/shard-without-leader.md
 
   - name: disks that take no new claims, on one node and then on all
     interval: 15s
     input_series:
       - {series: 'hapax_can_lead{job="hapax", instance="a"}', values: "1x4 0x36"}
       - {series: 'hapax_can_lead{job="hapax", instance="b"}', values: "1x20 0x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxNodeTakesNoClaims, eval_time: 1m, exp_alerts: []}
       - alertname: HapaxNodeTakesNoClaims
@@ -172,6 +182,7 @@ tests:
               summary: "the disk of a takes no new claims: other nodes lead its shards"
               action: "See /readyz: free space, or find out why the disk has stalled, before another node is in the same state."
               runbook: docs/runbooks/disk-full.md
+              runbook_url: https://docs.example.com/disk-full.md
       - {alertname: HapaxNoNodeTakesClaims, eval_time: 4m, exp_alerts: []}
       - alertname: HapaxNoNodeTakesClaims
         eval_time: 8m
@@ -181,6 +192,7 @@ tests:
               summary: "no node's disk takes new claims: they are refused"
               action: "Free space on the nodes. What is running can still be completed, for a while."
               runbook: docs/runbooks/disk-full.md
+              runbook_url: https://docs.example.com/disk-full.md
 
   - name: a change that goes from node to node is normal, one that stops halfway alerts
     interval: 1m
@@ -188,6 +200,7 @@ tests:
       - {series: 'hapax_settings_differ{job="hapax", instance="a", setting="timing"}', values: "0x2 1x10 0x28"}
       - {series: 'hapax_settings_differ{job="hapax", instance="a", setting="policies"}', values: "0x10 1x30"}
       - {series: 'hapax_settings_differ{job="hapax", instance="b", setting="policies"}', values: "0x10 2x30"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxSettingsDiffer, eval_time: 20m, exp_alerts: []}
       - alertname: HapaxSettingsDiffer
@@ -198,6 +211,7 @@ tests:
               summary: "nodes have different policies: which one counts changes with the leaders"
               action: "Compare `hapax server --dump-config` of the nodes, and finish the change or undo it."
               runbook: docs/runbooks/settings-differ.md
+              runbook_url: https://docs.example.com/settings-differ.md
 
   - name: claims in doubt alert after five minutes, and page after an hour
     interval: 1m
@@ -209,6 +223,7 @@ tests:
       - expr: hapax:claims_in_doubt
         eval_time: 3m
         exp_samples: [{labels: 'hapax:claims_in_doubt{job="hapax"}', value: 3}]
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxClaimsInDoubt, eval_time: 4m, exp_alerts: []}
       - alertname: HapaxClaimsInDoubt
@@ -219,6 +234,7 @@ tests:
               summary: "3 claims may have happened, and wait to be resolved"
               action: "Run `hapax list --state in_doubt --tenant TENANT` for each tenant. Find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
+              runbook_url: https://docs.example.com/claim-in-doubt.md
       - {alertname: HapaxClaimInDoubtForLong, eval_time: 50m, exp_alerts: []}
       - alertname: HapaxClaimInDoubtForLong
         # Not on the minute: whether an alert sees a recording rule's value of the same moment depends
@@ -230,6 +246,7 @@ tests:
               summary: "a claim is in doubt for 1h 2m 0s"
               action: "Its caller gets no result. Run `hapax list --all --state in_doubt --older 1h`, find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
+              runbook_url: https://docs.example.com/claim-in-doubt.md
 
   - name: slow syncs, damaged logs and stopped replicas
     interval: 15s
@@ -249,6 +266,7 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{job="hapax", instance="a"}', value: 4}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxSyncSlow, eval_time: 3m, exp_alerts: []}
       - alertname: HapaxSyncSlow
@@ -259,6 +277,7 @@ tests:
               summary: "one sync in a hundred on a takes 242.5ms"
               action: "Every acknowledged write waits for a sync: look at the disk and at what shares it."
               runbook: docs/runbooks/disk-slow.md
+              runbook_url: https://docs.example.com/disk-slow.md
       - alertname: HapaxReplicaQuarantined
         eval_time: 5m
         exp_alerts:
@@ -267,6 +286,7 @@ tests:
               summary: "the log of a is damaged: 2 replicas take no part"
               action: "Check its disk. The cluster replaces these replicas after a minute. Never copy a directory over this one."
               runbook: docs/runbooks/replica-quarantined.md
+              runbook_url: https://docs.example.com/replica-quarantined.md
       - {alertname: HapaxReplicaStopped, eval_time: 3m, exp_alerts: []}
       - alertname: HapaxReplicaStopped
         eval_time: 6m
@@ -276,6 +296,7 @@ tests:
               summary: "1 replicas on a do not run"
               action: "See /readyz and the log of the node for the reason of each."
               runbook: docs/runbooks/replica-stopped.md
+              runbook_url: https://docs.example.com/replica-stopped.md
 
   - name: a replica whose changes are not written alerts, and one that is busy or idle does not
     interval: 15s
@@ -286,6 +307,7 @@ tests:
       - {series: 'hapax_records_batches_total{job="hapax", instance="a", shard="1"}', values: "0+3x8 24x32"}
       - {series: 'hapax_records_pending_bytes{job="hapax", instance="a", shard="2"}', values: "0x30 5000 0x9"}
       - {series: 'hapax_records_batches_total{job="hapax", instance="a", shard="2"}', values: "7x31 8x9"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRecordsNotWritten, eval_time: 5m, exp_alerts: []}
       - alertname: HapaxRecordsNotWritten
@@ -296,12 +318,14 @@ tests:
               summary: "a has written no record of shard 1 for minutes"
               action: "Its changes pile up in memory and in the log, until it refuses claims: look at the disk's space and speed."
               runbook: docs/runbooks/records-not-written.md
+              runbook_url: https://docs.example.com/records-not-written.md
 
   - name: filters that stay full alert
     interval: 1m
     input_series:
       - {series: 'hapax_records_filters_full{job="hapax", instance="a"}', values: "2x20"}
       - {series: 'hapax_records_filters_full{job="hapax", instance="b"}', values: "1x10 0x10"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxFiltersFull, eval_time: 10m, exp_alerts: []}
       - alertname: HapaxFiltersFull
@@ -312,6 +336,7 @@ tests:
               summary: "a has more records than its Bloom filters have memory for"
               action: "Claims of new keys read the disk more and more: raise storage.memory_bytes, or add nodes."
               runbook: docs/runbooks/filters-full.md
+              runbook_url: https://docs.example.com/filters-full.md
 
   - name: a disk that fills alerts before writes are refused
     interval: 15s
@@ -322,6 +347,7 @@ tests:
       - {series: 'hapax_disk_reserve_bytes{job="hapax", instance="b"}', values: "268435456x20"}
       - {series: 'hapax_disk_merge_bytes{job="hapax", instance="a"}', values: "0x20"}
       - {series: 'hapax_disk_merge_bytes{job="hapax", instance="b"}', values: "1073741823x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxDiskAlmostFull, eval_time: 2m, exp_alerts: []}
       - alertname: HapaxDiskAlmostFull
@@ -332,6 +358,7 @@ tests:
               summary: "512MiB are free on a"
               action: "Below hapax_disk_reserve_bytes + hapax_disk_merge_bytes it takes no new claims and leads nothing: free space."
               runbook: docs/runbooks/disk-full.md
+              runbook_url: https://docs.example.com/disk-full.md
 
   - name: anomalies and nodes that are away
     interval: 15s
@@ -340,6 +367,7 @@ tests:
       - {series: 'hapax_anomaly_active{job="hapax", instance="a", signal="fenced"}', values: "0x4 1 0x19"}
       - {series: 'up{job="hapax", instance="a"}', values: "1x4 0x20"}
       - {series: 'hapax_node_anomalies_total{job="hapax", instance="a", what="jump_held"}', values: "0x8 1x16"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxUnlikeItsHistory
         eval_time: 4m
@@ -349,6 +377,7 @@ tests:
               summary: "the share of mismatch on a is unlike its own history"
               action: "mismatch: a client reuses keys. takeover: workers die or leases are too short. fenced: holders outlive their leases."
               runbook: docs/runbooks/anomaly-active.md
+              runbook_url: https://docs.example.com/anomaly-active.md
       - alertname: HapaxNodeDown
         eval_time: 4m
         exp_alerts:
@@ -357,6 +386,7 @@ tests:
               summary: "a does not answer"
               action: "One node of three may be down; start it again, or replace it before another one fails."
               runbook: docs/runbooks/node-down.md
+              runbook_url: https://docs.example.com/node-down.md
       - {alertname: HapaxShouldNotHappen, eval_time: 1m, exp_alerts: []}
       - alertname: HapaxShouldNotHappen
         eval_time: 4m
@@ -366,6 +396,7 @@ tests:
               summary: "jump_held on a"
               action: "See the node's log for the shard and the reason."
               runbook: docs/runbooks/internal-fault.md
+              runbook_url: https://docs.example.com/internal-fault.md
 
   - name: a gateway that protects nothing, or has no cluster, alerts
     interval: 15s
@@ -376,6 +407,7 @@ tests:
         values: "0+9x60"
       - series: 'hapax_gateway_cluster_up{job="gateway", instance="a"}'
         values: "1x40 0x20"
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxGatewayUnprotected, eval_time: 4m, exp_alerts: []}
       - {alertname: HapaxGatewayWithoutCluster, eval_time: 4m, exp_alerts: []}
@@ -387,6 +419,7 @@ tests:
               summary: "40 requests with a key ran unprotected in ten minutes (unmatched)"
               action: "Their retries run again. unmatched: no route of the gateway has their path, see its log. unprotected: the cluster did not answer."
               runbook: docs/runbooks/gateway-unprotected.md
+              runbook_url: https://docs.example.com/gateway-unprotected.md
       - alertname: HapaxGatewayWithoutCluster
         eval_time: 12m
         exp_alerts:
@@ -395,6 +428,7 @@ tests:
               summary: "the gateway a reaches no node: requests with a key are refused"
               action: "See `hapax status`, the network between them, and `cluster` in the gateway's configuration."
               runbook: docs/runbooks/gateway-without-cluster.md
+              runbook_url: https://docs.example.com/gateway-without-cluster.md
 
   - name: a second cluster, and a gateway that is not scraped
     interval: 1m
@@ -402,6 +436,7 @@ tests:
       - {series: 'hapax_founding_stopped{job="hapax", instance="a"}', values: "0 0 1 1"}
       - {series: 'hapax_founding_rivals{job="hapax", instance="b"}', values: "0 0 1 1"}
       - {series: 'up{job="hapax-gateway", instance="g"}', values: "1 0 0 0"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxSecondCluster, eval_time: 1m, exp_alerts: []}
       - {alertname: HapaxTwoClustersServe, eval_time: 2m, exp_alerts: []}
@@ -414,6 +449,7 @@ tests:
               summary: "a belongs to a second cluster, which has stopped: its keys may have run twice"
               action: "List them with `hapax list --cluster CLIENT_ADDRESS_OF_THIS_NODE --tenant TENANT` before you wipe it."
               runbook: docs/runbooks/two-clusters.md
+              runbook_url: https://docs.example.com/two-clusters.md
       - alertname: HapaxTwoClustersServe
         eval_time: 3m
         exp_alerts:
@@ -422,6 +458,7 @@ tests:
               summary: "b has met another cluster with its cluster.id that has not stopped: keys can run twice"
               action: "Give `hapax status` the nodes of both, and choose one with `hapax init --keep`."
               runbook: docs/runbooks/two-clusters.md
+              runbook_url: https://docs.example.com/two-clusters.md
       - alertname: HapaxGatewayDown
         eval_time: 3m
         exp_alerts:
@@ -430,6 +467,7 @@ tests:
               summary: "the gateway g does not answer"
               action: "Start it again, or set `metrics` in its configuration to an address that Prometheus reaches."
               runbook: docs/runbooks/gateway-down.md
+              runbook_url: https://docs.example.com/gateway-down.md
 
   - name: certificates, grants and the audit log
     interval: 1m
@@ -438,6 +476,7 @@ tests:
       - {series: 'hapax_security_reload_failed{job="hapax", instance="a"}', values: "0x4 1x10"}
       - {series: 'hapax_audit_failed{job="hapax", instance="a"}', values: "0x4 1x10"}
       - {series: 'hapax_security_open{job="hapax", instance="a"}', values: "1x70"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxCertificateEnds, eval_time: 0m, exp_alerts: []}
       - {alertname: HapaxCertificateEndsSoon, eval_time: 5m, exp_alerts: []}
@@ -449,6 +488,7 @@ tests:
               summary: "a certificate (own) on a ends in 29d 23h 56m 0s"
               action: "Repeat its `hapax cert node` command with the same --out, and copy own.crt and own.key: no restart."
               runbook: docs/runbooks/certificate-expires.md
+              runbook_url: https://docs.example.com/certificate-expires.md
       - {alertname: HapaxSecurityNotReloaded, eval_time: 6m, exp_alerts: []}
       - alertname: HapaxSecurityNotReloaded
         eval_time: 8m
@@ -458,6 +498,7 @@ tests:
               summary: "a cannot use its security directory as it is: earlier certificates and grants are in force"
               action: "See its log for the file at fault. Until it is fixed, removed clients still have access there."
               runbook: docs/runbooks/security-reload-failed.md
+              runbook_url: https://docs.example.com/security-reload-failed.md
       - alertname: HapaxAuditFails
         eval_time: 6m
         exp_alerts:
@@ -466,6 +507,7 @@ tests:
               summary: "a cannot write its audit log: resolve, forget and list are refused there"
               action: "Free space in audit.dir, or replace its disk. The node goes on by itself within 10 s."
               runbook: docs/runbooks/audit-log-fails.md
+              runbook_url: https://docs.example.com/audit-log-fails.md
       - alertname: HapaxOpen
         eval_time: 65m
         exp_alerts:
@@ -474,6 +516,7 @@ tests:
               summary: "anyone who can reach a port of a may read and change everything"
               action: "security.open is set. Turn on certificates."
               runbook: docs/runbooks/security-open.md
+              runbook_url: https://docs.example.com/security-open.md
 
   - name: missing replicas, moves and a pause are alerted only if they last, whichever node leads
     interval: 30s
@@ -488,6 +531,7 @@ tests:
         values: "1x40 0x30"
       - series: 'hapax_planner_paused{job="hapax", instance="a"}'
         values: "1x250"
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxShardShortOfReplicas, eval_time: 19m, exp_alerts: []}
       - alertname: HapaxShardShortOfReplicas
@@ -498,6 +542,7 @@ tests:
               summary: "shard 3 has had too few replicas for 20 minutes"
               action: "See `hapax shard list`. Start the missing node or add one; `hapax cluster show` says whether repairs are paused."
               runbook: docs/runbooks/replicas-missing.md
+              runbook_url: https://docs.example.com/replicas-missing.md
       - {alertname: HapaxMoveStuck, eval_time: 29m, exp_alerts: []}
       - alertname: HapaxMoveStuck
         eval_time: 31m
@@ -507,6 +552,7 @@ tests:
               summary: "a move of shard 3 has not finished in 30 minutes"
               action: "`hapax shard list` shows what the new replica lacks."
               runbook: docs/runbooks/move-stuck.md
+              runbook_url: https://docs.example.com/move-stuck.md
       - {alertname: HapaxPlannerPaused, eval_time: 119m, exp_alerts: []}
       - alertname: HapaxPlannerPaused
         eval_time: 121m
@@ -516,6 +562,7 @@ tests:
               summary: "the cluster is paused: lost and damaged replicas are not replaced"
               action: "Run `hapax cluster set --paused false` when the maintenance is over."
               runbook: docs/runbooks/cluster-paused.md
+              runbook_url: https://docs.example.com/cluster-paused.md
 
   - name: a split is stuck only while no record moves
     interval: 1m
@@ -523,6 +570,7 @@ tests:
       - {series: 'hapax_shards{job="hapax", instance="a"}', values: "3x100 6x10"}
       - {series: 'hapax_shards_target{job="hapax", instance="a"}', values: "6x110"}
       - {series: 'hapax_split_records_total{job="hapax", instance="a", step="copied"}', values: "0+1000x50 50000x60"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxSplitStuck, eval_time: 80m, exp_alerts: []}
       - alertname: HapaxSplitStuck
@@ -533,6 +581,7 @@ tests:
               summary: "the shards should split, but no record has moved for 30 minutes"
               action: "`hapax cluster show` says what each split waits for."
               runbook: docs/runbooks/split-stuck.md
+              runbook_url: https://docs.example.com/split-stuck.md
       - {alertname: HapaxSplitStuck, eval_time: 105m, exp_alerts: []}
 
   - name: the hit rate of an operation covers all nodes and tenants, and survives a restart
@@ -606,6 +655,7 @@ tests:
       - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x90"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+20x20 400x70"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+9x90"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxBudgetBurn, eval_time: 2m, exp_alerts: []}
       - alertname: HapaxBudgetBurn
@@ -616,6 +666,7 @@ tests:
               summary: "2% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
               action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
               runbook: docs/runbooks/budget-burn.md
+              runbook_url: https://docs.example.com/budget-burn.md
       - {alertname: HapaxBudgetLeak, eval_time: 20m, exp_alerts: []}
       - {alertname: HapaxBudgetBurn, eval_time: 45m, exp_alerts: []}
 
@@ -624,6 +675,7 @@ tests:
     input_series:
       - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0 300000+1000x90"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0x70 100+100x9 1000x10"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxBudgetBurn, eval_time: 75m, exp_alerts: []}
       - alertname: HapaxBudgetBurn
@@ -634,6 +686,7 @@ tests:
               summary: "1.667% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
               action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
               runbook: docs/runbooks/budget-burn.md
+              runbook_url: https://docs.example.com/budget-burn.md
       - {alertname: HapaxBudgetBurn, eval_time: 86m, exp_alerts: []}
 
   - name: a slow burn pages, and each level has its own budget
@@ -643,6 +696,7 @@ tests:
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="indefinite"}', values: "0+8x30 240x30"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+50x60"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="slow"}', values: "0+500x60"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxBudgetBurn
         eval_time: 20m
@@ -652,6 +706,7 @@ tests:
               summary: "0.08% of the calls of pay are bad (indefinite): its budget for 30 days lasts 5 days at most"
               action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
               runbook: docs/runbooks/budget-burn.md
+              runbook_url: https://docs.example.com/budget-burn.md
       - {alertname: HapaxBudgetBurn, eval_time: 45m, exp_alerts: []}
 
   - name: nine bad calls of a rare operation raise nothing, and ten do
@@ -659,6 +714,7 @@ tests:
     input_series:
       - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="refund"}', values: "0+1x9 9x30 10x10"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="refund", level="definite"}', values: "0+1x9 9x30 10x10"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxBudgetBurn, eval_time: 12m, exp_alerts: []}
       - {alertname: HapaxBudgetLeak, eval_time: 39m, exp_alerts: []}
@@ -670,6 +726,7 @@ tests:
               summary: "100% of the calls of refund are bad (definite): its budget for 30 days lasts 5 days at most"
               action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
               runbook: docs/runbooks/budget-burn.md
+              runbook_url: https://docs.example.com/budget-burn.md
 
   - name: an outage pages once, and bad calls that continue after it page again
     interval: 1m
@@ -677,6 +734,7 @@ tests:
       - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="pay"}', values: "0+1000x60"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+500x60"}
       - {series: 'hapax_shard_leader{job="hapax", instance="a", shard="1"}', values: "0x10 1x50"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxBudgetBurn, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxBudgetBurn, eval_time: 39m, exp_alerts: []}
@@ -688,6 +746,7 @@ tests:
               summary: "50% of the calls of pay are bad (definite): its budget for 30 days lasts 5 days at most"
               action: "See `hapax status`, then `hapax top --by errors`. For the level slow, look at the disks first."
               runbook: docs/runbooks/budget-burn.md
+              runbook_url: https://docs.example.com/budget-burn.md
 
   - name: errors that raise HapaxErrors raise no second page
     interval: 1m
@@ -696,6 +755,7 @@ tests:
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0+500x10 5000x40"}
       - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="error"}', values: "0+500x10 5000x40"}
       - {series: 'hapax_operations_total{job="hapax", instance="a", verb="claim", reply="granted"}', values: "0+500x10 5000x40"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxErrors
         eval_time: 8m
@@ -705,6 +765,7 @@ tests:
               summary: "50% of all operations end with an error"
               action: "See `hapax top --by errors`, and hapax_errors_total by code."
               runbook: docs/runbooks/error-rate-high.md
+              runbook_url: https://docs.example.com/error-rate-high.md
       - {alertname: HapaxBudgetBurn, eval_time: 5m, exp_alerts: []}
       - {alertname: HapaxBudgetBurn, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxBudgetBurn, eval_time: 20m, exp_alerts: []}
@@ -718,6 +779,7 @@ tests:
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="pay", level="definite"}', values: "0x440"}
       - {series: 'hapax_slo_calls_total{job="hapax", instance="a", operation="refund"}', values: "0+1000x440"}
       - {series: 'hapax_slo_bad_calls_total{job="hapax", instance="a", operation="refund", level="slow"}', values: "0+9x440"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxBudgetLeak, eval_time: 10m, exp_alerts: []}
       - alertname: HapaxBudgetLeak
@@ -728,6 +790,7 @@ tests:
               summary: "4% of the calls of pay were bad (slow) in three days: more than its budget"
               action: "Find out when they happen, and what else happens then: elections, slow syncs or peaks of load."
               runbook: docs/runbooks/budget-leak.md
+              runbook_url: https://docs.example.com/budget-leak.md
       - {alertname: HapaxBudgetBurn, eval_time: 60m, exp_alerts: []}
       - {alertname: HapaxBudgetLeak, eval_time: 390m, exp_alerts: []}
 
@@ -738,6 +801,7 @@ tests:
       - {series: 'up{job="hapax", instance="b"}', values: "1x40"}
       - {series: 'up{job="hapax", instance="c"}', values: "0x40"}
       - {series: 'up{job="hapax", instance="d"}', values: "_x12 0x12 1x15"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxMajorityDown, eval_time: 2m, exp_alerts: []}
       - alertname: HapaxMajorityDown
@@ -748,6 +812,7 @@ tests:
               summary: "2 nodes do not answer, half or more: keys are refused"
               action: "Start them again: a majority of each shard's replicas is enough."
               runbook: docs/runbooks/shard-without-leader.md
+              runbook_url: https://docs.example.com/shard-without-leader.md
       - {alertname: HapaxMajorityDown, eval_time: 8m, exp_alerts: []}
 
   - name: claims in doubt name their tenant, stay one alert over an election, and clear
@@ -763,6 +828,7 @@ tests:
       - {series: 'hapax_in_doubt_oldest_timestamp_seconds{job="hapax", instance="b", tenant="calm", operation="pay"}', values: "0x60"}
       - {series: 'hapax_claims_in_doubt{job="hapax", instance="b", shard="1"}', values: "0 3x39 0x20"}
       - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="b", shard="1"}', values: "0 0+30x39 0x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxClaimsInDoubt, eval_time: 5m, exp_alerts: []}
       - alertname: HapaxClaimsInDoubt
@@ -773,11 +839,13 @@ tests:
               summary: "2 claims of acme pay may have happened, and wait to be resolved"
               action: "Run `hapax list pay --tenant acme --state in_doubt`. Find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
+              runbook_url: https://docs.example.com/claim-in-doubt.md
           - exp_labels: {severity: ticket, job: hapax, tenant: OTHER, operation: pay}
             exp_annotations:
               summary: "1 claims of OTHER pay may have happened, and wait to be resolved"
               action: "OTHER stands for the tenants without a label: `hapax list --all --state in_doubt` names them. Find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
+              runbook_url: https://docs.example.com/claim-in-doubt.md
       - {alertname: HapaxClaimsInDoubt, eval_time: 23m, exp_alerts: []}
 
   - name: the page for a claim in doubt lasts over an election, and clears
@@ -785,6 +853,7 @@ tests:
     input_series:
       - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="a", shard="1"}', values: "7200x4 stale"}
       - {series: 'hapax_claims_in_doubt_oldest_age_seconds{job="hapax", instance="b", shard="1"}', values: "_x6 7200x4 0x10"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxClaimInDoubtForLong
         eval_time: 2m45s
@@ -794,6 +863,7 @@ tests:
               summary: "a claim is in doubt for 2h 0m 0s"
               action: "Its caller gets no result. Run `hapax list --all --state in_doubt --older 1h`, find out what happened, then `hapax resolve`."
               runbook: docs/runbooks/claim-in-doubt.md
+              runbook_url: https://docs.example.com/claim-in-doubt.md
       - {alertname: HapaxClaimInDoubtForLong, eval_time: 8m, exp_alerts: []}
 
   - name: an anomaly is one alert for all nodes, unless it is about a node
@@ -804,6 +874,7 @@ tests:
       - {series: 'hapax_anomaly{job="hapax", instance="a", kind="in_doubt", tenant="acme", operation="pay"}', values: "1x15"}
       - {series: 'hapax_anomaly{job="hapax", instance="a", kind="hot_key", tenant="acme", operation="pay"}', values: "0x15"}
       - {series: 'hapax_anomaly{job="hapax", instance="b", kind="clock"}', values: "_x2 1x6 stale"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxAnomaly, eval_time: 1m, exp_alerts: []}
       - alertname: HapaxAnomaly
@@ -814,11 +885,13 @@ tests:
               summary: "the anomaly mismatch is active for acme pay"
               action: "`hapax anomalies` shows the evidence and the next step, and the real name of a tenant OTHER."
               runbook: docs/runbooks/anomaly.md
+              runbook_url: https://docs.example.com/anomaly.md
           - exp_labels: {severity: ticket, job: hapax, kind: clock, instance: b}
             exp_annotations:
               summary: "the anomaly clock is active on b"
               action: "`hapax anomalies` shows the evidence and the next step, and the real name of a tenant OTHER."
               runbook: docs/runbooks/anomaly.md
+              runbook_url: https://docs.example.com/anomaly.md
       - {alertname: HapaxAnomaly, eval_time: 11m, exp_alerts: []}
 
   - name: a replica that stays behind, and a holder that contradicts a resolve
@@ -828,6 +901,7 @@ tests:
       - {series: 'hapax_shard_replication_lag_entries{job="hapax", instance="a", shard="2"}', values: "20000x2 0x28"}
       - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict_with_resolve"}', values: "0x4 1x25"}
       - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict"}', values: "0+1x30"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxReplicationLag, eval_time: 4m, exp_alerts: []}
       - alertname: HapaxReplicationLag
@@ -838,6 +912,7 @@ tests:
               summary: "a replica of shard 1 lacks 20000 entries"
               action: "It is down or slow; until it has caught up, the shard tolerates one failure fewer."
               runbook: docs/runbooks/replication-lag.md
+              runbook_url: https://docs.example.com/replication-lag.md
       - {alertname: HapaxReplicationLag, eval_time: 12m, exp_alerts: []}
       - {alertname: HapaxConflictWithResolve, eval_time: 4m, exp_alerts: []}
       - alertname: HapaxConflictWithResolve
@@ -848,6 +923,7 @@ tests:
               summary: "a holder completed a claim that a person had already resolved"
               action: "The resolution may have been wrong: compare it with what the holder says."
               runbook: docs/runbooks/outcome-after-resolve.md
+              runbook_url: https://docs.example.com/outcome-after-resolve.md
       - {alertname: HapaxConflictWithResolve, eval_time: 22m, exp_alerts: []}
 
   - name: what a node counts before its first scrape alerts too
@@ -857,6 +933,7 @@ tests:
       - {series: 'hapax_node_anomalies_total{job="hapax", instance="a", what="quarantined"}', values: "_x20 1x20"}
       - {series: 'hapax_node_anomalies_total{job="hapax", instance="a", what="jump_held"}', values: "_x20 0x20"}
       - {series: 'hapax_events_total{job="hapax", instance="a", event="conflict_with_resolve"}', values: "_x20 1x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxShouldNotHappen
         eval_time: 22m
@@ -866,6 +943,7 @@ tests:
               summary: "quarantined on a"
               action: "See the node's log for the shard and the reason."
               runbook: docs/runbooks/internal-fault.md
+              runbook_url: https://docs.example.com/internal-fault.md
       - alertname: HapaxConflictWithResolve
         eval_time: 22m
         exp_alerts:
@@ -874,6 +952,7 @@ tests:
               summary: "a holder completed a claim that a person had already resolved"
               action: "The resolution may have been wrong: compare it with what the holder says."
               runbook: docs/runbooks/outcome-after-resolve.md
+              runbook_url: https://docs.example.com/outcome-after-resolve.md
       - {alertname: HapaxShouldNotHappen, eval_time: 36m, exp_alerts: []}
       - {alertname: HapaxConflictWithResolve, eval_time: 36m, exp_alerts: []}
 
@@ -881,6 +960,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hapax_certificate_expires_seconds{job="hapax", instance="a", certificate="own"}', values: "86400x4 31536000x4"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxCertificateEndsSoon
         eval_time: 2m
@@ -890,6 +970,7 @@ tests:
               summary: "a certificate (own) on a ends in 1d 0h 0m 0s"
               action: "After its own certificate expires, no peer and no client talks to the node. Renew it now."
               runbook: docs/runbooks/certificate-expires.md
+              runbook_url: https://docs.example.com/certificate-expires.md
       - {alertname: HapaxCertificateEndsSoon, eval_time: 6m, exp_alerts: []}
 
   - name: a failover is neither no home nor two, although the dead home was last seen serving
@@ -899,6 +980,7 @@ tests:
       - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "9x8 stale"}
       - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x8 1x20"}
       - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x7 0 9x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionNoHome, eval_time: 2m30s, exp_alerts: []}
       - {alertname: HapaxRegionTwoHomes, eval_time: 2m30s, exp_alerts: []}
@@ -916,6 +998,7 @@ tests:
       - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x8 0x15 stale"}
       - {series: 'hapax_region_home{job="us", instance="b", route="acme"}', values: "_x27 0x10"}
       - {series: 'hapax_region_horizon_left_seconds{job="us", instance="b", route="acme"}', values: "_x27 0x10"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionNoHome, eval_time: 2m30s, exp_alerts: []}
       - alertname: HapaxRegionNoHome
@@ -926,6 +1009,7 @@ tests:
               summary: "no region is known to serve the route acme: its calls are refused"
               action: "Run `hapax region status` in both data regions before you fail over."
               runbook: docs/runbooks/region-no-home.md
+              runbook_url: https://docs.example.com/region-no-home.md
       - alertname: HapaxRegionNoHome
         eval_time: 6m30s
         exp_alerts:
@@ -934,6 +1018,7 @@ tests:
               summary: "no region is known to serve the route acme: its calls are refused"
               action: "Run `hapax region status` in both data regions before you fail over."
               runbook: docs/runbooks/region-no-home.md
+              runbook_url: https://docs.example.com/region-no-home.md
       - alertname: HapaxRegionNoHome
         eval_time: 6m45s
         exp_alerts:
@@ -942,6 +1027,7 @@ tests:
               summary: "no region is known to serve the route acme: its calls are refused"
               action: "Run `hapax region status` in both data regions before you fail over."
               runbook: docs/runbooks/region-no-home.md
+              runbook_url: https://docs.example.com/region-no-home.md
 
   - name: a standby that is cut off raises no page while the home is seen to serve
     interval: 15s
@@ -950,6 +1036,7 @@ tests:
       - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "9x20"}
       - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x20"}
       - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "0x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionNoHome, eval_time: 4m, exp_alerts: []}
       - {alertname: HapaxRegionTwoHomes, eval_time: 4m, exp_alerts: []}
@@ -961,6 +1048,7 @@ tests:
       - {series: 'hapax_region_horizon_left_seconds{job="eu", instance="a", route="acme"}', values: "0x20"}
       - {series: 'hapax_region_home{job="us", instance="a", route="acme"}', values: "0x20"}
       - {series: 'hapax_region_horizon_left_seconds{job="us", instance="a", route="acme"}', values: "9x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxRegionNoHome
         eval_time: 1m
@@ -970,6 +1058,7 @@ tests:
               summary: "no region is known to serve the route acme: its calls are refused"
               action: "Run `hapax region status` in both data regions before you fail over."
               runbook: docs/runbooks/region-no-home.md
+              runbook_url: https://docs.example.com/region-no-home.md
 
   - name: two nodes of one region, and regions of other groups, are not two homes
     interval: 15s
@@ -977,6 +1066,7 @@ tests:
       - {series: 'hapax_region_home{job="eu", instance="a", route="acme"}', values: "1x20"}
       - {series: 'hapax_region_home{job="eu", instance="b", route="acme"}', values: "1x20"}
       - {series: 'hapax_region_home{job="staging", instance="a", route="acme", region_group="staging"}', values: "1x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionTwoHomes, eval_time: 4m, exp_alerts: []}
 
@@ -984,6 +1074,7 @@ tests:
     interval: 15s
     input_series:
       - {series: 'hapax_region_policies_differ{job="us", instance="a", route="acme"}', values: "1x12 0x12 1x40"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionPoliciesDiffer, eval_time: 6m, exp_alerts: []}
       - alertname: HapaxRegionPoliciesDiffer
@@ -994,6 +1085,7 @@ tests:
               summary: "the regions of the route acme have different policies"
               action: "Set the same ones in both. Until then no handover works, and no failover to weaker ones is automatic."
               runbook: docs/runbooks/region-policies-differ.md
+              runbook_url: https://docs.example.com/region-policies-differ.md
 
   - name: no alert of a route ends or begins anew while the meta shard elects a leader
     interval: 15s
@@ -1016,6 +1108,7 @@ tests:
       - {series: 'hapax_region_clock_skew_seconds{job="us", instance="b", route="acme", voter="eu"}', values: "_x27 1.5x20"}
       - {series: 'hapax_region_max_skew_seconds{job="us", instance="a", route="acme"}', values: "2x24 stale"}
       - {series: 'hapax_region_max_skew_seconds{job="us", instance="b", route="acme"}', values: "_x27 2x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - alertname: HapaxRegionTwoHomes
         eval_time: 6m45s
@@ -1025,6 +1118,7 @@ tests:
               summary: "two regions serve the route acme: keys can run twice"
               action: "Restore the link between them, or stop one of them."
               runbook: docs/runbooks/region-forced.md
+              runbook_url: https://docs.example.com/region-forced.md
       - alertname: HapaxRegionForced
         eval_time: 6m30s
         exp_alerts:
@@ -1033,6 +1127,7 @@ tests:
               summary: "us serves the route acme without a second vote"
               action: "Make sure that the other data region is not forced too, and bring a voter back."
               runbook: docs/runbooks/region-forced.md
+              runbook_url: https://docs.example.com/region-forced.md
       - alertname: HapaxRegionGapOpen
         eval_time: 6m30s
         exp_alerts:
@@ -1041,6 +1136,7 @@ tests:
               summary: "us is home of the route acme, and may lack records from before a failover or a restart"
               action: "Bring all members back with their data. Until then, claims that may have run before are suspect."
               runbook: docs/runbooks/region-gap.md
+              runbook_url: https://docs.example.com/region-gap.md
       - alertname: HapaxRegionConflicts
         eval_time: 6m30s
         exp_alerts:
@@ -1049,6 +1145,7 @@ tests:
               summary: "3 keys of the route acme may have run in both regions"
               action: "List them with `hapax region conflicts`, undo each second effect, then `hapax region ack`."
               runbook: docs/runbooks/region-conflicts.md
+              runbook_url: https://docs.example.com/region-conflicts.md
       - alertname: HapaxRegionLag
         eval_time: 6m45s
         exp_alerts:
@@ -1057,6 +1154,7 @@ tests:
               summary: "the copy of the route acme in us is 45s behind"
               action: "See `hapax region status` there. Beyond max_auto_lag, no failover is automatic."
               runbook: docs/runbooks/region-lag.md
+              runbook_url: https://docs.example.com/region-lag.md
       - alertname: HapaxRegionVoterDown
         eval_time: 6m45s
         exp_alerts:
@@ -1065,6 +1163,7 @@ tests:
               summary: "us gets no vote from eu for the route acme"
               action: "`hapax region status` shows why. Bring it back before another member fails."
               runbook: docs/runbooks/region-voter-down.md
+              runbook_url: https://docs.example.com/region-voter-down.md
       - alertname: HapaxRegionClockSkew
         eval_time: 6m45s
         exp_alerts:
@@ -1073,6 +1172,7 @@ tests:
               summary: "the clocks of us and eu differ by 1.5s"
               action: "Synchronise them. Beyond the route's max_skew, a failover can run keys twice."
               runbook: docs/runbooks/region-clock-skew.md
+              runbook_url: https://docs.example.com/region-clock-skew.md
 
   - name: a route within its limits raises nothing
     interval: 15s
@@ -1084,6 +1184,7 @@ tests:
       - {series: 'hapax_region_voter_up{job="us", instance="a", route="acme", voter="eu"}', values: "1x40"}
       - {series: 'hapax_region_clock_skew_seconds{job="us", instance="a", route="acme", voter="eu"}', values: "1x40"}
       - {series: 'hapax_region_max_skew_seconds{job="us", instance="a", route="acme"}', values: "2x40"}
+    external_labels: {runbooks: "https://docs.example.com"}
     alert_rule_test:
       - {alertname: HapaxRegionForced, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxRegionGapOpen, eval_time: 8m, exp_alerts: []}
@@ -1091,3 +1192,51 @@ tests:
       - {alertname: HapaxRegionLag, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxRegionVoterDown, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxRegionClockSkew, eval_time: 8m, exp_alerts: []}
+
+  - name: one target vanishes, and then all
+    interval: 1m
+    input_series:
+      - series: 'up{job="hapax", instance="a"}'
+        values: "1x20 stale"
+      - series: 'up{job="hapax", instance="b"}'
+        values: "1x10 stale"
+      - series: 'hapax_members{job="hapax", instance="a"}'
+        values: "2x20 stale"
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - alertname: HapaxNodesNotScraped
+        eval_time: 10m
+      - alertname: HapaxNodesNotScraped
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {job: hapax, severity: ticket}
+            exp_annotations:
+              summary: "Prometheus has no target for 1 of the cluster's nodes"
+              action: "`hapax status` names the silent ones. Start them, or add them to the job."
+              runbook: docs/runbooks/node-down.md
+              runbook_url: https://docs.example.com/node-down.md
+      - alertname: HapaxNotScraped
+        eval_time: 20m
+      - alertname: HapaxNotScraped
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {job: hapax, severity: page}
+            exp_annotations:
+              summary: "Prometheus has no target of a cluster: all its nodes may be gone, and no other alert can fire"
+              action: "Check that the nodes exist, and that Prometheus discovers them."
+              runbook: docs/runbooks/node-down.md
+              runbook_url: https://docs.example.com/node-down.md
+
+  - name: there has never been a target
+    interval: 1m
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - alertname: HapaxNotScraped
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: hapax, severity: page}
+            exp_annotations:
+              summary: "Prometheus has no target of a cluster: all its nodes may be gone, and no other alert can fire"
+              action: "Check that the nodes exist, and that Prometheus discovers them."
+              runbook: docs/runbooks/node-down.md
+              runbook_url: https://docs.example.com/node-down.md

@@ -7,6 +7,34 @@ const CLAIMS = `hapax_claims_total{${PAIR}}`;
 const SERVED = `hapax_serve_duration_seconds_bucket{${OPERATION}}`;
 const RUNS = `hapax_run_duration_seconds_bucket{${OPERATION}}`;
 
+const balance = [
+  graph({
+    title: "What claims get",
+    description: "Every claim: granted, stopped as a duplicate, refused with this code, or let through unprotected.",
+    unit: "cps",
+    queries: [
+      [
+        perSecond(`hapax_balance_total{${PAIR}, group=~"granted|stopped|refused|unprotected"}`, "group, entry"),
+        "{{group}}: {{entry}}",
+      ],
+    ],
+  }),
+  graph({
+    title: "What becomes of grants",
+    description: "The first end of every grant, also of those that nobody retries; and holders' calls that were refused.",
+    unit: "cps",
+    queries: [
+      [perSecond(`hapax_balance_total{${PAIR}, group=~"ended|holder_refused"}`, "group, entry"), "{{group}}: {{entry}}"],
+    ],
+  }),
+  graph({
+    title: "Oldest running claim",
+    description: "A line that keeps rising is a worker that hangs. `hapax console` names its key.",
+    unit: "s",
+    queries: [[`max by (tenant, operation) (hapax_running_oldest_seconds{${PAIR}})`, "{{tenant}} {{operation}}"]],
+  }),
+];
+
 const claims = [
   graph({
     title: "Claims by reply",
@@ -101,5 +129,5 @@ export const operation = page({
   from: "now-6h",
   refresh: "30s",
   filters: ["operation", "tenant"],
-  sections: { Claims: [claims], Latency: [times], Tenants: [tenants] },
+  sections: { Balance: [balance], Claims: [claims], Latency: [times], Tenants: [tenants] },
 });

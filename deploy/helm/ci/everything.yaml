@@ -23,10 +23,15 @@ storage: {className: fast}
 nodeSelector: {pool: storage}
 tolerations: [{key: storage, operator: Exists}]
 serviceAccountName: default
+commonLabels: {team: platform, release: monitoring}
+listenAddress: "::"
+extraVolumes: [{name: scratch, emptyDir: {}}]
+extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
 podLabels: {team: payments}
 podAnnotations: {team: payments}
 gateway:
   enabled: true
+  service: {type: LoadBalancer, port: 8080, annotations: {team: payments}}
   config: |
     backend = "http://shop:3000"
     caller = "one"
@@ -34,11 +39,11 @@ gateway:
 
     [[route]]
     match = "POST /charges"
-monitoring: {serviceMonitor: true, rules: true, dashboards: true, labels: {release: monitoring}}
+monitoring: {serviceMonitor: true, rules: true, dashboards: true, runbookUrl: "https://docs.example.com/", labels: {release: monitoring}}
 networkPolicy:
   enabled: true
   clients: [{namespaceSelector: {matchLabels: {team: payments}}}]
   monitors: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   regions: [{ipBlock: {cidr: 10.2.0.0/16}}]
-backup: {enabled: true}
+backup: {enabled: true, staleSeconds: 129600}
 restore: {claim: old-backups, path: 2026-11-24T060708.009Z, flags: [--trust-clock]}

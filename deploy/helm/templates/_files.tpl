@@ -21,7 +21,7 @@ client = "{{ $pod }}.{{ include "hapax.domain" $ }}:7401"
 
 [region]
 name = {{ quote .Values.region.name }}
-listen = "0.0.0.0:7440"
+listen = "{{ include "hapax.listen" $ }}:7440"
 {{- range $name, $peer := .Values.region.peers }}
 
 [region.peers.{{ quote $name }}]
@@ -46,8 +46,8 @@ revoked = {{ toJson .Values.revoked }}
 {{- end }}
 
 {{- define "hapax.gatewayFile" -}}
-listen = "0.0.0.0:8080"
-metrics = "0.0.0.0:7441"
+listen = "{{ include "hapax.listen" $ }}:8080"
+metrics = "{{ include "hapax.listen" $ }}:7441"
 cluster = "{{ include "hapax.addresses" (list . 3) }}"
 security = "/etc/hapax/client"
 leave_ms = 5000

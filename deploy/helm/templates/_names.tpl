@@ -1,6 +1,6 @@
 {{/* The name of the StatefulSet, and the beginning of all others. */}}
 {{- define "hapax.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-hapax" .Release.Name) (contains "hapax" .Release.Name) }}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-hapax" .Release.Name) (contains "hapax" .Release.Name)) }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
 {{- fail (printf "%q cannot name Services and Jobs: it must begin with a letter, and have at most 40 of a-z 0-9 -" $name) }}
 {{- end }}
@@ -27,6 +27,23 @@ namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "hapax.selector" (list $root (last .)) | nindent 2 }}
   app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+  {{- with $root.Values.commonLabels }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- end }}
+
+{{/* The address on which nodes and gateways listen, as it stands before a port. */}}
+{{- define "hapax.listen" -}}
+{{ ternary "[::]" "0.0.0.0" (eq (.Values.listenAddress | default "") "::") }}
+{{- end }}
+
+{{/* The labels of monitors and rules, beyond those of all objects. */}}
+{{- define "hapax.monitoringLabels" -}}
+{{- range $key, $value := .Values.monitoring.labels }}
+{{- if not (hasKey ($.Values.commonLabels | default dict) $key) }}
+    {{ $key }}: {{ quote $value }}
+{{- else if ne (get $.Values.commonLabels $key) $value }}
+{{- fail (printf "commonLabels and monitoring.labels differ in %s: Prometheus would select no monitor and no rule" $key) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The DNS domain of the nodes' pods. */}}

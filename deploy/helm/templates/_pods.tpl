@@ -1,7 +1,7 @@
 {{/* The labels of a pod. Takes (list $ COMPONENT). */}}
 {{- define "hapax.podLabels" -}}
 {{ include "hapax.selector" . }}
-{{- with (first .).Values.podLabels }}
+{{- with merge dict ((first .).Values.podLabels | default dict) ((first .).Values.commonLabels | default dict) }}
 {{ toYaml . }}
 {{- end }}
 {{- end }}

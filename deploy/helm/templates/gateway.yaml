@@ -52,10 +52,29 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {{- include "hapax.metadata" (list . "-gateway" "gateway") | nindent 2 }}
+{{- $service := .Values.gateway.service | default dict }}
+{{- $type := $service.type | default "ClusterIP" }}
+  {{- with $service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $type }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: {{- include "hapax.selector" (list . "gateway") | nindent 4 }}
+  ports:
+    - {name: http, port: {{ $service.port | default 80 }}, targetPort: http}
+{{- if ne $type "ClusterIP" }}
+---
+# The metrics need no credentials, so they stay inside the cluster.
+apiVersion: v1
+kind: Service
+metadata: {{- include "hapax.metadata" (list . "-gateway-monitor" "gateway") | nindent 2 }}
 spec:
   selector: {{- include "hapax.selector" (list . "gateway") | nindent 4 }}
   ports:
-    - {name: http, port: 80, targetPort: http}
+{{- end }}
     - {name: monitor, port: 7441, targetPort: monitor}
 ---
 apiVersion: policy/v1

@@ -1,11 +1,13 @@
 {{- $name := include "hapax.name" . }}
 {{- /* Alerts count by job, so each release has a job of its own, also among namespaces. */}}
 {{- $job := printf "%s/%s" .Release.Namespace $name }}
+{{- $runbooks := "$externalLabels.runbooks" }}
+{{- with .Values.monitoring.runbookUrl }}{{ $runbooks = printf "`%s`" (trimSuffix "/" .) }}{{ end }}
 {{- if .Values.monitoring.serviceMonitor }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {{- include "hapax.metadata" (list . "" "node") | nindent 2 }}
-    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- include "hapax.monitoringLabels" $ }}
 spec:
   selector:
     matchLabels: {{- include "hapax.selector" (list . "node") | nindent 6 }}
@@ -31,7 +33,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {{- include "hapax.metadata" (list . "-gateway" "gateway") | nindent 2 }}
-    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- include "hapax.monitoringLabels" $ }}
 spec:
   selector:
     matchLabels: {{- include "hapax.selector" (list . "gateway") | nindent 6 }}
@@ -49,9 +51,31 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{- include "hapax.metadata" (list $ (printf "-%s" $file) "node") | nindent 2 }}
-    {{- with $.Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-spec: {{- $.Files.Get (printf "files/%s.yml" $file) | replace `job="hapax"` `job=~"hapax/.+"` | replace `job="hapax-gateway"` `job=~"hapax-gateway/.+"` | nindent 2 }}
+    {{- include "hapax.monitoringLabels" $ }}
+spec: {{- $.Files.Get (printf "files/%s.yml" $file) | replace `job="hapax"` `job=~"hapax/.+"` | replace `job="hapax-gateway"` `job=~"hapax-gateway/.+"` | replace "$externalLabels.runbooks" $runbooks | nindent 2 }}
 {{- end }}
+{{- end }}
+{{- if and .Values.backup.enabled .Values.backup.staleSeconds }}
+{{- $own := printf `{namespace="%s", cronjob="%s-backup"}` .Release.Namespace $name }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {{- include "hapax.metadata" (list . "-backup" "backup") | nindent 2 }}
+    {{- include "hapax.monitoringLabels" $ }}
+spec:
+  groups:
+    - name: hapax-backup
+      rules:
+        - alert: HapaxBackupOld
+          expr: >
+            time() - (max(kube_cronjob_status_last_successful_time{{ $own }}) or max(kube_cronjob_created{{ $own }}) or vector(-Inf))
+            > {{ int .Values.backup.staleSeconds }}
+          for: 15m
+          labels: {severity: ticket, job: "hapax/{{ $job }}"}
+          annotations:
+            summary: "no recent backup of {{ $job }} is known"
+            runbook: docs/runbooks/backup-old.md
+            runbook_url: {{ printf "{{ with %s }}{{ . }}/backup-old.md{{ end }}" $runbooks | quote }}
 {{- end }}
 {{- if .Values.monitoring.dashboards }}
 ---

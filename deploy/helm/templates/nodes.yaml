@@ -1,5 +1,11 @@
 {{- $name := include "hapax.name" . }}
 {{- if eq (int .Values.replicas) 2 }}{{ fail "replicas must be 1, or 3 and more: two nodes survive no more failures than one" }}{{ end }}
+{{- /* Under another name, the nodes would get new, empty volumes. */}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if and (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name) (dig "metadata" "annotations" "hapax/cluster-id" "" . | eq (include "hapax.id" $)) (ne .metadata.name $name) }}
+{{- fail (printf "fullnameOverride is fixed at the installation: the nodes are named %s, not %s" .metadata.name $name) }}
+{{- end }}
+{{- end }}
 {{- $fixed := dict "hapax/cluster-id" (include "hapax.id" .) "hapax/shards" (toString (int .Values.shards)) }}
 {{- range $key, $value := $fixed }}
 {{- $before := dig "metadata" "annotations" $key $value (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name) }}
@@ -58,10 +64,10 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - {name: HAPAX_NODE_DATA_DIR, value: /var/lib/hapax/data}
-            - {name: HAPAX_NODE_CLIENT_LISTEN, value: "0.0.0.0:7401"}
-            - {name: HAPAX_NODE_PEER_LISTEN, value: "0.0.0.0:7411"}
-            - {name: HAPAX_HTTP_LISTEN, value: "0.0.0.0:7421"}
-            - {name: HAPAX_API_LISTEN, value: "0.0.0.0:7431"}
+            - {name: HAPAX_NODE_CLIENT_LISTEN, value: "{{ include "hapax.listen" $ }}:7401"}
+            - {name: HAPAX_NODE_PEER_LISTEN, value: "{{ include "hapax.listen" $ }}:7411"}
+            - {name: HAPAX_HTTP_LISTEN, value: "{{ include "hapax.listen" $ }}:7421"}
+            - {name: HAPAX_API_LISTEN, value: "{{ include "hapax.listen" $ }}:7431"}
             {{- include "hapax.clientEnv" . | nindent 12 }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
@@ -90,6 +96,7 @@ spec:
             - {name: config, mountPath: /etc/hapax/config, readOnly: true}
             - {name: security, mountPath: /etc/hapax/security, readOnly: true}
             - {name: client, mountPath: /etc/hapax/client, readOnly: true}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap:
@@ -106,6 +113,7 @@ spec:
                   items: [{key: access.toml, path: access.toml}]
               {{- with include "hapax.authorities" . }}{{ trim . | nindent 14 }}{{ end }}
         {{- include "hapax.clientVolume" (list . "admin") | nindent 8 }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -52,7 +52,9 @@ const PROVOKED: [(&str, &[&str]); 13] = [
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.
-const ONLY_UNIT_TESTED: [(&str, &str); 3] = [
+const ONLY_UNIT_TESTED: [(&str, &str); 5] = [
+    ("HapaxNotScraped", "it needs targets that service discovery removes"),
+    ("HapaxNodesNotScraped", "the same"),
     (
         "HapaxRecordsNotWritten",
         "it needs a disk that takes the log but no table; the store's tests stop a shard's writer",
