@@ -1,9 +1,14 @@
 //! Regions whose shards split.
 
-use super::{exports_agree, handover, hapax, keep_many, manual, replays_itself, start};
-use crate::charges::{keep, kept};
-use anyhow::{Result, ensure};
-use hapax_tests::regions::{EU, US, WITHIN, World};
+use super::{
+    FAILOVER, bring_all_back, exports_agree, handover, hapax, keep_many, manual, open_gap,
+    outlives_its_horizon, replays_itself, short, start,
+};
+use crate::charges::{charge, claim, complete, keep, kept};
+use anyhow::{Result, bail, ensure};
+use hapax_client::{ClaimReply, Client, Revised, Revision, RevisionClaim, Token};
+use hapax_tests::regions::{AP, EU, US, WITHIN, World};
+use hapax_tests::until;
 
 async fn split(world: &World, region: usize, shards: u32) -> Result<()> {
     let ran = hapax(world, region, &format!("cluster set --shards {shards} --wait")).await?;
@@ -64,4 +69,53 @@ async fn a_first_copy_and_handovers_during_splits_lose_nothing() -> Result<()> {
     }
     ensure!(exports_agree(&world).await? == 30 + 10 * rounds);
     world.finish()
+}
+
+mod slow {
+    use super::*;
+
+    async fn revise(client: &Client, entity: usize, number: u64) -> Result<Token> {
+        let claim = claim(&charge(&entity.to_string())?);
+        match client.claim_revision(claim, Revision::new(number, None)?).await?.reply {
+            Revised::Own(RevisionClaim { reply: ClaimReply::Granted(granted), .. }) => Ok(granted.token),
+            other => bail!("{other:?}"),
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_revision_that_ends_in_the_child_of_a_lost_home_is_no_conflict() -> Result<()> {
+        let world = start(3).await?;
+        let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
+        world.add(short()).await?;
+        keep_many(&eu, "before", 30).await?;
+        open_gap(&world).await?;
+        // The link holds back the batch that was asked for before the cut. It must have none of the claims.
+        outlives_its_horizon(&eu, "cut").await?;
+
+        let mut tokens = Vec::new();
+        for entity in 0..20 {
+            tokens.push(revise(&eu, entity, 1).await?);
+        }
+        ensure!(hapax(&world, EU, "cluster set --shards 6").await?.status == 0);
+        until("two children", WITHIN, async || {
+            let log = world.cluster(EU).log(0);
+            if log.matches("stage=Open").count() >= 2 { Ok(()) } else { Err(log) }
+        })
+        .await?;
+        for (entity, token) in tokens.into_iter().enumerate() {
+            eu.complete(complete(&charge(&entity.to_string())?, token, "first")).await?;
+        }
+
+        world.cut(EU, AP);
+        world.insist(US, FAILOVER).await?;
+        for entity in 0..20 {
+            let token = revise(&us, entity, 2).await?;
+            us.complete(complete(&charge(&entity.to_string())?, token, "second")).await?;
+        }
+        ensure!(bring_all_back(&world).await? == US);
+        let conflicts = world.conflicts(US).await?;
+        ensure!(conflicts.is_empty(), "{conflicts:?}");
+        world.finish()
+    }
 }

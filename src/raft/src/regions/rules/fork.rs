@@ -4,8 +4,9 @@
 //! feeds that together miss no change. A cursor at index 0 with a position is on no log yet: it scans for the changes from that
 //! position if it has a scan, and otherwise follows its shard's log from `Open`.
 
+use hapax_core::regions::Duty;
 use hapax_core::split::{Slice, Split};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Address, LogTime, Record, Token};
 use hapax_wire::region::{Cursor, Scan};
 
 /// How a pull is answered.
@@ -56,6 +57,14 @@ pub(crate) fn fork(
         Some(split) if split.has_all_leftovers() => Fork::Leftovers,
         _ => Fork::Feeds(scans(cursor, [kept, given])),
     }
+}
+
+/// Whether these records may be sent from a parent whose child may have changed them since.
+///
+/// A standby takes one version after the other. But a new home merges each with its own, and would list a conflict for a claim
+/// that has long ended in the child.
+pub(crate) fn may_send_leftovers(duty: Duty, given: Slice, records: &[(Address, Record)]) -> bool {
+    matches!(duty, Duty::Home(_)) || !records.iter().any(|(address, _)| given.contains(address))
 }
 
 /// Feeds that scan both halves for what a cursor lacks.

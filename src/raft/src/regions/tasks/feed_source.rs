@@ -225,12 +225,14 @@ impl Source {
             (Fork::Feeds(cursors), _) => return Ok(Part::Feeds(cursors)),
 
             // P13 of splits: the child's tokens and seals are its own.
-            (Fork::Leftovers, _) => match (self.follow_log(cursor.clone())?, self.asked.halves()) {
-                ((_, Cursor { scan: Some(_), .. }, _), Some(halves)) => {
+            (Fork::Leftovers, _) => {
+                let (records, next, _) = self.follow_log(cursor.clone())?;
+                let halves @ [_, given] = self.asked.halves().ok_or("the slice has no halves")?;
+                if next.scan.is_some() || !fork::may_send_leftovers(self.route.duty, given, &records) {
                     return Ok(Part::Feeds(fork::scans(&cursor, halves)));
                 }
-                ((records, next, _), _) => (records, Cursor { position: cursor.position, ..next }, false),
-            },
+                (records, Cursor { position: cursor.position, ..next }, false)
+            }
             (Fork::Own, None) => self.follow_log(cursor)?,
             (Fork::Own, Some(_)) if is_scan => self.scan(cursor)?,
             (Fork::Own, Some(_)) => (Vec::new(), cursor, false),
