@@ -384,6 +384,7 @@ impl Grants<'_> {
             Ask::Release(ask) | Ask::ReleaseUnknown(ask) => needs(Role::Caller, &ask.address),
             Ask::GiveUp(ask) => needs(Role::Caller, &ask.address),
             Ask::Resolve(ask) => client.any_of(&AccessTarget::of(&ask.address), RESOLVERS),
+            Ask::ResolveSeen(ask) => client.any_of(&AccessTarget::of(&ask.resolve.address), RESOLVERS),
             Ask::Correct(ask) => needs(Role::Operator, &ask.address),
             Ask::Forget(ask) if ask.mode == ForgetMode::Erase && !ask.force => {
                 needs(Role::Operator, &ask.address)

@@ -13,6 +13,7 @@ use crate::policy::{OnGap, Terms};
 use crate::record::Record;
 use crate::regions::RegionVerb;
 use crate::revision::Revision;
+use crate::seen_doubt::IfUnchanged;
 use crate::split::SplitVerb;
 use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
@@ -86,11 +87,14 @@ pub enum Verb {
     Region(RegionVerb),
     /// A command of the cluster itself that splits a shard.
     Split(Box<SplitVerb>),
+    /// Decide a doubt, unless it has changed since it was read.
+    ResolveSeen(Box<IfUnchanged<Resolve>>),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
     11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
+    16 => ResolveSeen(Box<IfUnchanged<Resolve>>),
 } extended {
     14 => Claim(Claim).forgotten_at + on_gap + mark + revision, 13 => Claim(Claim).on_gap + mark + revision,
     10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision,
@@ -105,7 +109,7 @@ impl Verb {
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
             Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
-            Self::Resolve(_) => "resolve",
+            Self::Resolve(_) | Self::ResolveSeen(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Import(_) => "import",
             Self::Region(_) => "region",
@@ -118,7 +122,7 @@ impl Verb {
     pub fn format(&self) -> u8 {
         match self {
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
-            Self::Claim(Claim { forgotten_at: Some(_), .. }) => 4,
+            Self::Claim(Claim { forgotten_at: Some(_), .. }) | Self::ResolveSeen(_) => 4,
             Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
             Self::Region(verb) => verb.format(),
             Self::Split(_) => crate::split::FORMAT,

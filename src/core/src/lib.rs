@@ -39,6 +39,7 @@ pub mod request;
 mod resolution;
 pub mod revision;
 pub mod route;
+pub mod seen_doubt;
 pub mod shard_state;
 pub mod split;
 pub mod text;

@@ -16,6 +16,7 @@ use crate::quota::QuotaLimits;
 use crate::reply::Reply;
 use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
 use crate::request::{Request, ResolveAsk};
+use crate::seen_doubt::IfUnchanged;
 use crate::text::Principal;
 use crate::verbs::claim::shadow;
 
@@ -95,6 +96,10 @@ pub fn prepare_request(
         }
         Ask::GiveUp(ask) => Verb::GiveUp(ask.nonce),
         Ask::Resolve(ask) => Verb::Resolve(resolve(ask, policy(&ask.address))?),
+        Ask::ResolveSeen(ask) => {
+            let resolve = resolve(&ask.resolve, policy(&ask.resolve.address))?;
+            Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen: ask.seen.clone() }))
+        }
         Ask::Correct(ask) => Verb::Resolve(correct(ask, policy(&ask.address))?),
         Ask::Forget(ask) => {
             let (token, mode, force) = (ask.token, ask.mode, ask.force);

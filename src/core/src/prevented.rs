@@ -101,9 +101,12 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
         }
         Verb::Complete(complete) => complete_event(reply, record.filter(|it| it.token == complete.token)),
         Verb::Resolve(resolve) if is_correction(resolve, reply, record) => Some(Event::Corrected),
-        Verb::Renew(_) | Verb::Release(_) | Verb::ReleaseUnknown(_) | Verb::Resolve(_) | Verb::Forget(_) => {
-            matches!(reply, Reply::Fenced).then_some(Event::Fenced)
-        }
+        Verb::Renew(_)
+        | Verb::Release(_)
+        | Verb::ReleaseUnknown(_)
+        | Verb::Resolve(_)
+        | Verb::ResolveSeen(_)
+        | Verb::Forget(_) => matches!(reply, Reply::Fenced).then_some(Event::Fenced),
     }
 }
 

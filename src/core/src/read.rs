@@ -54,11 +54,16 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
 }
 
 /// The reply to a claim that may have run in a part of the log that a restore or a recovery has `lost`: it was first sent before
-/// that, and would be granted. `None` for every other command.
+/// that, and would be granted. Or to a verdict on a doubt that was seen before that. `None` for every other command.
 ///
 /// As in the gap of a route, only a record that was granted or resolved since then clears it.
 #[must_use]
 pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Gap) -> Option<Reply> {
+    if let Verb::ResolveSeen(verdict) = &command.verb {
+        let settled = found.and_then(|record| record.settle(at.latest()));
+        return verdict.is_outdated(settled.as_deref(), [lost]).then_some(Reply::Changed);
+    }
+
     let Verb::Claim(claim) = &command.verb else { return None };
     if claim.first_sent? >= lost.end {
         return None;

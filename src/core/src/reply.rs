@@ -169,7 +169,7 @@ impl Reply {
         ("fenced", &["renew", "complete", "release"]),
         ("ignored", &["renew", "complete", "release"]),
         ("forgotten", &["forget"]),
-        ("changed", &["forget"]),
+        ("changed", &["forget", "resolve"]),
         ("state", &["get"]),
         ("page", &["list"]),
         ("imported", &["import"]),

@@ -11,6 +11,7 @@ use crate::nonce::Nonce;
 use crate::outcome::Outcome;
 use crate::portable::Portable;
 use crate::revision::Revision;
+use crate::seen_doubt::IfUnchanged;
 use crate::text::{Label, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
@@ -56,12 +57,14 @@ pub enum Ask {
     Export(ExportAsk),
     /// Release what a marking claim was granted, for a caller that never saw the grant.
     GiveUp(GiveUpAsk),
+    /// Decide a doubt, unless it has changed since it was read.
+    ResolveSeen(Box<IfUnchanged<ResolveAsk>>),
 }
 tagged!(Ask {
     1 => Claim(ClaimAsk), 2 => Renew(RenewAsk), 3 => Complete(CompleteAsk), 4 => Release(ReleaseAsk),
     5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
     9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk), 12 => Import(ImportAsk), 13 => Export(ExportAsk),
-    15 => GiveUp(GiveUpAsk),
+    15 => GiveUp(GiveUpAsk), 16 => ResolveSeen(Box<IfUnchanged<ResolveAsk>>),
 } extended { 14 => Claim(ClaimAsk).mark + revision, 11 => Claim(ClaimAsk).revision });
 
 impl Ask {
@@ -73,7 +76,7 @@ impl Ask {
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
             Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
-            Self::Resolve(_) | Self::Correct(_) => "resolve",
+            Self::Resolve(_) | Self::Correct(_) | Self::ResolveSeen(_) => "resolve",
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
             Self::List(_) => "list",
@@ -95,6 +98,7 @@ impl Ask {
             Self::Get(ask) => Some(&ask.address),
             Self::Correct(ask) => Some(&ask.address),
             Self::Import(ask) => Some(&ask.address),
+            Self::ResolveSeen(ask) => Some(&ask.resolve.address),
             Self::GiveUp(ask) => Some(&ask.address),
             Self::List(_) | Self::Export(_) => None,
         }
@@ -119,6 +123,7 @@ impl Ask {
             Self::List(ask) if ask.is_of_all_tenants() => 3,
             Self::Claim(ClaimAsk { revision: Some(_), .. } | ClaimAsk { mark: true, .. }) => 3,
             Self::Import(_) | Self::Export(_) | Self::GiveUp(_) => 3,
+            Self::ResolveSeen(_) => 4,
             Self::Claim(_)
             | Self::Renew(_)
             | Self::Release(_)

@@ -123,6 +123,7 @@ pub(crate) fn decide_in(
         Verb::Complete(complete) => verbs::complete::apply(complete, &scene),
         Verb::Release(release) => verbs::release::apply(release, &scene),
         Verb::Resolve(resolve) => verbs::resolve::apply(resolve, &scene),
+        Verb::ResolveSeen(it) => verbs::resolve::apply_seen(it, &scene),
         Verb::Forget(forget) => verbs::forget::apply(forget, &scene),
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
         Verb::Import(import) => verbs::import::apply(import, &scene),

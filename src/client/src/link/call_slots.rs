@@ -30,6 +30,7 @@ impl Purpose {
             }
             Ask::Claim(_)
             | Ask::Resolve(_)
+            | Ask::ResolveSeen(_)
             | Ask::Correct(_)
             | Ask::Forget(_)
             | Ask::Get(_)

@@ -53,7 +53,14 @@ impl Record {
             .revisions
             .zip(self.revisions())
             .filter(|((last, _), own)| *last != own.last || !is_unfinished);
-        let Some(((revision, _), _)) = other else { return self.needing_verdict(now) };
+        let Some(((revision, _), _)) = other else {
+            // What was looked up about the doubt so far has not covered this run.
+            let mut record = self.needing_verdict(now);
+            if let State::InDoubt(doubt) = &mut record.state {
+                doubt.since = doubt.since.max(now);
+            }
+            return record;
+        };
 
         // A revision that is open, or was not marked, is void.
         if run.state == StateKind::Open || run.detail.is_unmarked {

@@ -101,6 +101,11 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             }
             (decided, _) => gap::check(decided, (claim, &command.address), found, site),
         },
+        Verb::ResolveSeen(it)
+            if it.is_outdated(found, site.table.gaps(&command.address).map(|(_, gap)| gap)) =>
+        {
+            Transition::keep(Reply::Changed)
+        }
         Verb::Import(_) => conflict::keep_doubt(decided(), found, now),
         Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),

@@ -12,6 +12,7 @@ use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
 use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, Spent, State};
 use crate::reply::Reply;
+use crate::seen_doubt::IfUnchanged;
 use crate::transition::{Scene, Transition};
 use crate::verbs::{Owner, complete};
 
@@ -61,6 +62,15 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
         reason: resolve.reason.clone(),
     };
     Transition::put(Reply::Resolved, Record { resolution: Some(resolution), ..record })
+}
+
+/// The same, for a doubt that is as it was seen. Gaps are checked where they are known.
+pub(crate) fn apply_seen(verdict: &IfUnchanged<Resolve>, scene: &Scene<'_>) -> Transition {
+    if verdict.is_outdated(scene.found, []) {
+        Transition::keep(Reply::Changed)
+    } else {
+        apply(&verdict.resolve, scene)
+    }
 }
 
 /// The last resolution, if it was for this token.

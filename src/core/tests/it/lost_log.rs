@@ -2,7 +2,8 @@
 
 use crate::world::*;
 use hapax_core::regions::{Gap, date_doubt};
-use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, Token, read_get, read_lost};
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
+use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, Token, Verb, read_get, read_lost};
 
 const END: u64 = 10 * LEASE;
 
@@ -78,4 +79,19 @@ fn a_doubt_from_before_a_gap_is_no_older_than_its_end() {
         assert_eq!(since(reply.clone(), lost_after(token)), END);
         assert_eq!(since(reply, Gap { end: LogTime(END), floor: token }), 1 + LEASE);
     }
+}
+
+#[test]
+fn a_doubt_that_was_seen_before_the_loss_has_changed() {
+    let mut world = World::new();
+    let token = world.grant(1, &claim(1));
+    world.run(1, &mark(token, 1));
+
+    let lost = |since| {
+        let Verb::Resolve(resolve) = resolve_release(token).verb else { panic!() };
+        let seen = SeenDoubt { since: LogTime(since), marked: true, reason: None };
+        let verdict = command(Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen })));
+        read_lost(world.record(), &verdict, at(END + 1), lost_after(token))
+    };
+    assert_eq!((lost(1 + LEASE), lost(END)), (Some(Reply::Changed), None));
 }

@@ -257,6 +257,7 @@ impl Entry {
                 self.what = Some(if ask.outcome.is_some() { "complete" } else { "release" });
                 self.result_sha256 = ask.outcome.as_ref().map(result);
             }
+            Ask::ResolveSeen(ask) => return self.about(&Ask::Resolve(ask.resolve.clone())),
             Ask::Correct(ask) => {
                 (self.token, self.reason) = (number(&ask.token), text(&ask.reason));
                 (self.what, self.result_sha256) = (Some("correct"), Some(result(&ask.outcome)));

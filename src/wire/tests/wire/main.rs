@@ -13,4 +13,5 @@ mod round_trip;
 mod samples;
 mod seeds;
 mod strategies;
+mod version_5;
 mod writing;

@@ -1,6 +1,7 @@
 //! One fixed example of every message, of every verb asked and of every reply: the golden bytes are
 //! theirs, and the hostile tests start from them.
 
+use crate::version_5::{forward_trace_state, resolve_seen};
 use crate::{founding, regions, revisions};
 use bytes::BytesMut;
 use hapax_core::command::ForgetMode;
@@ -98,14 +99,20 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(to_server().into_iter().map(|(name, message)| (name.to_owned(), Sample::ToServer(message))));
     all.extend(to_client().into_iter().map(|(name, message)| (name.to_owned(), Sample::ToClient(message))));
     let named = |ask: Ask| (ask.name(), ask);
-    all.extend(asks().into_iter().map(named).chain(newer_asks()).chain(revisions::asks()).map(
-        |(name, ask)| {
-            let name = format!("calls_{name}");
-            let request = Request { not_after: Some(LogTime(1_800_000_000_000)), ask };
-            let calls = vec![Call { id: 7, deadline_ms: 2_500, request, trace: None }];
-            (name, Sample::ToServer(ToServer::Calls(Calls { calls, malformed: Vec::new() })))
-        },
-    ));
+    all.extend(
+        asks()
+            .into_iter()
+            .map(named)
+            .chain(newer_asks())
+            .chain(revisions::asks())
+            .chain([resolve_seen()])
+            .map(|(name, ask)| {
+                let name = format!("calls_{name}");
+                let request = Request { not_after: Some(LogTime(1_800_000_000_000)), ask };
+                let calls = vec![Call { id: 7, deadline_ms: 2_500, request, trace: None }];
+                (name, Sample::ToServer(ToServer::Calls(Calls { calls, malformed: Vec::new() })))
+            }),
+    );
     let named = |reply: Reply| (reply.name(), reply);
     all.extend(replies().into_iter().map(named).chain(newer_replies()).chain(revisions::replies()).map(
         |(name, reply)| {
@@ -208,6 +215,7 @@ fn bodies() -> Vec<(&'static str, PeerBody)> {
         ("transfer_reply", TransferReply::Taken.into()),
         ("transfer_reply_gone", TransferReply::Gone.into()),
         ("forward", forward().into()),
+        ("forward_trace_state", forward_trace_state().into()),
         ("forward_cancel", ForwardCancel { ids: vec![7, 8] }.into()),
         ("forward_replies", forward_replies().into()),
         ("roster_ask", RosterAsk { node: 1, name: "node-1".into(), roster: Some(roster()) }.into()),
@@ -489,7 +497,7 @@ fn snapshot_open() -> SnapshotOpen {
     }
 }
 
-fn forward() -> Forward {
+pub(crate) fn forward() -> Forward {
     let principal = Principal::new("alice").unwrap();
     Forward {
         hops: 0,

@@ -64,6 +64,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             replaces: None,
             retention_ms: ask.retention_ms,
         }),
+        Ask::ResolveSeen(ask) => call(&Ask::Resolve(ask.resolve.clone())),
         Ask::Correct(ask) => to::Call::Resolve(to::Resolve {
             address,
             token: ask.token.as_u64(),

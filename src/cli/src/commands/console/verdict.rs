@@ -1,7 +1,7 @@
 //! Decides doubts and conflicts.
 //!
 //! Contract: all of an order is checked before its first call. Each item is read again, and left alone unless it is as the page
-//! showed it. The cluster then takes a verdict only for the token shown, and only while that is in doubt.
+//! showed it. The cluster then takes a verdict only while the doubt is [as it was read](SeenDoubt).
 
 use super::Console;
 use super::item::{Item, Kind, Named};
@@ -12,7 +12,10 @@ use hapax_client::Error;
 use hapax_core::record::Spent;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{CorrectAsk, GetAsk, ResolveAsk};
-use hapax_core::{Address, Ask, ErrorCode, Metadata, Outcome, OutcomeClass, Reason, Reply, View, limits};
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
+use hapax_core::{
+    Address, Answer, Ask, ErrorCode, Metadata, Outcome, OutcomeClass, Reason, Reply, View, limits,
+};
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -172,7 +175,7 @@ impl Console {
             return Ok(changed(view.as_ref()));
         }
 
-        Ok(match self.session.call(ask).await {
+        Ok(match Box::pin(self.send(ask, view.as_ref().and_then(SeenDoubt::of))).await {
             Ok(answer) if answer.reply == Reply::Resolved => {
                 self.inbox.borrow_mut().items.remove(&(address.clone(), None));
                 End::Settled
@@ -184,6 +187,18 @@ impl Console {
             Ok(_) => changed(self.read_again(address).await.ok().flatten().as_ref()),
             Err(error) => error.into(),
         })
+    }
+
+    /// Sends a verdict. Until all nodes have command format 4, its only condition is its token.
+    async fn send(&self, ask: Ask, seen: Option<SeenDoubt>) -> Result<Answer, Error> {
+        if let (Ask::Resolve(resolve), Some(seen)) = (&ask, seen) {
+            let verdict = IfUnchanged { resolve: resolve.clone(), seen };
+            match self.session.call(Ask::ResolveSeen(Box::new(verdict))).await {
+                Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {}
+                answer => return answer,
+            }
+        }
+        self.session.call(ask).await
     }
 
     async fn decide_conflict(

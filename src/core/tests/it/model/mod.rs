@@ -136,7 +136,9 @@ impl Model {
             Verb::ReleaseUnknown(release) => own::release_unknown(release, &question),
             Verb::Resolve(resolve) => own::resolve(resolve, &question),
             Verb::Forget(forget) => own::forget(forget, &question),
-            Verb::Import(_) | Verb::GiveUp(_) => panic!("the histories of this model have no such verb"),
+            Verb::Import(_) | Verb::GiveUp(_) | Verb::ResolveSeen(_) => {
+                panic!("the histories of this model have no such verb")
+            }
         };
         if let Some(what) = happened {
             history.push(Fact { at: now, what });

@@ -14,6 +14,7 @@
 //! | `eu: copy`, `eu: start_on_copy`, `eu: find_out` | its disks are copied; it serves from that copy; it learns so |
 //! | `us: restart` | it starts on its own disks beside a silent member, which widens its gap |
 //! | `us: show` | the record, and what only regions see of it |
+//! | `us: look`, `us: decide t1 release` | reads a doubt; resolves it if it is as it was read |
 //! | `us: ack t1`, `us: keep t1`, `us: export` | settles a run of a conflict; the state that an export has |
 
 use super::pair::{EU, Pair, ROUTE_ID, Region, Shipment, US};
@@ -21,8 +22,9 @@ use crate::scripts::{Failure, Script, duration};
 use crate::tell;
 use crate::world::{address_of, command};
 use goldenscript::{ArgumentConsumer, Context, Runner};
-use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, Side};
-use hapax_core::{Address, Command, LogTime, Record, Reply, Token};
+use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, Side, date_view};
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
+use hapax_core::{Address, Command, LogTime, Record, Reply, Token, Verb, ViewLevel};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -32,6 +34,7 @@ struct Regions {
     pair: Pair,
     held: BTreeMap<String, Shipment>,
     copy: Option<Region>,
+    seen: Option<SeenDoubt>,
     /// The positions of the changes of each record, by region.
     changes: BTreeMap<Address, [BTreeSet<Token>; 2]>,
 }
@@ -115,6 +118,18 @@ impl Regions {
                 };
                 region.publish();
                 return Ok(String::new());
+            }
+            "look" => {
+                let mut view =
+                    region.record(&address).ok_or("no record")?.view(region.now, ViewLevel::Summary);
+                date_view(&mut view, || Vec::from_iter(region.route.gap));
+                self.seen = SeenDoubt::of(&view);
+                return Ok(String::new());
+            }
+            "decide" => {
+                let Verb::Resolve(resolve) = self.language.verb("resolve", args)? else { unreachable!() };
+                let seen = self.seen.clone().ok_or("no doubt was seen")?;
+                Command { address, ..command(Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen }))) }
             }
             "drop" => RegionVerb::Drop(ROUTE_ID).on(address),
             "ack" => {
@@ -241,6 +256,7 @@ fn every_script_of_regions() {
             pair,
             held: BTreeMap::new(),
             copy: None,
+            seen: None,
             changes: BTreeMap::new(),
         };
         goldenscript::run(&mut regions, &path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));

@@ -159,7 +159,8 @@ impl QueuedCall {
             | Verb::Release(_)
             | Verb::ReleaseUnknown(_)
             | Verb::GiveUp(_)
-            | Verb::Resolve(_) => Purpose::End,
+            | Verb::Resolve(_)
+            | Verb::ResolveSeen(_) => Purpose::End,
             // Votes and seals must not wait for space.
             Verb::Forget(_)
             | Verb::Region(RegionVerb::SetRoutes(_) | RegionVerb::Store(_) | RegionVerb::Drop(_)) => {

@@ -78,6 +78,7 @@ impl Outgoing {
             Some(Verb::Renew(it)) => (None, Some(it.token)),
             Some(Verb::Complete(it)) => (None, Some(it.token)),
             Some(Verb::Release(it) | Verb::ReleaseUnknown(it)) => (None, Some(it.token)),
+            Some(Verb::ResolveSeen(it)) => (None, Some(it.resolve.token)),
             Some(Verb::Resolve(it)) => (None, Some(it.token)),
             Some(Verb::Forget(it)) => (None, Some(it.token)),
             Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_)) | None => (None, None),

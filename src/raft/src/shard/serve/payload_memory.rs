@@ -67,6 +67,7 @@ pub fn size_bytes(ask: &Ask) -> usize {
     match ask {
         Ask::Complete(ask) => ask.outcome.size_bytes(),
         Ask::Resolve(ask) => ask.outcome.as_ref().map_or(0, Outcome::size_bytes),
+        Ask::ResolveSeen(ask) => ask.resolve.outcome.as_ref().map_or(0, Outcome::size_bytes),
         Ask::Correct(ask) => ask.outcome.size_bytes(),
         Ask::Renew(ask) => ask.checkpoint.as_ref().map_or(0, Blob::len),
         Ask::Import(ask) => ask.record.payload_bytes(),
