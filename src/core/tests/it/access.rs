@@ -8,6 +8,7 @@ use hapax_core::command::ForgetMode;
 use hapax_core::request::{
     ExportAsk, ForgetAsk, GetAsk, ImportAsk, ListAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
 use hapax_core::{
     Access, AccessTable, Address, Ask, ErrorCode, Key, LogTime, Operation, OutcomeClass, Permit, Principal,
     ReadRights, Reason, Reply, Role, StateKind, Tenant, Token, View, ViewLevel,
@@ -63,6 +64,7 @@ fn verbs() -> BTreeMap<&'static str, Ask> {
         retention_ms: None,
         reason: Reason::default(),
     };
+    let seen = SeenDoubt { since: Default::default(), marked: true, reason: None };
     let mut correction = correct_ask(success());
     correction.address = address.clone();
     let mut claim = claim_ask();
@@ -79,6 +81,7 @@ fn verbs() -> BTreeMap<&'static str, Ask> {
         ("list", list("acme", None)),
         ("list doubts", list_in(StateKind::InDoubt, "acme")),
         ("list results", list_in(StateKind::Completed, "acme")),
+        ("resolve seen", Ask::ResolveSeen(Box::new(IfUnchanged { resolve: resolve.clone(), seen }))),
         ("resolve", Ask::Resolve(resolve)),
         ("correct", Ask::Correct(correction)),
         ("erase", forget(ForgetMode::Erase, false)),
@@ -99,9 +102,12 @@ fn ask(access: &Access, client: &str, ask: &Ask) -> Result<Permit, String> {
 fn each_role_allows_its_verbs_and_no_other() {
     let cases: [(&str, &[&str]); 6] = [
         ("caller", &["claim", "renew", "complete", "release", "release unknown", "get"]),
-        ("resolver", &["list doubts", "resolve"]),
+        ("resolver", &["list doubts", "resolve", "resolve seen"]),
         ("reader", &["get", "list", "list doubts", "list results"]),
-        ("operator", &["get", "list", "list doubts", "list results", "resolve", "correct", "erase"]),
+        (
+            "operator",
+            &["get", "list", "list doubts", "list results", "resolve", "resolve seen", "correct", "erase"],
+        ),
         ("admin", &["erase by force", "reset", "reset by force"]),
         ("monitor", &[]),
     ];
@@ -125,7 +131,7 @@ fn each_role_allows_its_verbs_and_no_other() {
 fn a_resolver_stays_in_its_own_tenants() {
     let access = access("[clients.ann]\nresolver = ['acme/eu']");
     assert!(ask(&access, "ann", &list_in(StateKind::InDoubt, "acme/eu/m-1")).is_ok());
-    for verb in ["list doubts", "resolve"] {
+    for verb in ["list doubts", "resolve", "resolve seen"] {
         assert_eq!(ask(&access, "ann", &verbs()[verb]), Err("forbidden tenant".to_owned()), "{verb}");
     }
 }

@@ -7,6 +7,7 @@ use hapax_core::command::{
 use hapax_core::record::{
     Claimed, Completed, History, InDoubt, Matching, Open, OpenCause, Prior, Resolution, Spent,
 };
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
 use hapax_core::{
     Batch, Blob, Command, FieldDigest, Fields, Fingerprint, Label, LogTime, Metadata, Money, Nonce, Omitted,
     Outcome, OutcomeClass, Payload, Principal, Reason, Record, Revision, Revisions, State, Terms, Token,
@@ -500,6 +501,10 @@ fn filled(length: usize) -> Vec<Command> {
         }),
         Verb::Complete(hapax_core::command::Complete { token, outcome, retention_ms: u64::MAX }),
         Verb::Release(Release { token, reason: Some(reason.clone()) }),
+        Verb::ResolveSeen(Box::new(IfUnchanged {
+            resolve: Resolve { token, verdict: verdict.clone(), reason: reason.clone() },
+            seen: SeenDoubt { since: LogTime(u64::MAX), marked: true, reason: Some(reason.clone()) },
+        })),
         Verb::Resolve(Resolve { token, verdict, reason: reason.clone() }),
         Verb::Resolve(Resolve { token, verdict: Verdict::Release, reason: reason.clone() }),
         Verb::ReleaseUnknown(Release { token, reason: Some(reason.clone()) }),
