@@ -214,9 +214,24 @@ impl Story<'_> {
             let is_settled = |(_, token): &(Key, u64)| is_of(result, *token);
             let is_deleted = self.has(&Fact::Forgetting(result.clone()))
                 || self.history.settled.range((self.key, 0)..=(self.key, u64::MAX)).any(is_settled);
-            (!self.keeps(result) && !is_superseded && !is_deleted)
+            (!self.keeps(result) && !is_superseded && !is_deleted && !self.is_verdict_on_reset(result))
                 .then(|| format!("R6: {result:?}, acknowledged at {:?}, is lost", event.span))
         })
+    }
+
+    /// Whether a result was only stored by verdicts on a token that was reset, and the later run that it is from is still in doubt.
+    fn is_verdict_on_reset(&self, result: &str) -> bool {
+        let pairs = || self.events.windows(2).map(|pair| (&pair[0].fact, &pair[1].fact));
+        let is_reset = |token| {
+            pairs().any(|pair| matches!(pair, (Fact::Forgetting(it), Fact::Resetting) if is_of(it, token)))
+        };
+        let mut verdicts =
+            pairs().filter(|(_, fact)| matches!(fact, Fact::Resolving(it) if it == result)).peekable();
+
+        self.stored.is_some_and(|it| it.state == "in_doubt" && is_of(result, it.token))
+            && !self.has(&Fact::Completing(result.to_owned()))
+            && verdicts.peek().is_some()
+            && verdicts.all(|(fact, _)| matches!(fact, Fact::Deciding(token) if is_reset(*token)))
     }
 
     /// R6: no conflict is needless, since it stops its key until a person has looked.

@@ -156,3 +156,18 @@ fn a_conflict_of_one_attempt_or_of_revisions_in_order_breaks_r6() {
     };
     assert_eq!([4, 6].map(followed_by), ["", "R6"]);
 }
+
+#[test]
+fn a_verdict_goes_with_the_reset_of_its_token_only_if_its_run_stays_in_doubt() {
+    let judged = |decided, state| {
+        let facts = [
+            Fact::Forgetting("a by 7".into()),
+            Fact::Resetting,
+            Fact::Deciding(decided),
+            Fact::Resolving("a by 9".into()),
+            Fact::Acknowledged("a by 9".into()),
+        ];
+        broken(&with_gap(told(Kind::Private, &facts, &Stored { token: 9, state, ..Stored::default() })))
+    };
+    assert_eq!([judged(7, "in_doubt"), judged(7, "open"), judged(9, "in_doubt")], ["", "R6", "R6"]);
+}
