@@ -7,7 +7,7 @@ use crate::env;
 use crate::error::Error;
 use crate::reply::{CompleteReply, ForgetReply, GetReply, ReleaseReply, RenewReply, Replied, ResolveReply};
 use hapax_core::request::{CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ReleaseAsk, RenewAsk, ResolveAsk};
-use hapax_core::{Ask, Blob, ErrorCode, Outcome, Reply, StateKind, limits};
+use hapax_core::{Ask, Blob, ErrorCode, LogTime, Outcome, Reply, StateKind, limits, seen_doubt};
 use std::time::Duration;
 
 /// The pause before a waiting get is resent after a node answered it early.
@@ -64,6 +64,24 @@ impl Client {
             check_outcome(outcome)?;
         }
         self.verb(Ask::Resolve(resolve)).await
+    }
+
+    /// Resolves a doubt unless it is now dated later than `since`, and returns whether it did. Until all nodes have command
+    /// format 4, the only condition is the token.
+    pub(crate) async fn resolve_unless_later(
+        &self,
+        resolve: ResolveAsk,
+        since: LogTime,
+    ) -> Result<bool, Error> {
+        let request = self.request(seen_doubt::unless_later(resolve.clone(), Some(since)));
+        let until = self.until(self.inner().env.now(), Duration::ZERO);
+
+        match self.inner().call(request, until, &mut false).await {
+            Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {
+                Ok(self.resolve(resolve).await?.reply == ResolveReply::Resolved)
+            }
+            answer => Ok(answer?.reply == Reply::Resolved),
+        }
     }
 
     /// Replaces the wrong outcome of an earlier resolve. `replaces` is the [`Outcome::digest`] of the wrong one, as

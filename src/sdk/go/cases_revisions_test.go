@@ -57,6 +57,9 @@ func (p *player) lookUp(_ context.Context, d hapax.Doubt) (*any, error) {
 	if d.Key != p.key {
 		return nil, nil
 	}
+	if d.Revision == nil {
+		return nil, hapax.NothingHappened("not found")
+	}
 	return pointer("found " + digits(d.Revision)), nil
 }
 

@@ -152,7 +152,8 @@ class Calls {
       signal.throwIfAborted();
       const alone = () => this.#request(node, path, holdLeft < hold ? text(holdLeft) : first, signal, traceparent);
       const reply = fromNode(part && !part.isLeftOut ? part : await counted(alone));
-      return sends && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
+      const hasFallback = sends || path === "/v1/resolve";
+      return hasFallback && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
     };
     const { status, answer } = await this.#failover.ask(send, timeout, hold);
     if (status < 400 || answer.reply === "replayed") return answer; // A refusal is replayed with a status that says: stop.

@@ -52,14 +52,14 @@ async function reconcile(calls, operation, lookUp, options) {
  * @returns {Promise<keyof Reconciled>}
  */
 async function reconcileRow(calls, row, lookUp, store) {
-  const { tenant, operation, key_encoding, token } = row;
+  const { tenant, operation, key_encoding, token, since_ms } = row;
   const key = key_encoding === "base64" ? Buffer.from(row.key).toString("base64") : row.key;
   const notes = { label: row.label || undefined, value: row.value || undefined, releaseReason: row.release_reason || undefined };
   let finding;
   try {
     finding = await find(lookUp, { ...doubtOf(row), ...notes });
     if (!finding) return "unknown";
-    await resolve(calls, { tenant, operation, key, key_encoding, token, reason: "reconcile" }, finding, store);
+    await resolve(calls, { tenant, operation, key, key_encoding, token, since_ms, reason: "reconcile" }, finding, store);
     return finding.outcome === "release" ? "released" : "completed";
   } catch (error) {
     if (finding && wasResolvedElsewhere(error)) return "changed";

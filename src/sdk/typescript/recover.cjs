@@ -91,10 +91,17 @@ function isEmpty(result) {
 }
 
 /** @param {Calls} calls @param {Answer} members @param {Finding} finding @param {Store} store @returns {Promise<unknown>} */
-function resolve(calls, members, finding, store) {
+function resolve(calls, { since_ms, ...members }, finding, store) {
   if (finding.outcome !== "release") return store(members, finding);
-  return calls.call("resolve", members.operation, members.key, { ...members, verdict: "release" });
+
+  // A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+  /** @param {Answer} condition */
+  const release = (condition) => calls.call("resolve", members.operation, members.key, { ...members, ...condition, verdict: "release" });
+  return release({ since_ms }).catch((error) => (comparesOnlyTokens(error) ? release({}) : Promise.reject(error)));
 }
+
+/** Whether the cluster still has nodes of 0.2.0. @param {any} error Of a resolve. @returns {boolean} */
+const comparesOnlyTokens = (error) => error.reply === "version" || (error.reply === "invalid" && error.answer?.field === "since_ms");
 
 /**
  * Stores a result as `execute` stores that of its work.
@@ -119,7 +126,7 @@ function resultStore(calls, retention_ms, { encode }) {
 async function recover(calls, claim, answer, lookUp, store) {
   const { tenant = calls._tenant, operation, key, key_encoding, traceparent, timeout_ms, _alone } = claim;
   const address = { tenant: tenant ?? "default", operation, key, key_encoding };
-  const members = { ...address, traceparent, timeout_ms, _alone, token: answer.token, reason: "recover" };
+  const members = { ...address, traceparent, timeout_ms, _alone, token: answer.token, since_ms: answer.since_ms, reason: "recover" };
   let finding;
   try {
     const checkpoint = answer.checkpoint ? checkpointOf(answer) : undefined;

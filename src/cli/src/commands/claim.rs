@@ -97,7 +97,10 @@ impl ClaimArgs {
                     "resolve",
                     &format!("--token {} --complete success --result FILE --reason WHY", it.token)
                 ),
-                command("resolve", &format!("--token {} --release --reason WHY", it.token)),
+                command(
+                    "resolve",
+                    &format!("--token {} --release --reason WHY --since-ms {}", it.token, it.since.0)
+                ),
             )),
             _ => None,
         }

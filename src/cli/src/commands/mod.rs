@@ -334,7 +334,7 @@ async fn verb(
         Command::Claim(args) => (args.next(globals, &answer.reply), args.asked()),
         Command::Renew(args) => (None, args.asked()),
         Command::Complete(args) => (None, args.asked()),
-        Command::Resolve(args) => (None, args.asked()),
+        Command::Resolve(args) => (args.next(globals, &answer.reply), args.asked()),
         Command::Get(_) => {
             (copies::gap_advice(session, address.as_ref(), &answer.reply).await, Asked::default())
         }

@@ -3,9 +3,9 @@
 use crate::args::{About, Globals, Holder, Target, outcome_class, reason};
 use crate::render::clamped::Asked;
 use clap::{ArgGroup, Args};
-use hapax_core::OutcomeClass;
 use hapax_core::record::Spent;
 use hapax_core::request::{Ask, CorrectAsk, ResolveAsk};
+use hapax_core::{LogTime, OutcomeClass, Reply, seen_doubt};
 use hapax_server::text::values;
 
 /// Decide a claim in doubt, once you have found out what happened
@@ -34,6 +34,9 @@ pub(super) struct ResolveArgs {
     /// Decide that it did not happen: the next claim may run it
     #[arg(long, conflicts_with_all = ["result", "content_type", "status", "header", "retention", "replaces"])]
     release: bool,
+    /// Release only the doubt that you looked into: give its `since_ms`, as shown by `hapax get --json`
+    #[arg(long, value_name = "MS", conflicts_with = "complete")]
+    since_ms: Option<u64>,
     /// Correct the outcome that an earlier resolve stored; give its digest, as shown by `hapax get`
     #[arg(long, value_name = "DIGEST", value_parser = values::digest, requires = "complete")]
     replaces: Option<[u8; 16]>,
@@ -53,6 +56,13 @@ impl ResolveArgs {
         Asked { retention: self.about.retention, ..Asked::default() }
     }
 
+    /// What to do after this reply.
+    pub(super) fn next(&self, globals: &Globals, reply: &Reply) -> Option<String> {
+        let get = self.target.command(globals, "get", "");
+        (*reply == Reply::Changed)
+            .then(|| format!("the doubt now stands for a later run too: look into it again\n  {get}"))
+    }
+
     /// The request.
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
         let (address, token) = (self.target.address(globals), self.holder.token);
@@ -62,7 +72,10 @@ impl ResolveArgs {
             (Some(replaces), Some(outcome)) => {
                 Ask::Correct(CorrectAsk { address, token, replaces, outcome, retention_ms, reason })
             }
-            (_, outcome) => Ask::Resolve(ResolveAsk { address, token, outcome, retention_ms, reason }),
+            (_, outcome) => {
+                let verdict = ResolveAsk { address, token, outcome, retention_ms, reason };
+                seen_doubt::unless_later(verdict, self.since_ms.map(LogTime))
+            }
         })
     }
 }

@@ -115,13 +115,20 @@ impl Doubt {
     }
 }
 
-/// Sends a resolution. If the result exceeds the policy's size limit, records the end without the result.
-pub(crate) async fn resolve(client: &Client, mut ask: ResolveAsk) -> Result<ResolveReply, Error> {
-    match (client.resolve(ask.clone()).await, &mut ask.outcome) {
+/// Sends a resolution, and returns whether it was taken. If the result exceeds the policy's size limit, records the end without
+/// the result.
+pub(crate) async fn resolve(client: &Client, mut ask: ResolveAsk, since: LogTime) -> Result<bool, Error> {
+    // A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+    if ask.outcome.is_none() {
+        return client.resolve_unless_later(ask, since).await;
+    }
+
+    let replied = match (client.resolve(ask.clone()).await, &mut ask.outcome) {
         (Err(error), Some(outcome)) if error.code() == ErrorCode::TooLarge => {
             omit_result(outcome);
-            Ok(client.resolve(ask).await?.reply)
+            client.resolve(ask).await?
         }
-        (replied, _) => Ok(replied?.reply),
-    }
+        (replied, _) => replied?,
+    };
+    Ok(replied.reply == ResolveReply::Resolved)
 }

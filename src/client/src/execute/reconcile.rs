@@ -9,7 +9,6 @@ use super::payload::{self, Payload};
 use crate::client::Client;
 use crate::error::Error;
 use crate::listing::ListRequest;
-use crate::reply::ResolveReply;
 use hapax_core::{Operation, StateKind, Tenant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -102,10 +101,10 @@ impl Reconcile {
                 continue;
             };
             let completes = ask.outcome.is_some();
-            match doubt.unless_failed(doubt::resolve(&self.client, ask).await) {
-                Some(ResolveReply::Resolved) if completes => counts.completed += 1,
-                Some(ResolveReply::Resolved) => counts.released += 1,
-                Some(_) => counts.changed += 1,
+            match doubt.unless_failed(doubt::resolve(&self.client, ask, doubt.since).await) {
+                Some(true) if completes => counts.completed += 1,
+                Some(true) => counts.released += 1,
+                Some(false) => counts.changed += 1,
                 None => counts.failed += 1,
             }
         }

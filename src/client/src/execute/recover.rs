@@ -99,7 +99,7 @@ where
         let Some(mut ask) = doubt.resolution(finding, "recover", outcome) else { return Ok(first) };
         ask.retention_ms = ask.outcome.as_ref().and(execute.retention_ms());
         let client = execute.client.with_trace(execute.client.trace.parent(execute.claim.trace.as_ref()));
-        doubt.unless_failed(doubt::resolve(&client, ask).await);
+        doubt.unless_failed(doubt::resolve(&client, ask, doubt.since).await);
         execute.acquire_revised().await
     }
 }

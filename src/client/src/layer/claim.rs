@@ -76,7 +76,7 @@ impl Claim {
         };
         let Some(mut ask) = doubt.resolution(finding, "recover", outcome) else { return Ok(first) };
         ask.retention_ms = ask.outcome.as_ref().and(settings.route.retention_ms());
-        doubt.unless_failed(resolve(client, ask).await);
+        doubt.unless_failed(resolve(client, ask, doubt.since).await);
         Ok(deciding.decide(&mut warnings).await.unwrap_or_else(Decision::Undecided))
     }
 }

@@ -64,7 +64,7 @@ fn verbs() -> BTreeMap<&'static str, Ask> {
         retention_ms: None,
         reason: Reason::default(),
     };
-    let seen = SeenDoubt { since: Default::default(), marked: true, reason: None };
+    let seen = SeenDoubt { since: Default::default(), evidence: None };
     let mut correction = correct_ask(success());
     correction.address = address.clone();
     let mut claim = claim_ask();

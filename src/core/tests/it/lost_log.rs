@@ -89,7 +89,7 @@ fn a_doubt_that_was_seen_before_the_loss_has_changed() {
 
     let lost = |since| {
         let Verb::Resolve(resolve) = resolve_release(token).verb else { panic!() };
-        let seen = SeenDoubt { since: LogTime(since), marked: true, reason: None };
+        let seen = SeenDoubt { since: LogTime(since), evidence: None };
         let verdict = command(Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen })));
         read_lost(world.record(), &verdict, at(END + 1), lost_after(token))
     };

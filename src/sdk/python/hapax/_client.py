@@ -213,7 +213,7 @@ class Client:
             raise HapaxError({"reply": "too_large", "definite": True, "detail": f"the request is over {limit >> 20} MiB"})
         is_outage = True  # No try has shown a mistake in the setup.
         until, pause, why = now() + timeout + hold, 0.0, "there was no time"
-        final, sends = ("version",) if sends else (), sends or Sends()
+        final, sends = ("version",) if sends or path == "/v1/resolve" else (), sends or Sends()
         rounds, count = Rounds(self._preference), len(self._nodes)
         while (left := until - now()) > 0:
             node, failure = self._nodes[rounds.node], Failure.BUSY

@@ -78,7 +78,7 @@ class Resolver:
             found = lookup(doubt)
             value, layers = self.finish(None if native.is_failed_call(found) else found)  # Some responses are iterators.
         except NothingHappened:
-            return "released", partial(self._send, "resolve", doubt, verdict="release")
+            return "released", partial(self._release, doubt)
         except Reject as refusal:
             return "completed", self._completion(doubt, "rejected", refusal.args[0] if refusal.args else None, [])
         if isinstance(value, (BaseException, type)):
@@ -87,6 +87,15 @@ class Resolver:
         if not value or native.is_failed_call(value):
             return "unknown", None
         return "completed", self._completion(doubt, "success", value.value if isinstance(value, Found) else value, layers)
+
+    def _release(self, doubt: Doubt) -> None:
+        """A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen."""
+        try:
+            self._send("resolve", doubt, verdict="release", since_ms=round(doubt.since.timestamp() * 1000))
+        except HapaxError as error:
+            if error.reply != "version" and (error.reply, error.answer.get("field")) != ("invalid", "since_ms"):
+                raise
+            self._send("resolve", doubt, verdict="release")  # Nodes of 0.2.0 compare only the token.
 
     def _completion(self, doubt: Doubt, outcome: str, value: Any, layers: list[Layer]) -> Callable[[], None]:
         if self.to_response and not isinstance(value, Response):

@@ -57,6 +57,8 @@ def digits(number: int | None) -> str | None:
 
 
 def found(doubt: hapax.Doubt) -> str:
+    if doubt.revision is None:
+        raise hapax.NothingHappened
     return f"found {digits(doubt.revision)}"
 
 

@@ -34,7 +34,10 @@ const plain = (value) => (value?.$bytes === undefined ? value : Buffer.from(valu
 
 /** A revision as the table writes it. Adding a BigInt throws unless it is one. */
 const digits = (revision) => (revision === undefined ? null : String(revision + 0n));
-const found = (doubt) => `found ${digits(doubt.revision)}`;
+function found(doubt) {
+  if (doubt.revision == null) throw new hapax.NothingHappened();
+  return `found ${digits(doubt.revision)}`;
+}
 
 /** One case, with a key of its own. */
 class Case {

@@ -503,7 +503,7 @@ fn filled(length: usize) -> Vec<Command> {
         Verb::Release(Release { token, reason: Some(reason.clone()) }),
         Verb::ResolveSeen(Box::new(IfUnchanged {
             resolve: Resolve { token, verdict: verdict.clone(), reason: reason.clone() },
-            seen: SeenDoubt { since: LogTime(u64::MAX), marked: true, reason: Some(reason.clone()) },
+            seen: SeenDoubt { since: LogTime(u64::MAX), evidence: Some((true, Some(reason.clone()))) },
         })),
         Verb::Resolve(Resolve { token, verdict, reason: reason.clone() }),
         Verb::Resolve(Resolve { token, verdict: Verdict::Release, reason: reason.clone() }),

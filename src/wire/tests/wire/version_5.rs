@@ -8,7 +8,7 @@ use hapax_wire::peer::Forward;
 
 pub(crate) fn resolve_seen() -> (&'static str, Ask) {
     let reason = Reason::new("no answer").unwrap();
-    let seen = SeenDoubt { since: LogTime(9), marked: true, reason: Some(reason.clone()) };
+    let seen = SeenDoubt { since: LogTime(9), evidence: Some((true, Some(reason.clone()))) };
     let resolve =
         ResolveAsk { address: address(), token: 7.into(), outcome: None, retention_ms: None, reason };
     ("resolve_seen", Ask::ResolveSeen(Box::new(IfUnchanged { resolve, seen })))

@@ -8,6 +8,7 @@ mod failures;
 mod feed;
 mod gaps;
 mod handover;
+mod lookups;
 mod policies;
 mod removal;
 mod security;

@@ -11,7 +11,7 @@ use crate::render::utc;
 use hapax_client::ReleaseReply;
 use hapax_core::reply::Granted;
 use hapax_core::request::ReleaseAsk;
-use hapax_core::{Reason, Token};
+use hapax_core::{LogTime, Reason, Token};
 
 /// The cluster's reply to the notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl Run<'_> {
             // A second signal ends the wait.
             signal = signals.end() => Released::Nothing(super::signals::name(signal.as_raw())),
         };
-        let commands = self.to_resolve(granted.token);
+        let commands = self.to_resolve(granted.token, None);
         self.say(&match released {
             Released::InDoubt => format!("{what}; the key is in doubt until you decide:\n{commands}"),
             Released::MovedOn => format!("{what}; the key has changed since:\n  {}", self.to_look()),
@@ -65,13 +65,14 @@ impl Run<'_> {
     }
 
     /// The commands that resolve a key in doubt.
-    pub(super) fn to_resolve(&self, token: Token) -> String {
+    pub(super) fn to_resolve(&self, token: Token, since: Option<LogTime>) -> String {
+        let since = since.map(|since| format!(" --since-ms {}", since.0)).unwrap_or_default();
         let command = |rest: &str| {
             self.args.target.command(self.globals, "resolve", &format!("--token {token} {rest}"))
         };
         format!(
             "  to run it again: {}\n  if it is done:   {}",
-            command("--release --reason 'may run again'"),
+            command(&format!("--release --reason 'may run again'{since}")),
             command("--complete success --reason 'is done'")
         )
     }

@@ -496,7 +496,7 @@ impl Run<'_> {
             Reply::InDoubt(it) if it.revision != self.args.revision.number() => {
                 let text =
                     "this revision has not run, and waits until the one in doubt is resolved. For that one";
-                Some(format!("{text}\n{}", self.to_resolve(it.token)))
+                Some(format!("{text}\n{}", self.to_resolve(it.token, Some(it.since))))
             }
             Reply::Mismatch(it) if it.revision => None,
             // A reset would forget the revisions as well.
@@ -505,7 +505,7 @@ impl Run<'_> {
                 let text = "an earlier run was interrupted, crashed or lost its lease; its command may even be running still, \
                             where `hapax run` was killed (SIGKILL). After a failover it may instead have run in the other region, and \
                             the doubt ends when that returns. Otherwise find out what it did, then";
-                Some(format!("{text}\n{}", self.to_resolve(it.token)))
+                Some(format!("{text}\n{}", self.to_resolve(it.token, Some(it.since))))
             }
             Reply::Mismatch(_) => {
                 let text = "this key was used for another command or, with --stdin, for another input; use another key only for \

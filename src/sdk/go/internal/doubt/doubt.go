@@ -98,7 +98,8 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 	body, nothingHappened, err := r.ask(ctx, Of(address, reply))
 	switch {
 	case nothingHappened:
-		verb, result, body = "resolve", released, wire.Body{"verdict": "release"}
+		// A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+		verb, result, body = "resolve", released, wire.Body{"verdict": "release", "since_ms": reply.SinceMS}
 	case err != nil:
 		log.ErrorContext(ctx, "hapax: the lookup failed, and the key stays in doubt", "error", err)
 		return lookupFailed
@@ -106,7 +107,13 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 		return unknown
 	}
 	body.Add(wire.Body{"token": strconv.FormatUint(reply.Token, 10), "reason": reason})
-	switch _, err := r.Client.Store(ctx, verb, address, body, r.Timeout); {
+	_, err = r.Client.Store(ctx, verb, address, body, r.Timeout)
+	if nothingHappened && comparesOnlyTokens(err) {
+		delete(body, "since_ms")
+		_, err = r.Client.Store(ctx, verb, address, body, r.Timeout)
+	}
+
+	switch {
 	case wire.Is(err, "not_in_doubt", "changed", "conflict", "fenced"):
 		return changed
 	case err != nil:
@@ -115,6 +122,12 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 	}
 	log.InfoContext(ctx, "hapax: a key in doubt is resolved", "released", nothingHappened)
 	return result
+}
+
+// comparesOnlyTokens reports whether the error of a release shows that the cluster still has nodes of 0.2.0.
+func comparesOnlyTokens(err error) bool {
+	var refusal *wire.Error
+	return errors.As(err, &refusal) && (refusal.Name == "version" || refusal.Name == "invalid" && refusal.Field == "since_ms")
 }
 
 func (r Resolver) ask(ctx context.Context, d Doubt) (body wire.Body, nothingHappened bool, err error) {

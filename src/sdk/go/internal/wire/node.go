@@ -161,7 +161,7 @@ func judgeResponse(req request, status int, data []byte) (*Reply, failure, error
 		return reply, none, nil
 	case reply.Name == "unavailable", reply.Name == "deadline":
 		return nil, busy, refusal
-	case reply.Name == "version" && reply.Definite && req.needsMarks:
+	case reply.Name == "version" && reply.Definite && (req.needsMarks || req.path == "/v1/resolve"):
 		return reply, none, refusal
 	case status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
 		return nil, shedding, refusal

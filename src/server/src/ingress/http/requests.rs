@@ -15,7 +15,7 @@ use hapax_client::first_sent;
 use hapax_core::request::{
     CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
-use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, Revision, limits};
+use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, Revision, limits, seen_doubt};
 use serde_json::value::RawValue;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -200,6 +200,8 @@ bodies! {
         /// With `complete`: the `digest` of a wrong outcome that an earlier resolve stored.
         #[cfg_attr(test, schema(pattern = "^[0-9a-fA-F]{32}$"))]
         replaces: Option<String>,
+        /// With `release`: the `since_ms` of the doubt that was looked into. The reply is `changed` if it is dated later by now.
+        since_ms: Option<u64>,
         /// The reason, at most 512 bytes.
         #[cfg_attr(test, schema(max_length = 512))]
         reason: String,
@@ -412,6 +414,9 @@ impl Resolve {
         let (address, token) = (self.address()?, token(&self.token)?);
         let (reason, retention_ms) = (Reason::new(self.reason)?, self.retention_ms);
         let ask = if self.verdict == VerdictBody::Complete {
+            if self.since_ms.is_some() {
+                return Err(invalid("since_ms", "is only for the verdict release"));
+            }
             let result = (self.result.as_deref(), self.result_encoding);
             let outcome = outcome(self.outcome, result, self.result_omitted, self.metadata)?;
             match self.replaces.as_deref().map(values::digest).transpose() {
@@ -435,7 +440,8 @@ impl Resolve {
             if let Some((name, _)) = with_complete.into_iter().find(|(_, is_given)| *is_given) {
                 return Err(invalid(name, "is only for the verdict complete"));
             }
-            Ask::Resolve(ResolveAsk { address, token, outcome: None, retention_ms: None, reason })
+            let release = ResolveAsk { address, token, outcome: None, retention_ms: None, reason };
+            seen_doubt::unless_later(release, self.since_ms.map(LogTime))
         };
         Ok(at_once(ask, self.not_after_ms))
     }

@@ -93,7 +93,7 @@ pub(super) const KINDS: [Kind; 25] = [
     kind(
         "changed",
         "the record has changed, or is running",
-        "Read the record with get, then forget it by its last token. A running claim needs force.",
+        "Read the record with get, then forget it by its last token. A running claim needs force. A doubt needs a new lookup.",
     ),
     kind("too_late", "not_after_ms has passed", "The call had no effect."),
     kind(

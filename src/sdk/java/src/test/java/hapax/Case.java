@@ -92,7 +92,7 @@ final class Case implements Callable<Void> {
     }
 
     private static Optional<String> found(Doubt doubt) {
-        return Optional.of("found " + digits(doubt.revision()).orElseThrow());
+        return Optional.of("found " + digits(doubt.revision()).orElseThrow(() -> new NothingHappenedException("not found")));
     }
 
     private static Optional<String> digits(OptionalLong revision) {

@@ -173,7 +173,8 @@ public final class Cluster {
     }
 
     private static boolean isTransient(Call call, int status, Reply reply) {
-        return (status == 503 || status == 504) && !(call.needsMarks() && reply.is("version") && reply.flag("definite"));
+        boolean hasFallback = call.needsMarks() || call.path().equals("/v1/resolve");
+        return (status == 503 || status == 504) && !(hasFallback && reply.is("version") && reply.flag("definite"));
     }
 
     private static Reply parse(HttpResponse<String> response) throws IOException {

@@ -122,6 +122,17 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         return new Decision(Verdict.COMPLETED, "resolve", Result.encode(core, address, outcome, value, declared, retentionMs));
     }
 
+    /** A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen. */
+    private Reply release(Address address, Reply doubt, Map<String, Object> members) {
+        var conditional = new HashMap<>(members);
+        conditional.put("since_ms", doubt.number("since_ms").orElseThrow());
+        Reply reply = core.send(address.call("resolve", conditional));
+
+        // Nodes of 0.2.0 compare only the token.
+        boolean isOlder = reply.is("version") || (reply.is("invalid") && reply.text("field").orElse("").equals("since_ms"));
+        return isOlder ? core.send(address.call("resolve", members)) : reply;
+    }
+
     private Verdict send(Address address, Reply doubt, Decision decision, String reason) {
         Reply reply;
         try {
@@ -132,7 +143,8 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
                 if (decision.verb.equals("resolve")) {
                     members.put("verdict", decision.verdict == Verdict.RELEASED ? "release" : "complete");
                 }
-                return core.send(address.call(decision.verb, members));
+                return decision.verdict == Verdict.RELEASED
+                        ? release(address, doubt, members) : core.send(address.call(decision.verb, members));
             });
         } catch (UnavailableException e) {
             reply = e.reply();
