@@ -170,6 +170,7 @@ impl Shared {
         let mut report = Reporter::new(&self);
         // Any sender can call its request gRPC.
         if grpc::is_exempt(&parts) && self.settings.verify.is_none() {
+            super::warnings::log_grpc();
             report.handled(Handled::Grpc);
             return pass(inner, Request::from_parts(parts, body)).await;
         }

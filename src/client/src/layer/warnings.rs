@@ -1,4 +1,4 @@
-//! Warnings about the settings of a layer. A process logs each once, when the layer is applied.
+//! Warnings about the settings of a layer. A process logs each once.
 
 use super::Settings;
 use std::sync::Once;
@@ -25,4 +25,9 @@ pub(super) fn log(settings: &Settings) {
             );
         });
     }
+}
+
+pub(super) fn log_grpc() {
+    static PASSED: Once = Once::new();
+    PASSED.call_once(|| tracing::warn!("gRPC calls pass unprotected: use `execute` in their handlers"));
 }

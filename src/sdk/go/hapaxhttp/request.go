@@ -26,6 +26,9 @@ var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, 
 func (c *config) protects(r *http.Request) (applies, needsKey bool) {
 	if r.ProtoMajor == 2 && c.verify == nil { // Any sender can choose the type.
 		if t := mediaType(r.Header); t == "application/grpc" || strings.HasPrefix(t, "application/grpc+") {
+			if c.exempt == nil || !c.exempt(r) {
+				c.client.WarnOnce(c.operation, "gRPC calls pass unprotected: use Execute in their handlers")
+			}
 			return false, false
 		}
 	}

@@ -87,7 +87,10 @@ class Guard {
       return false;
     }
     const isGrpc = view.isHttp2 && /^application\/grpc\s*($|[+;])/i.test(view.header("content-type").join());
-    if (isGrpc && !this.#settings.verify) return false; // Any sender can choose that type.
+    if (isGrpc && !this.#settings.verify) { // Any sender can choose that type.
+      warnOnce("gRPC calls pass unprotected: use execute in their handlers");
+      return false;
+    }
     return !this.#isExempt(view);
   }
 

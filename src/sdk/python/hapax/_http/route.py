@@ -117,6 +117,7 @@ class Route:
     def for_request(self, head: Head) -> "Route | None":
         """The options for a request with this method, or None if it passes."""
         if head.is_grpc and not self.verify:  # Any sender can choose that type.
+            warn_once("gRPC calls pass unprotected: use execute in their handlers")
             return None
         if head.is_protected(self.methods) or (self.is_webhook and self.verify):  # Its handler relies on that, whatever the method.
             return self

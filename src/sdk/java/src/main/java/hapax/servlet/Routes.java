@@ -78,7 +78,12 @@ final class Routes {
             return Optional.empty();
         }
         // Any sender can call its request gRPC.
-        return match(request).filter(it -> it.route().verifier != null || !isGrpc(request));
+        Optional<Match> match = match(request);
+        if (match.isPresent() && match.get().route().verifier == null && isGrpc(request)) {
+            Log.warningOnce("gRPC calls pass unprotected: use execute in their handlers");
+            return Optional.empty();
+        }
+        return match;
     }
 
     private Optional<Match> match(HttpServletRequest request) {
