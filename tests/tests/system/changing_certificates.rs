@@ -68,7 +68,17 @@ async fn a_secure_node_with_damaged_records_gets_them_from_its_peers() -> Result
     .await?;
     let ledger = load.end().await?;
     cluster.kill(2)?;
-    let mut folders = vec![cluster.data_dir(2).join("records")];
+    overwrite_files(cluster.data_dir(2).join("records"))?;
+    cluster.launch(2)?;
+    cluster.all_ready().await?;
+    ensure!(cluster.log(2).contains("is damaged; set it aside"), "the damage was not noticed");
+    let read = ledger.check_on_every_node(&cluster).await?;
+    ensure!(read == 3 * usize::try_from(ledger.keys())?, "{read}");
+    cluster.finish()
+}
+
+pub(crate) fn overwrite_files(top: std::path::PathBuf) -> Result<()> {
+    let mut folders = vec![top];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder)? {
             let (path, length) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?.len())))?;
@@ -79,12 +89,7 @@ async fn a_secure_node_with_damaged_records_gets_them_from_its_peers() -> Result
             }
         }
     }
-    cluster.launch(2)?;
-    cluster.all_ready().await?;
-    ensure!(cluster.log(2).contains("is damaged; set it aside"), "the damage was not noticed");
-    let read = ledger.check_on_every_node(&cluster).await?;
-    ensure!(read == 3 * usize::try_from(ledger.keys())?, "{read}");
-    cluster.finish()
+    Ok(())
 }
 
 mod slow {

@@ -166,3 +166,30 @@ async fn the_doctor_advises_a_split_once_the_nodes_are_twice_as_many() -> Result
     ensure!(hapax.run(&["doctor", "--json"]).await?.text().contains("has not outgrown its 2 shards"));
     cluster.finish()
 }
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_node_that_has_just_founded_a_child_replaces_its_damaged_records() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
+        let hapax = cluster.command();
+        let keys = keep_all(&cluster.client().await?, 50).await?;
+        hapax.succeeds(&["cluster", "set", "--shards", "2"]).await?;
+        let founder = until("the first replica of the child", WITHIN, async || {
+            (0..3).find(|node| cluster.log(*node).contains("became leader shard=1 ")).ok_or("none".to_owned())
+        })
+        .await?;
+
+        cluster.kill(founder)?;
+        crate::changing_certificates::overwrite_files(cluster.data_dir(founder).join("records"))?;
+        cluster.launch(founder)?;
+        cluster.all_ready().await?;
+        ensure!(cluster.log(founder).contains("is damaged; set it aside"), "the damage was not noticed");
+
+        hapax.succeeds(&["cluster", "set", "--shards", "2", "--wait"]).await?;
+        all_kept(&cluster, &keys).await?;
+        cluster.finish()
+    }
+}

@@ -23,6 +23,7 @@ use hapax_store::records::{
     Unreadable, WindowConfig,
 };
 use hapax_wire::ids::NodeId;
+use hapax_wire::map::Row;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,14 +56,14 @@ pub(super) async fn open(
     (health, security): (&NodeHealth, &Arc<Security>),
 ) -> anyhow::Result<Opened> {
     let location = StoreLocation::of(config, world, windows, log);
-    let (peers, is_only_copy) = others(config, world, node, security)?;
-    let mut was_damaged = location.ends_the_process()? && is_had_elsewhere(&peers, log).await;
+    let others = others(config, world, node, security)?;
+    let mut was_damaged = location.ends_the_process()? && is_had_elsewhere(&others, log).await;
     if was_damaged {
         location.set_aside("opening it repeatedly ended the process")?;
     }
     let mut may_salvage = true;
     loop {
-        was_damaged |= blocking(|| location.take_out_unreadable(log, is_only_copy, health))?;
+        was_damaged |= blocking(|| location.take_out_unreadable(log, &others, health))?;
         match blocking(|| location.open()) {
             Ok((store, writer)) => return Ok(Opened { store, writer, was_damaged }),
             // Only once: if that does not help, further attempts would not either.
@@ -70,8 +71,8 @@ pub(super) async fn open(
                 may_salvage = false;
             }
             Err(error) if error.is_damage() => {
-                let wanted = RecordStore::purged_replicas(log);
-                if !wanted.is_empty() && is_only_copy {
+                let wanted = others.needed(RecordStore::purged_replicas(log));
+                if !wanted.is_empty() && others.is_only_copy {
                     let dir = location.dir.display();
                     bail!(
                         "{error}. No other node has its data, so {dir} is left unchanged: see \
@@ -79,7 +80,7 @@ pub(super) async fn open(
                     );
                 }
                 if !wanted.is_empty() {
-                    until_replaceable(&location, &peers, &wanted, &error, health).await;
+                    until_replaceable(&location, &others.peers, &wanted, &error, health).await;
                 }
                 location.set_aside(&error.to_string())?;
                 was_damaged = true;
@@ -89,23 +90,48 @@ pub(super) async fn open(
     }
 }
 
-/// The nodes that may have the same records, and whether this node has the only copy of some. Both come from the map,
-/// because the cluster may have changed after it was founded.
-fn others(
-    config: &Config,
-    world: &World,
-    node: NodeId,
-    security: &Arc<Security>,
-) -> anyhow::Result<(NodeConfig, bool)> {
+/// Where else the records of this node are.
+struct Others {
+    /// The nodes that may have them.
+    peers: NodeConfig,
+    /// Whether this node has the only copy of some.
+    is_only_copy: bool,
+    /// Unopened children of splits whose parents have other replicas. A child begins as one replica, and one that stays
+    /// silent is replaced, so the node does not wait for their records.
+    spare_shards: Vec<u32>,
+}
+
+impl Others {
+    fn needed(&self, mut replicas: Vec<(GroupId, LogPosition)>) -> Vec<(GroupId, LogPosition)> {
+        replicas.retain(|(id, _)| !self.spare_shards.contains(&id.shard));
+        replicas
+    }
+}
+
+/// Reads them from the map, because the cluster may have changed after it was founded.
+fn others(config: &Config, world: &World, node: NodeId, security: &Arc<Security>) -> anyhow::Result<Others> {
     let mut settings = node_config(config, &world.tuning, node, security);
     let map = current_map::load(world.disk.as_ref(), &config.node.data_dir, settings.cluster);
-    let Some(map) = map.context("node.data_dir")? else { return Ok((settings, config.replication() == 1)) };
+    let Some(map) = map.context("node.data_dir")? else {
+        return Ok(Others {
+            peers: settings,
+            is_only_copy: config.replication() == 1,
+            spare_shards: Vec::new(),
+        });
+    };
     settings.peers = map.nodes.iter().filter_map(|node| PeerConfig::of(node, &settings.peers)).collect();
-    let is_only_copy = map.replicas_on(node).any(|(row, own)| {
+
+    let is_spare = |row: &&Row| {
+        let parent = map.unopened(row.shard).and_then(|attempt| map.row(attempt.parent().shard()));
+        row.lineage.old.is_empty() && parent.is_some_and(|parent| parent.members.len() > 1)
+    };
+    let spare_shards =
+        map.replicas_on(node).map(|(row, _)| row).filter(is_spare).map(|row| row.shard).collect();
+    let is_only_copy = map.replicas_on(node).filter(|(row, _)| !is_spare(row)).any(|(row, own)| {
         // A replica that is still arriving may have nothing yet.
         row.members.iter().all(|it| *it == own || it.replica.incarnation() >= row.arrived)
     });
-    Ok((settings, is_only_copy))
+    Ok(Others { peers: settings, is_only_copy, spare_shards })
 }
 
 /// The location and configuration of the record store.
@@ -146,12 +172,7 @@ impl<'a> StoreLocation<'a> {
 
     /// Removes records that a merge could not read from the store, if that is why the process last ended: the affected
     /// replicas get their records from the log or from other nodes. Returns whether there were any.
-    fn take_out_unreadable(
-        &self,
-        log: &Log,
-        is_only_copy: bool,
-        health: &NodeHealth,
-    ) -> anyhow::Result<bool> {
+    fn take_out_unreadable(&self, log: &Log, others: &Others, health: &NodeHealth) -> anyhow::Result<bool> {
         let disk = self.world.disk.as_ref();
         if !RecordStore::has_failed(disk, &self.dir)? {
             return Ok(false);
@@ -164,10 +185,10 @@ impl<'a> StoreLocation<'a> {
             Err(error) if error.is_damage() => return Ok(false),
             found => found.context("cannot open the record store")?,
         };
-        let purged = RecordStore::purged_replicas(log);
+        let purged = others.needed(RecordStore::purged_replicas(log));
         let is_lost = |found: &&Unreadable| purged.iter().any(|(id, _)| found.replica == Some(*id));
         if let Some(Unreadable { replica: Some(id), error, .. }) =
-            found.iter().find(is_lost).filter(|_| is_only_copy)
+            found.iter().find(is_lost).filter(|_| others.is_only_copy)
         {
             bail!(
                 "the records of shard {} are unreadable: {error}. No other node has them, so {} is left unchanged: see \
@@ -222,9 +243,9 @@ impl<'a> StoreLocation<'a> {
 }
 
 /// Whether other running nodes have every replica of this one.
-async fn is_had_elsewhere(peers: &NodeConfig, log: &Log) -> bool {
-    let all = RecordStore::used_replicas(log);
-    !all.is_empty() && rebuild_sources::find(peers, &all).await.is_ok()
+async fn is_had_elsewhere(others: &Others, log: &Log) -> bool {
+    let all = others.needed(RecordStore::used_replicas(log));
+    !all.is_empty() && rebuild_sources::find(&others.peers, &all).await.is_ok()
 }
 
 /// Returns once other nodes can supply everything that only the damaged store has.
