@@ -8,8 +8,8 @@ verify:
     cargo test --workspace --exclude hapax-bench
 
 # Builds all packages of the last commit into a new directory, and publishes nothing; see docs/install.md.
-dist directory="target/release-files":
-    deploy/packages/dist {{ quote(directory) }}
+dist directory="target/release-files" url="":
+    deploy/packages/dist {{ quote(directory) }} {{ quote(url) }}
 
 # Formats, and applies what clippy knows how to apply.
 fix:

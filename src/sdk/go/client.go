@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ type Config struct {
 	Traceparent func(context.Context) string
 	// Logger gets lost leases, keys left in doubt and outcomes that are not recorded. The default is [slog.Default].
 	Logger *slog.Logger
+	// HTTPClient sends the calls through its Transport, which then decides about TLS and proxies: SecurityDir only adds its token.
+	// Its other fields do not apply. The default has connections of its own, and no proxy.
+	HTTPClient *http.Client
 }
 
 // A Client calls a cluster. Create one with [New] and share it: it is safe for concurrent use.

@@ -25,7 +25,7 @@ func TestTheGuidesShowCodeThatCompiles(t *testing.T) {
 			t.Errorf("no guide shows %s as it is", path)
 		}
 	}
-	sources := read(programs...) + strings.ReplaceAll(read("example_test.go", "hapaxhttp/example_test.go"), "\n\t", "\n")
+	sources := read(programs...) + strings.ReplaceAll(read("example_test.go", "hapaxhttp/example_test.go", "hapaxgin/example_test.go"), "\n\t", "\n")
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(guides, -1) {
 		if !strings.Contains(sources, block[1]) {
 			t.Errorf("this is in no example:\n%s", block[1])

@@ -55,11 +55,9 @@ func New(client *hapax.Client, opts ...Option) (func(http.Handler) http.Handler,
 
 var errNested = errors.New("two middlewares protect this request: exempt its route from the outer one")
 
-type recorderKey struct{}
-
 // RunFrom returns the run of the request with this context. It reports false if the request is not protected.
 func RunFrom(ctx context.Context) (*hapax.Run, bool) {
-	rec, ok := ctx.Value(recorderKey{}).(*recorder)
+	rec, ok := recorderOf(ctx)
 	if !ok {
 		return nil, false
 	}
@@ -71,7 +69,7 @@ func RunFrom(ctx context.Context) (*hapax.Run, bool) {
 // Only the response header Hapax-Outcome overrides that. Once the response has begun, every error is a crash.
 // Fail does nothing if err is nil or the request is not protected, and only logs once the handler has returned.
 func Fail(ctx context.Context, err error) {
-	rec, ok := ctx.Value(recorderKey{}).(*recorder)
+	rec, ok := recorderOf(ctx)
 	switch {
 	case !ok || err == nil:
 	case rec.isIn(closed):
@@ -116,6 +114,8 @@ func (e *exchange) serve() *wire.Response {
 
 	tenant, ok := e.tenantOf(e.r)
 	if !ok {
+		e.client.WarnOnce(e.operation, "a request is refused, since its caller is unknown: put the middleware inside authentication, "+
+			"and exempt public routes")
 		return noCaller()
 	}
 	e.address.Tenant, e.address.Operation = tenant, e.operation

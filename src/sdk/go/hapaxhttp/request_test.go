@@ -24,6 +24,19 @@ func TestARequestThatCallsItselfGRPCDoesNotEvadeVerify(t *testing.T) {
 	testkit.Equal(t, post(overHTTP2, "/", "event", "Content-Type", "application/grpc").Code, http.StatusBadRequest)
 }
 
+func TestGRPCThatPassesIsLoggedOnce(t *testing.T) {
+	var log testkit.Log
+	handler := protect(testkit.Client(t, hapax.Config{Logger: log.Logger()}), echo)
+	overHTTP2 := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.ProtoMajor = 2
+		handler.ServeHTTP(w, r)
+	})
+	for _, body := range []string{"first", "second"} {
+		testkit.Equal(t, post(overHTTP2, "/", body, "Content-Type", "application/grpc").Body.String(), body)
+	}
+	testkit.Equal(t, log.Count("gRPC calls pass unprotected"), 1)
+}
+
 func TestAFunctionFindsTheKeyOfALargeBody(t *testing.T) {
 	first := KeyFunc(func(_ *http.Request, body []byte) string { return string(body[:1]) })
 	handler := protect(testkit.Client(t, hapax.Config{}), func(http.ResponseWriter, *http.Request) {}, first, RequestBytes(maxBody+9))

@@ -100,7 +100,7 @@ func besideModule(name string) (string, error) {
 		return "", err
 	}
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(filepath.Dir(dir), name)); err == nil {
 			return filepath.Join(filepath.Dir(dir), name), nil
 		}
 	}

@@ -2,10 +2,12 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"sync/atomic"
 	"time"
@@ -25,6 +27,7 @@ type Config struct {
 	Timeout     time.Duration
 	Traceparent func(context.Context) string
 	Logger      *slog.Logger
+	HTTPClient  *http.Client
 }
 
 // Client is the state behind a hapax.Client.
@@ -53,6 +56,9 @@ func New(config Config) (*Client, error) {
 		n, err := newNode(address, securityDir(config.SecurityDir), config.Open)
 		if err != nil {
 			return nil, err
+		}
+		if config.HTTPClient != nil {
+			n.lent = cmp.Or(config.HTTPClient.Transport, http.DefaultTransport)
 		}
 		c.nodes = append(c.nodes, n)
 	}

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -49,6 +50,7 @@ type node struct {
 	hostPort   string
 	security   securityDir
 	transport  *http.Transport
+	lent       http.RoundTripper // the application's, which replaces transport; its connections are left alone
 }
 
 func newNode(address string, security securityDir, open bool) (*node, error) {
@@ -73,13 +75,16 @@ func newNode(address string, security securityDir, open bool) (*node, error) {
 func (n *node) try(ctx context.Context, req request, timeout time.Duration) (reply *Reply, failed failure, err error) {
 	var conn net.Conn
 	defer func() {
-		if req.unanswered != nil && conn != nil && !isClaimAnswered(reply, err) {
+		mayBeSent := conn != nil || n.lent != nil
+		if req.unanswered != nil && mayBeSent && !isClaimAnswered(reply, err) {
 			*req.unanswered = true
 		}
 	}()
-	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn }}
-	tryCtx, cancel := context.WithTimeout(httptrace.WithClientTrace(ctx, trace), timeout)
+	tryCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if n.lent == nil {
+		tryCtx = httptrace.WithClientTrace(tryCtx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn }})
+	}
 
 	response, data, err := n.exchange(tryCtx, req)
 	if err != nil {
@@ -92,7 +97,7 @@ func (n *node) try(ctx context.Context, req request, timeout time.Duration) (rep
 	reply, failed, err = judgeResponse(req, response.StatusCode, data)
 	if failed == none {
 		reply.leader = response.Header.Get(leaderHeader)
-	} else if failed != shedding {
+	} else if failed != shedding && conn != nil {
 		// Through a load balancer, only a new connection can reach another node.
 		n.transport.CloseIdleConnections()
 		conn.Close()
@@ -116,7 +121,7 @@ func (n *node) exchange(ctx context.Context, req request) (*http.Response, []byt
 	if err := n.security.authorize(out.Header); err != nil {
 		return nil, nil, err
 	}
-	response, err := n.transport.RoundTrip(out)
+	response, err := cmp.Or[http.RoundTripper](n.lent, n.transport).RoundTrip(out)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,4 +1,4 @@
-package main
+package subject
 
 import (
 	"bytes"
@@ -48,7 +48,8 @@ func (i instruction) addHeaders(header http.Header) {
 	}
 }
 
-func handle(w http.ResponseWriter, r *http.Request) {
+// Handle obeys the script.
+func Handle(w http.ResponseWriter, r *http.Request) {
 	seen := map[string]any{"body_sha256": hashBody(r), "token": nil, "accept_encoding": headerOrNil(r, "Accept-Encoding")}
 	run, isProtected := hapaxhttp.RunFrom(r.Context())
 	if isProtected {

@@ -1,0 +1,87 @@
+// Kafka charges each payment of the topic "payments" once.
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"hapax"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	client := must(hapax.New(hapax.Config{}))
+	kafka := must(kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")),
+		kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("payments"), kgo.SessionTimeout(10*time.Second),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.AutoCommitMarks()))
+	defer kafka.Close()
+
+	for ctx.Err() == nil {
+		fetches := kafka.PollRecords(ctx, 20)
+		fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
+		for _, record := range fetches.Records() {
+			if !settle(ctx, client, kafka, record) {
+				break // A later mark would acknowledge this record too.
+			}
+			kafka.MarkCommitRecords(record)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), 25*time.Second)
+	defer cancel()
+	if err := client.Shutdown(ctx); err != nil {
+		log.Print(err)
+	}
+}
+
+// settle tries until the record may be acknowledged. It reports false if the program stops first.
+func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record *kgo.Record) bool {
+	for failures := 0; ctx.Err() == nil; time.Sleep(time.Second) {
+		err := pay(ctx, client, record.Value)
+		refusal := new(hapax.Error)
+		errors.As(err, &refusal)
+
+		isOver := refusal.Outcome == hapax.OutcomeSuccess || refusal.Outcome == hapax.OutcomeRejected
+		if err == nil || isOver && (refusal.Is(hapax.ErrRejected) || refusal.Is(hapax.ErrSpent)) {
+			return true
+		}
+		log.Printf("%s/%d@%d: %v", record.Topic, record.Partition, record.Offset, err)
+
+		switch refusal.Reply {
+		case "in_doubt", "mismatch", "spent", "too_old", "rejected", "invalid", "too_large":
+		case "", "try_again": // The work has failed.
+			if failures++; failures < failuresMax {
+				continue
+			}
+		default: // Time lifts it.
+			continue
+		}
+
+		parked := &kgo.Record{Topic: record.Topic + ".parked", Key: record.Key, Value: record.Value, Headers: record.Headers}
+		if err = kafka.ProduceSync(ctx, parked).FirstErr(); err == nil {
+			return true
+		}
+		log.Print("not parked: ", err)
+	}
+	return false
+}
+
+func pay(ctx context.Context, client *hapax.Client, message []byte) error {
+	var p payment
+	if err := json.Unmarshal(message, &p); err != nil {
+		return &hapax.Error{Reply: "invalid", Cause: err}
+	}
+	_, err := hapax.Execute(ctx, client, "payments.charge", p.Order, p, p.charge,
+		hapax.ExactRequest(), hapax.Recover(recoverAfter, p.find))
+	return err
+}
