@@ -18,6 +18,7 @@
     <!-- The same sources give the same bytes. -->
     <project.build.outputTimestamp>2000-01-01T00:00:00Z</project.build.outputTimestamp>
     <jackson.version>2.14.0</jackson.version>
+    <jackson3.version>3.0.4</jackson3.version>
     <junit.version>5.9.2</junit.version>
     <junit-platform.version>1.9.2</junit-platform.version>
     <tomcat.version>10.1.55</tomcat.version>
@@ -33,6 +34,13 @@
       <artifactId>tomcat-embed-core</artifactId>
       <version>${tomcat.version}</version>
       <scope>provided</scope>
+    </dependency>
+    <!-- Before Jackson 2, since both use the annotations and this needs the newer ones. -->
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>${jackson3.version}</version>
+      <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>

@@ -13,6 +13,8 @@ import hapax.internal.Log;
 import hapax.internal.Replies;
 import hapax.internal.Resolver;
 import hapax.internal.Result;
+import hapax.internal.Supervisor;
+import hapax.internal.Supervisor.End;
 import hapax.internal.Text;
 import hapax.internal.Transactions;
 import java.lang.reflect.Type;
@@ -27,15 +29,16 @@ final class Attempt<T> {
     private static final int LAPSED_GRANTS_MAX = 3;
     private static final ThreadLocal<Attempt<?>> WORKING = new ThreadLocal<>();
 
-    /** {@code retentionMs} and {@code resolver} may be null. */
+    /** {@code retentionMs}, {@code resolver} and {@code supervisor} may be null. */
     record Options(Type type, long waitMs, boolean marks, Long retentionMs, Predicate<Exception> rejected,
-            Predicate<Exception> retryable, boolean isStrict, Resolver resolver) {}
+            Predicate<Exception> retryable, boolean isStrict, Resolver resolver, Supervisor supervisor) {}
 
     private final Core core;
     private final Address address;
     private final Map<String, Object> claim;
     private final Options options;
     private final Attempt<?> enclosing = WORKING.get();
+    private boolean isTakenOver;
 
     Attempt(Core core, Address address, Map<String, Object> claim, Options options) {
         this.core = core;
@@ -45,7 +48,9 @@ final class Attempt<T> {
     }
 
     <E extends Exception> Executed<T> execute(Work<? extends T, E> work) throws E {
-        Transactions.warnIfOpen("execute of " + address.operation(), "commit inside the work");
+        if (options.supervisor == null) {
+            Transactions.warnIfOpen("execute of " + address.operation(), "commit inside the work");
+        }
         core.marks().exitHook().enter(this, address, enclosing != null);
         try {
             return claimAndRun(work);
@@ -123,13 +128,17 @@ final class Attempt<T> {
         if (!reply.text("outcome").orElseThrow().equals("success")) {
             throw new RejectedException(reply, stored, null);
         } else if (stored == null) {
-            throw new SpentException(Replies.local("spent", "it ran, and its result was not kept"), null);
+            throw new SpentException(spent("it ran, and its result was not kept"), null);
         }
         try {
             return new Executed<>(stored.decode(options.type), true, reply);
         } catch (IllegalArgumentException e) {
-            throw new SpentException(Replies.local("spent", "it ran, but " + e.getMessage()), e);
+            throw new SpentException(spent("it ran, but " + e.getMessage()), e);
         }
+    }
+
+    private static Reply spent(String detail) {
+        return new Reply(Map.of("reply", "spent", "outcome", "success", "detail", detail));
     }
 
     private <E extends Exception> Executed<T> run(Lease lease, Work<? extends T, E> work) throws E {
@@ -144,12 +153,28 @@ final class Attempt<T> {
                 throw thrown;
             }
             Result result = encode(lease, "success", value, options.type);
-            Reply reply = complete(lease, result, value, null);
+            Reply reply = offer(lease, End.SUCCESS, null, () -> lease.end("complete", result))
+                    ? Replies.local("granted", "the outcome waits for a transaction") : complete(lease, result, value, null);
             readBack(result);
             return new Executed<>(value, false, reply);
         } finally {
             WORKING.set(outer);
-            lease.stop();
+            if (!isTakenOver) {
+                lease.stop();
+            }
+        }
+    }
+
+    /** Returns whether a supervisor ends the claim. */
+    private boolean offer(Lease lease, End end, Throwable thrown, Runnable asSaid) {
+        isTakenOver = options.supervisor != null && options.supervisor.takesOver(lease, end, thrown, asSaid);
+        return isTakenOver;
+    }
+
+    private void endWithoutResult(Lease lease, End end, Throwable thrown, String reason) {
+        Runnable asSaid = end == End.NO_EFFECT ? () -> lease.release(reason) : () -> lease.abandon(reason);
+        if (!offer(lease, end, thrown, asSaid)) {
+            asSaid.run();
         }
     }
 
@@ -182,16 +207,16 @@ final class Attempt<T> {
             throw reject(lease, rejection.result(), thrown);
         } else if (thrown instanceof NothingHappenedException) {
             String why = requireNonNullElse(thrown.getMessage(), threw);
-            lease.release(why);
+            endWithoutResult(lease, End.NO_EFFECT, thrown, why);
             throw new TryAgainException(Replies.local("try_again", why), thrown);
         } else if (Failures.matches(options.rejected, thrown)) {
             String message = Text.clip(thrown.getMessage(), REFUSAL_BYTES_MAX);
             throw reject(lease, Map.of("error", thrown.getClass().getSimpleName(), "message", message), thrown);
         } else if (Failures.matches(options.retryable, thrown)) {
-            lease.release(threw + ", which is retryable");
+            endWithoutResult(lease, End.NO_EFFECT, thrown, threw + ", which is retryable");
             return;
         }
-        lease.abandon(threw);
+        endWithoutResult(lease, End.FAILURE, thrown, threw);
         if (thrown instanceof HapaxException) { // That of another call must not pass for the end of this one.
             throw new UnrecordedException(Replies.local("unrecorded", threw), null, thrown);
         }

@@ -7,6 +7,7 @@ import hapax.internal.Cluster;
 import hapax.internal.Core;
 import hapax.internal.Marks;
 import hapax.internal.Obligations;
+import java.net.http.HttpClient;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -22,6 +23,7 @@ public final class ClientBuilder {
     private long timeoutMs = 10_000;
     private Codec codec = Codec.standard();
     private Supplier<String> traceparent = () -> null;
+    private Supplier<HttpClient> httpClient;
 
     ClientBuilder() {}
 
@@ -68,9 +70,22 @@ public final class ClientBuilder {
         return this;
     }
 
+    /** Sends the calls through this client, which then decides about TLS and proxies: a security directory only adds its token. */
+    public ClientBuilder httpClient(HttpClient client) {
+        requireNonNull(client, "httpClient");
+        return httpClient(() -> client);
+    }
+
+    /** The same, for a client that is replaced when its certificates are. The source is asked for each call. */
+    public ClientBuilder httpClient(Supplier<HttpClient> source) {
+        Check.that(source.get().followRedirects() == HttpClient.Redirect.NEVER, "httpClient must not follow redirects");
+        httpClient = source;
+        return this;
+    }
+
     /** Reads the security directory, but connects to no node. */
     public HapaxClient build() {
-        var cluster = new Cluster(nodes, security, isOpen);
+        var cluster = new Cluster(nodes, security, isOpen, httpClient);
         return new HapaxClient(new Core(cluster, new Obligations(), new Marks(), codec, traceparent, timeoutMs), tenant);
     }
 

@@ -13,6 +13,7 @@ import hapax.internal.Lazy;
 import hapax.internal.Log;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
+import hapax.internal.Supervisor;
 import java.lang.reflect.Type;
 import java.time.Duration;
 import java.time.Instant;
@@ -37,6 +38,7 @@ public final class Once<T> {
     private Predicate<Exception> retryable = exception -> false;
     private Recovery<T> recovery;
     private long recoverAfterMs;
+    private Supervisor supervisor;
 
     Once(Core core, Address address, Object request, Type type) {
         Check.that(!Lazy.includes(Decoder.erase(type)),
@@ -163,6 +165,16 @@ public final class Once<T> {
     }
 
     /**
+     * For the Spring Boot starter only.
+     *
+     * @hidden
+     */
+    public Once<T> supervisor(Supervisor other) {
+        supervisor = other;
+        return this;
+    }
+
+    /**
      * Runs the work in this thread, or returns what it returned before.
      *
      * @throws E what the work threw; unless that is {@code retryable} or came before the mark, the key is in doubt
@@ -195,7 +207,7 @@ public final class Once<T> {
         RevisionMembers.checkExpect(claim);
         Resolver resolver = recovery == null ? null
                 : new Resolver(core, Failures.strictly(recovery, isStrict), recoverAfterMs, retentionMs, null, type);
-        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, isStrict, resolver);
+        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, isStrict, resolver, supervisor);
         return new Attempt<>(core, address, new HashMap<>(claim), options);
     }
 

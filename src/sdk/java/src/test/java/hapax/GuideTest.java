@@ -14,5 +14,7 @@ class GuideTest {
         assertTrue(Environment.read("../../../docs/guides/java-frameworks.md").contains(shop));
         assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Charge.java")));
         assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Sync.java")));
+        assertTrue(Environment.read("../../../docs/guides/spring.md")
+                .contains(Environment.read("starter/example/src/main/java/shop/Shop.java")));
     }
 }

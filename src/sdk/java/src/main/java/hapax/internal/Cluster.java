@@ -5,14 +5,17 @@ import hapax.UnavailableException;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.net.URI;
+import java.net.http.HttpClient;
 import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 
@@ -37,11 +40,12 @@ public final class Cluster {
     private final AtomicInteger preferred = new AtomicInteger();
     private final Hints hints;
 
-    public Cluster(List<String> addresses, Path security, boolean isOpen) {
+    /** {@code security} and {@code lent}, the application's HTTP client, may be null. */
+    public Cluster(List<String> addresses, Path security, boolean isOpen, Supplier<HttpClient> lent) {
         Check.that(!addresses.isEmpty(), "nodes is empty");
         nodes = addresses.stream().map(address -> node(address.strip(), security != null, isOpen)).toList();
         hints = new Hints(nodes, preferred, Clock::now);
-        transport = new Transport(security);
+        transport = new Transport(security, lent);
     }
 
     private static URI node(String address, boolean hasCredentials, boolean isOpen) {
@@ -69,6 +73,25 @@ public final class Cluster {
             Thread.currentThread().interrupt();
             throw Replies.interrupted(e);
         }
+    }
+
+    /** Asks the nodes in turn until one is ready. Returns what each said if none is, and else nothing. */
+    public List<String> obstacles(long timeoutMs) throws InterruptedException {
+        var obstacles = new ArrayList<String>();
+        int first = preferred.get();
+        for (int i = 0; i < nodes.size(); i++) {
+            URI node = nodes.get((first + i) % nodes.size());
+            try {
+                int status = transport.send(node, new Call("/readyz", null, null, 0), timeoutMs / nodes.size() + 1).statusCode();
+                if (status == 200) {
+                    return List.of();
+                }
+                obstacles.add(node.getAuthority() + ": status " + status);
+            } catch (IOException e) {
+                obstacles.add(node.getAuthority() + ": " + describe(e));
+            }
+        }
+        return obstacles;
     }
 
     /** For outcomes, which an interrupt must not lose. The thread keeps its interrupt status. */

@@ -57,7 +57,8 @@ public final class Decoder {
             variants.forEach(variant -> check(variant, seen));
         } else {
             Check.that(seen.size() < TYPES_MAX, raw.getName() + " is nested without end");
-            Check.that(raw.isRecord(), "the standard codec cannot rebuild " + raw.getName() + ": use a record, or JacksonCodec");
+            Check.that(raw.isRecord(), "the standard codec cannot rebuild " + raw.getName()
+                    + ": use a record, or JacksonCodec (Jackson 2) or Jackson3Codec");
             for (RecordComponent component : raw.getRecordComponents()) {
                 check(Types.within(type, component.getGenericType()), seen);
             }

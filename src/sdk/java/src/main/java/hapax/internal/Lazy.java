@@ -26,6 +26,21 @@ import java.util.stream.Stream;
 public final class Lazy {
     private static final List<Class<?>> TYPES = List.of(Future.class, CompletionStage.class, BaseStream.class, Iterator.class,
             Spliterator.class, Flow.Publisher.class, Callable.class, Runnable.class, Supplier.class);
+    private static final List<String> NAMES = List.of(
+            "org.reactivestreams.Publisher",
+            "org.springframework.web.context.request.async.DeferredResult",
+            "org.springframework.web.context.request.async.WebAsyncTask",
+            "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
+            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody",
+            "io.reactivex.rxjava3.core.CompletableSource", "io.reactivex.rxjava3.core.MaybeSource",
+            "io.reactivex.rxjava3.core.ObservableSource", "io.reactivex.rxjava3.core.SingleSource",
+            "io.smallrye.mutiny.Uni", "kotlinx.coroutines.Deferred", "kotlinx.coroutines.flow.Flow");
+    private static final ClassValue<Boolean> IS_NAMED = new ClassValue<>() {
+        @Override
+        protected Boolean computeValue(Class<?> type) {
+            return NAMES.stream().anyMatch(name -> inherits(type, name));
+        }
+    };
 
     /** A result is or holds a lazy value. */
     public static final class UnfinishedException extends IllegalStateException {
@@ -40,7 +55,7 @@ public final class Lazy {
 
     public static boolean includes(Class<?> type) {
         return !Enum.class.isAssignableFrom(type) && (type.isSynthetic() || TYPES.stream().anyMatch(it -> it.isAssignableFrom(type))
-                || inherits(type, "org.reactivestreams.Publisher"));
+                || IS_NAMED.get(type));
     }
 
     /** {@code instanceof} for a type that need not be on the class path. */

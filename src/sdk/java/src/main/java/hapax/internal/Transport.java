@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 
 /** Single HTTP exchanges, with the credentials that the security directory has now. */
 final class Transport {
@@ -19,14 +20,16 @@ final class Transport {
     private record Connections(HttpClient http, Credentials credentials) {}
 
     private final Path security;
+    private final Supplier<HttpClient> lent;
     private final AtomicLong loadedAt = new AtomicLong(Clock.now());
     private volatile Connections current;
 
-    /** {@code security} may be null. */
-    Transport(Path security) {
+    /** Both may be null. */
+    Transport(Path security, Supplier<HttpClient> lent) {
+        this.lent = lent;
         this.security = security;
         if (security == null) {
-            current = new Connections(http().build(), null);
+            current = new Connections(lent == null ? http().build() : null, null);
         } else {
             load();
         }
@@ -46,7 +49,8 @@ final class Transport {
             request.header("Authorization", "Bearer " + connections.credentials.token());
         }
         long until = Clock.now() + timeoutMs;
-        return connections.http.send(request.build(), head -> new TimedBody(until));
+        HttpClient http = lent == null ? connections.http : lent.get();
+        return http.send(request.version(HttpClient.Version.HTTP_1_1).build(), head -> new TimedBody(until));
     }
 
     private void reloadIfDue() {

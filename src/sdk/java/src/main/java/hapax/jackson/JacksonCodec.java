@@ -1,5 +1,6 @@
 package hapax.jackson;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.databind.BeanDescription;
 import com.fasterxml.jackson.databind.DeserializationFeature;
@@ -11,6 +12,9 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationConfig;
 import com.fasterxml.jackson.databind.SerializationFeature;
 import com.fasterxml.jackson.databind.SerializerProvider;
+import com.fasterxml.jackson.databind.introspect.Annotated;
+import com.fasterxml.jackson.databind.introspect.NopAnnotationIntrospector;
+import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.databind.ser.Serializers;
 import hapax.Codec;
 import hapax.internal.Check;
@@ -23,14 +27,14 @@ import java.lang.reflect.Type;
 /** Stores results and checkpoints with Jackson 2. Requests still count by all of their fields, and may hold a {@link JsonNode}. */
 public final class JacksonCodec implements Codec {
     private final ObjectMapper mapper;
-    private final Renames renames;
+    private final ObjectMapper withAllProperties;
 
     /** Uses a copy of the mapper that keeps decimals exact, and refuses empty beans, futures and streams. */
     public JacksonCodec(ObjectMapper mapper) {
         this.mapper = mapper.copy()
                 .enable(SerializationFeature.FAIL_ON_EMPTY_BEANS).enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS);
         this.mapper.setSerializerFactory(this.mapper.getSerializerFactory().withAdditionalSerializers(new LazyValues()));
-        renames = new Renames(this.mapper);
+        withAllProperties = this.mapper.copy().registerModule(new AllProperties());
     }
 
     @Override
@@ -48,8 +52,16 @@ public final class JacksonCodec implements Codec {
     @Override
     public Object decode(String json, Type type) throws IOException {
         Object value = mapper.readValue(json, mapper.constructType(type));
-        Check.that(!renames.areIn(json, value), "a property of " + type.getTypeName() + " was renamed");
+        Check.that(!hasRenames(json, value), "a property of " + type.getTypeName() + " was renamed");
         return value;
+    }
+
+    private boolean hasRenames(String json, Object value) {
+        try {
+            return Renames.areBetween(json, withAllProperties.writeValueAsString(value));
+        } catch (IOException | IllegalArgumentException typeIsOnlyRead) {
+            return false;
+        }
     }
 
     @Override
@@ -70,6 +82,23 @@ public final class JacksonCodec implements Codec {
                     throw new Lazy.UnfinishedException(value.getClass());
                 }
             };
+        }
+    }
+
+    /** Writes the properties that the application's mapper leaves out when they are null or empty. */
+    private static final class AllProperties extends SimpleModule {
+        private static final long serialVersionUID = 1;
+
+        @Override
+        public void setupModule(SetupContext context) {
+            context.insertAnnotationIntrospector(new NopAnnotationIntrospector() {
+                private static final long serialVersionUID = 1;
+
+                @Override
+                public JsonInclude.Value findPropertyInclusion(Annotated property) {
+                    return JsonInclude.Value.construct(JsonInclude.Include.ALWAYS, JsonInclude.Include.ALWAYS);
+                }
+            });
         }
     }
 }

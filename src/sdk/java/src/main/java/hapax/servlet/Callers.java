@@ -28,14 +28,14 @@ final class Callers {
     private Callers() {}
 
     /** Empty if the request is to be refused. */
-    static Optional<String> name(Object id, HttpServletRequest request) {
+    static Optional<String> name(Object id, HttpServletRequest request, boolean mustBeId) {
         if (id == null) {
-            return Optional.empty();
+            return unknown();
         }
         Check.that(isId(id), "caller must return a String, a UUID or an integer, not a " + id.getClass().getName());
         String name = Check.wellFormed("the caller", id.toString());
         if (name.isBlank() || NO_CALLERS.contains(name)) {
-            return Optional.empty();
+            return unknown();
         }
 
         Object principal = principal(request);
@@ -46,9 +46,19 @@ final class Callers {
         }
         boolean isText = principal != null && !isId(principal) && name.equals(principal.toString());
         if (isText || LIKE_A_RECORD.matcher(name).matches()) {
+            if (mustBeId) {
+                Log.errorOnce("a request is refused, since its caller is an object's text, which may change: " + REMEDY);
+                return Optional.empty();
+            }
             Log.warningOnce("a caller is an object's toString(), and a retry runs again if that text has changed: " + REMEDY);
         }
         return Optional.of(name);
+    }
+
+    private static Optional<String> unknown() {
+        Log.warningOnce("a request is refused, since its caller is unknown: put the filter after authentication, "
+                + "and exempt public paths or give them one caller");
+        return Optional.empty();
     }
 
     private static boolean isId(Object id) {

@@ -24,9 +24,11 @@ final class ClaimMembers {
     private ClaimMembers() {}
 
     /** The member {@code http} of a claim. */
-    static Map<String, Object> http(Routes.Match match, HttpServletRequest request, byte[] body) {
+    static Map<String, Object> http(Routes.Match match, HttpServletRequest request, byte[] sent) {
         Route route = match.route();
-        String target = request.getRequestURI() + (request.getQueryString() == null ? "" : "?" + request.getQueryString());
+        byte[] body = withoutFields(request, sent, route.ignoredFields);
+        String query = request.getQueryString();
+        String target = request.getRequestURI() + (query == null ? "" : "?" + Forms.without(query, route.ignoredFields));
         var http = new HashMap<String, Object>(Map.of("method", request.getMethod(),
                 "host", requireNonNullElse(request.getHeader("host"), request.getServerName()),
                 "target", NOT_ASCII.matcher(target).replaceAll(it -> URLEncoder.encode(it.group(), UTF_8).replace("+", "%20")),
@@ -57,6 +59,16 @@ final class ClaimMembers {
         var headers = new ArrayList<List<String>>();
         names.forEach(name -> Collections.list(request.getHeaders(name)).forEach(value -> headers.add(List.of(name, value))));
         return headers;
+    }
+
+    /** All other bytes stay, so a request without these fields keeps its fingerprint. */
+    private static byte[] withoutFields(HttpServletRequest request, byte[] body, List<String> names) {
+        if (names.isEmpty() || request.getHeader("content-encoding") != null) {
+            return body;
+        } else if (Forms.isForm(request)) {
+            return Forms.without(new String(body, ISO_8859_1), names).getBytes(ISO_8859_1);
+        }
+        return Multipart.isMultipart(request) ? Multipart.withEmptied(request, body, names) : body;
     }
 
     /** A retry of an upload has another boundary. */

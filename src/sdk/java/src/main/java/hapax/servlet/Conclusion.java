@@ -9,6 +9,8 @@ import hapax.internal.HttpEnding;
 import hapax.internal.HttpForm;
 import hapax.internal.Lease;
 import hapax.internal.Log;
+import hapax.internal.Progress;
+import hapax.internal.Progress.Stage;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.Map;
 import java.util.Optional;
@@ -33,8 +35,10 @@ final class Conclusion {
     private final Lease lease;
     private final String context;
     private final BufferedResponse response;
+    private final Progress progress;
 
-    Conclusion(Route route, Admission.Run run, BufferedResponse response) {
+    Conclusion(Route route, Admission.Run run, BufferedResponse response, Progress progress) {
+        this.progress = progress;
         this.route = route;
         lease = run.lease();
         context = run.grant().text("context").orElse("");
@@ -50,13 +54,17 @@ final class Conclusion {
         } else if (isMadeOutside(origin)) {
             lease.abandon("status " + response.getStatus() + " was made outside the filter, after the handler had begun; "
                     + "let ASYNC dispatches pass authorization and reach the filter");
-        } else if (thrown != null && (response.wasRestarted() || response.isStream())) {
+        } else if (isBeforeHandler() && !hasOutcome && (thrown != null || response.getStatus() >= 300)) {
+            lease.release("status " + response.getStatus() + " came before the handler");
+        } else if (thrown != null && (progress.stage() == Stage.RETURNED || response.wasRestarted() || response.isStream())) {
             endFailed(thrown, true);
             response.withdrawSuccess();
         } else if (thrown != null && !hasOutcome && matchedNoRoute(origin)) {
             lease.release("no route matched");
         } else if (thrown != null && !hasOutcome && isFailure(thrown)) {
             endFailed(thrown, false);
+        } else if (progress.lacksCommit() && !hasOutcome && response.getStatus() < 400) {
+            lease.abandon("status " + response.getStatus() + " followed a transaction that did not commit");
         } else if (!response.isCancelled() && response.hasWrongLength()) {
             lease.abandon("the response does not have its Content-Length");
         } else if (lease.isLost() && !hasOutcome && response.isUntouched()) {
@@ -73,7 +81,10 @@ final class Conclusion {
         Map<String, Object> http = response.describe();
         // A webhook's 4xx releases for the sake of forged deliveries, and this is none.
         boolean isSigned = route.webhook != null && route.isStrict() && route.verifier != null;
-        if (hasBegun(origin) || (isSigned && response.getStatus() >= 400)) {
+        // A route's own outcomes, and a webhook's check of the signature, speak for the handler.
+        boolean isEntered = progress.stage().compareTo(Stage.ENTERED) >= 0 && route.webhook == null
+                && !route.outcomes.containsKey(response.getStatus());
+        if (hasBegun(origin) || isEntered || (isSigned && response.getStatus() >= 400)) {
             http.put("begun", true);
         }
         return new HttpEnding(Map.of("context", context, "route", route.members(), "http", http));
@@ -91,13 +102,21 @@ final class Conclusion {
     void endFailed(Throwable thrown, boolean isDuringResponse) {
         Throwable cause = HandledExceptions.unwrap(thrown);
         String threw = "the handler threw " + cause.getClass().getName(); // Not its message, which may hold secrets.
-        if (isDuringResponse) {
+        if (isDuringResponse || progress.stage() == Stage.RETURNED) {
             lease.abandon(threw + " during its response");
+        } else if (isBeforeHandler()) {
+            lease.release(cause.getClass().getName() + " came before the handler");
+        } else if (progress.mayHaveCommitted()) {
+            lease.abandon(threw + " after a commit");
         } else if (isRetryable(thrown)) {
             lease.release(cause instanceof NothingHappenedException ? cause.getMessage() : threw + ", which is retryable");
         } else {
             lease.abandon(threw);
         }
+    }
+
+    private boolean isBeforeHandler() {
+        return progress.stage() == Stage.WAITING && !lease.hasOwnProgress();
     }
 
     /** A filter that is not registered for ASYNC misses the handler's own dispatch too, so a success still counts. */
@@ -123,7 +142,8 @@ final class Conclusion {
 
     private boolean isFailure(Throwable thrown) {
         boolean isPartial = isOfRetryableKind(HandledExceptions.unwrap(thrown)); // If it is not retryable, another step has failed.
-        return isPartial || !HandledExceptions.followsStatus(thrown, response.getStatus());
+        return isPartial || !HandledExceptions.followsStatus(thrown, response.getStatus())
+                || (route.isStrict() && HandledExceptions.hidesOutcome(thrown, response.getStatus()));
     }
 
     private boolean isRetryable(Throwable thrown) {

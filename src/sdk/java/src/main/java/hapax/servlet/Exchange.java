@@ -6,6 +6,7 @@ import hapax.Reply;
 import hapax.internal.Ending;
 import hapax.internal.Lease;
 import hapax.internal.Log;
+import hapax.internal.Progress;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
@@ -59,7 +60,11 @@ final class Exchange implements AsyncListener {
         lease.stopRenewingAfter(HANDLER_TIMEOUT_MS);
         response = new BufferedResponse(original, this);
         request = new ProtectedRequest(run.request(), response, this);
-        conclusion = new Conclusion(route, run, response);
+        var progress = new Progress();
+        if (route.isStrict()) {
+            request.setAttribute(Progress.ATTRIBUTE, progress);
+        }
+        conclusion = new Conclusion(route, run, response, progress);
         firstDispatch = request.getDispatcherType();
     }
 

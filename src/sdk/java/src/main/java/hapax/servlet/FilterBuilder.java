@@ -46,6 +46,12 @@ public final class FilterBuilder {
         return this;
     }
 
+    /** With true, a caller that is only an object's {@code toString()} is refused. Default: it is logged. */
+    public FilterBuilder callerMustBeId(boolean refusesText) {
+        route.isCallerId = refusesText;
+        return this;
+    }
+
     /** All clients share their keys, and can get each other's responses. */
     public FilterBuilder oneCaller() {
         return caller(Route.ONE_CALLER);
@@ -193,6 +199,12 @@ public final class FilterBuilder {
     /** Compares a JSON body without these members. */
     public FilterBuilder ignore(String... pointers) {
         route.ignore = pointers("ignore", pointers);
+        return this;
+    }
+
+    /** Compares a form and a query without these fields, such as {@code _csrf}. */
+    public FilterBuilder ignoreFields(String... names) {
+        route.ignoredFields = List.of(names);
         return this;
     }
 

@@ -40,6 +40,12 @@ final class Forms {
                 .map(pair -> new Pair(unescape(pair[0], charset), pair.length == 2 ? unescape(pair[1], charset) : "")).toList();
     }
 
+    static String without(String text, List<String> names) {
+        return Stream.of(text.split("&", -1))
+                .filter(pair -> !names.contains(unescape(pair.split("=", 2)[0].replace('+', ' '), UTF_8)))
+                .collect(Collectors.joining("&"));
+    }
+
     static byte[] write(List<Pair> pairs, Charset charset) {
         return pairs.stream().map(pair -> URLEncoder.encode(pair.name, charset) + "=" + URLEncoder.encode(pair.value, charset))
                 .collect(Collectors.joining("&")).getBytes(ISO_8859_1);

@@ -31,6 +31,27 @@ final class HandledExceptions {
             "org.springframework.web.servlet.NoHandlerFoundException",
             "org.springframework.web.servlet.resource.NoResourceFoundException");
 
+    /** A call whose effect is not known. */
+    private static final Set<String> OF_LOST_CALLS = Set.of(
+            "java.io.IOException", "java.lang.InterruptedException", "java.util.concurrent.TimeoutException",
+            "java.sql.SQLRecoverableException", "java.sql.SQLTimeoutException",
+            "org.springframework.web.client.RestClientException",
+            "org.springframework.web.reactive.function.client.WebClientRequestException",
+            "org.springframework.transaction.TransactionSystemException");
+    private static final Set<String> OF_FAILED_SERVERS = Set.of(
+            "org.springframework.web.client.HttpServerErrorException", "feign.FeignException$FeignServerException",
+            "org.springframework.web.reactive.function.client.WebClientResponseException$InternalServerError",
+            "org.springframework.web.reactive.function.client.WebClientResponseException$BadGateway",
+            "org.springframework.web.reactive.function.client.WebClientResponseException$ServiceUnavailable",
+            "org.springframework.web.reactive.function.client.WebClientResponseException$GatewayTimeout",
+            "com.stripe.exception.ApiException");
+    /** Bad input, which parsers report as an IOException. */
+    private static final Set<String> OF_PARSERS = Set.of(
+            "org.springframework.http.converter.HttpMessageNotReadableException",
+            "org.springframework.web.multipart.MultipartException",
+            "com.fasterxml.jackson.core.JsonProcessingException");
+    private static final int CAUSES_MAX = 32;
+
     private HandledExceptions() {}
 
     /** Whether Spring has found no handler. A handler that throws the same may have had its effect. */
@@ -41,10 +62,27 @@ final class HandledExceptions {
 
     /** Whether the status that was made of the exception says what happened. Otherwise the exception is a crash. */
     static boolean followsStatus(Throwable thrown, int status) {
-        if (OF_HTTP_CLIENTS.stream().anyMatch(name -> Lazy.inherits(unwrap(thrown).getClass(), name))) {
+        if (isAny(unwrap(thrown), OF_HTTP_CLIENTS)) {
             return FINAL_REFUSALS.contains(status); // Another service's 404 or 429 says nothing about the handler's earlier steps.
         }
         return status < 400 ? isDeliberate(thrown) : status < 500;
+    }
+
+    /** Whether the exception or a cause shows that the status is no verdict on the work. */
+    static boolean hidesOutcome(Throwable thrown, int status) {
+        return isOfRendering(thrown) || Stream.iterate(thrown, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX)
+                .takeWhile(it -> !isAny(it, OF_PARSERS))
+                .anyMatch(it -> isAny(it, OF_HTTP_CLIENTS)
+                        ? !FINAL_REFUSALS.contains(status) || isAny(it, OF_FAILED_SERVERS) : isAny(it, OF_LOST_CALLS));
+    }
+
+    /** Whether Spring could not write what the handler has returned, as for an Accept that it cannot meet. */
+    private static boolean isOfRendering(Throwable thrown) {
+        return Stream.of(thrown.getStackTrace()).anyMatch(frame -> frame.getMethodName().equals("writeWithMessageConverters"));
+    }
+
+    private static boolean isAny(Throwable thrown, Set<String> names) {
+        return names.stream().anyMatch(name -> Lazy.inherits(thrown.getClass(), name));
     }
 
     /** Whether it is thrown in order to choose a status, like {@code ResponseStatusException}. */

@@ -54,6 +54,24 @@ final class Multipart {
         return List.copyOf(parts);
     }
 
+    /** The body without the content of these parts. A malformed one stays as it is. */
+    static byte[] withEmptied(HttpServletRequest request, byte[] body, List<String> names) {
+        var out = new ByteArrayOutputStream();
+        int at = 0;
+        try {
+            for (Part part : parse(request, body)) {
+                if (names.contains(part.getName()) && part instanceof BufferedPart view) {
+                    out.write(body, at, view.offset() - at);
+                    at = view.offset() + view.length();
+                }
+            }
+        } catch (IOException malformed) {
+            return body;
+        }
+        out.write(body, at, body.length - at);
+        return out.toByteArray();
+    }
+
     /** Writes the parts that the container has parsed. It stops soon after {@code bytesMax}; without parts it writes nothing. */
     static byte[] rebuild(HttpServletRequest request, int bytesMax) throws IOException, ServletException {
         var out = new ByteArrayOutputStream();

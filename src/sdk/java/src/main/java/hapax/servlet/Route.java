@@ -35,6 +35,7 @@ final class Route implements Cloneable {
     private static final List<String> SAFE_METHODS = List.of("GET", "HEAD", "OPTIONS", "TRACE", "");
 
     Function<HttpServletRequest, ?> caller;
+    boolean isCallerId;
     HapaxClient client;
     String tenant;
     String operation = "http";
@@ -56,6 +57,7 @@ final class Route implements Cloneable {
     boolean allowsAnyPath;
     List<String> only = List.of();
     List<String> ignore = List.of();
+    List<String> ignoredFields = List.of();
     List<String> fingerprintHeaders = List.of();
     List<String> keepHeaders = List.of();
     List<String> dropHeaders = List.of();
@@ -149,7 +151,7 @@ final class Route implements Cloneable {
         if (caller == ONE_CALLER) {
             return Optional.of(baseTenant());
         }
-        return Callers.name(caller.apply(request), request)
+        return Callers.name(caller.apply(request), request, isCallerId)
                 .map(name -> PLAIN_CALLER.matcher(name).matches() ? name : Text.sha256(name.getBytes(UTF_8)))
                 .map(segment -> baseTenant() + "/" + segment);
     }
