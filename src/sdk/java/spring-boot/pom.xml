@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The filter under real Spring Boot: its tests and its faulty shop. ../tasks builds it, and names the SDK's jar. -->
+<!-- Filter and starter under real Spring Boot: tests, faulty shops, a subject and a consumer. ../tasks builds it, and the two jars. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
@@ -13,6 +13,10 @@
     <boot.version>3.5.16</boot.version>
     <build.root>${project.basedir}/../target/spring-boot-${boot.version}</build.root>
     <hapax.jar>${project.basedir}/../target/hapax.jar</hapax.jar>
+    <starter.jar>${project.basedir}/../target/starter.jar</starter.jar>
+    <kafka.group>org.springframework.kafka</kafka.group>
+    <kafka.starter>spring-kafka</kafka.starter>
+    <rabbit.starter>spring-boot-starter-amqp</rabbit.starter>
     <cargo.target>${project.basedir}/../../../../target</cargo.target>
   </properties>
 
@@ -37,6 +41,13 @@
       <systemPath>${hapax.jar}</systemPath>
     </dependency>
     <dependency>
+      <groupId>hapax</groupId>
+      <artifactId>hapax-spring-boot-starter</artifactId>
+      <version>0</version>
+      <scope>system</scope>
+      <systemPath>${starter.jar}</systemPath>
+    </dependency>
+    <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-web</artifactId>
     </dependency>
@@ -54,6 +65,42 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-actuator</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-validation</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>${rabbit.starter}</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>${kafka.group}</groupId>
+      <artifactId>${kafka.starter}</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.retry</groupId>
+      <artifactId>spring-retry</artifactId>
+      <version>2.0.12</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.aspectj</groupId>
+      <artifactId>aspectjweaver</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-engine</artifactId>
       <scope>test</scope>
@@ -66,9 +113,15 @@
   </dependencies>
 
   <profiles>
+    <profile><id>boot3</id></profile>
     <profile>
       <id>boot4</id>
-      <properties><boot.version>4.2.0</boot.version></properties>
+      <properties>
+        <boot.version>4.2.0</boot.version>
+        <kafka.group>org.springframework.boot</kafka.group>
+        <kafka.starter>spring-boot-starter-kafka</kafka.starter>
+        <rabbit.starter>spring-boot-starter-rabbitmq</rabbit.starter>
+      </properties>
     </profile>
   </profiles>
 

@@ -3,6 +3,7 @@ package hapax.faulty;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import hapax.servlet.IdempotencyFilter;
+import hapax.spring.IdempotencyFilterCustomizer;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -12,6 +13,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Profile;
 import org.springframework.http.ResponseEntity;
 import org.springframework.web.bind.annotation.ControllerAdvice;
 import org.springframework.web.bind.annotation.ExceptionHandler;
@@ -22,7 +24,7 @@ import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.context.request.async.DeferredResult;
 import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
 
-/** The faulty shop of Spring Boot, on SQLite in a file. */
+/** The faulty shop of Spring Boot, on SQLite in a file: with the plain filter, or with the profile {@code starter}. */
 @SpringBootApplication(proxyBeanMethods = false)
 @RestController
 public class SpringShop {
@@ -49,6 +51,13 @@ public class SpringShop {
     }
 
     @Bean
+    @Profile("starter")
+    static IdempotencyFilterCustomizer routes() {
+        return filter -> filter.oneCaller().route("/lax/orders", route -> route.strict(false)).route("/{*rest}", route -> {});
+    }
+
+    @Bean
+    @Profile("!starter")
     FilterRegistrationBean<IdempotencyFilter> idempotency() {
         var registration = new FilterRegistrationBean<>(Order.filter());
         registration.setDispatcherTypes(DispatcherType.REQUEST, DispatcherType.ASYNC);

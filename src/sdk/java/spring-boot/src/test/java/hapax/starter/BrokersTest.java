@@ -1,0 +1,198 @@
+package hapax.starter;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import hapax.HapaxClient;
+import hapax.NothingHappenedException;
+import hapax.RejectException;
+import hapax.internal.Check;
+import hapax.spring.Idempotent;
+import hapax.spring.ParkedMessages;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.common.serialization.Deserializer;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.amqp.core.AmqpAdmin;
+import org.springframework.amqp.core.QueueBuilder;
+import org.springframework.amqp.rabbit.annotation.Queue;
+import org.springframework.amqp.rabbit.annotation.RabbitListener;
+import org.springframework.amqp.rabbit.core.RabbitTemplate;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.DefaultErrorHandler;
+
+@Tag("brokers")
+@Timeout(180)
+class BrokersTest {
+    private final String name = "t" + UUID.randomUUID();
+
+    /** Refuses one record. */
+    public static class Picky implements Deserializer<String> {
+        @Override
+        public String deserialize(String topic, byte[] data) {
+            String text = new String(data, UTF_8);
+            Check.that(!text.endsWith("garbled"), "garbled");
+            return text;
+        }
+    }
+
+    static class OfKafka {
+        @KafkaListener(topics = "${name}")
+        @Idempotent(operation = "op", key = "#record.value()")
+        public void pay(ConsumerRecord<String, String> record) {
+            work(record.value());
+        }
+    }
+
+    static class OfRabbit {
+        @RabbitListener(queuesToDeclare = @Queue("${name}"))
+        @Idempotent(operation = "op", key = "#message.payload.endsWith('garbled') ? null : #message.payload")
+        public void pay(org.springframework.messaging.Message<String> message) {
+            work(message.getPayload());
+        }
+    }
+
+    static class WithExecute {
+        @Autowired
+        HapaxClient client;
+
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            client.once("op", key, key, Integer.class).execute(execution -> work(key));
+        }
+    }
+
+    static class OwnHandler {
+        @Bean
+        DefaultErrorHandler handler() {
+            return new DefaultErrorHandler();
+        }
+
+        @KafkaListener(topics = "${name}")
+        public void unrelated(String text) {}
+    }
+
+    static class OfBatches {
+        @KafkaListener(topics = "${name}", batch = "true")
+        @Idempotent(operation = "op", key = "#keys[0]")
+        public void pay(List<String> keys) {}
+    }
+
+    private static int work(String key) {
+        int run = Apps.run(key);
+        if (key.endsWith("declined")) {
+            throw new RejectException("declined");
+        } else if (key.endsWith("crash") && run == 1) {
+            throw new IllegalStateException("broken");
+        } else if (key.endsWith("never") || (key.endsWith("busy") && run == 1)) {
+            throw new NothingHappenedException("busy");
+        }
+        return run;
+    }
+
+    private SpringApplicationBuilder app(Class<?>... listeners) {
+        return Apps.of(listeners).sources(Apps.All.class).properties("name=" + name, "hapax.consumers.retry-for=2s",
+                "spring.kafka.bootstrap-servers=${KAFKA}", "spring.kafka.consumer.group-id=${name}",
+                "spring.kafka.consumer.auto-offset-reset=earliest",
+                "spring.kafka.consumer.value-deserializer=" + Picky.class.getName(),
+                "spring.rabbitmq.addresses=${RABBITMQ}");
+    }
+
+    @SuppressWarnings("unchecked")
+    private void send(ApplicationContext context, String broker, String... kinds) {
+        for (String kind : kinds) {
+            if (broker.equals("kafka")) {
+                context.getBean(KafkaTemplate.class).send(name, "one partition", name + kind).join();
+            } else {
+                context.getBean(RabbitTemplate.class).convertAndSend(name, name + kind);
+            }
+        }
+    }
+
+    private void release(ApplicationContext context) {
+        assertEquals(1, context.getBean(HapaxClient.class).reconcile("op", Duration.ZERO, doubt -> {
+            throw new NothingHappenedException("not found");
+        }).released());
+    }
+
+    private void settlesEachKind(Class<?> listener, String broker) throws Exception {
+        try (var context = app(listener).run()) {
+            var parked = context.getBean(broker + "ParkedMessages", ParkedMessages.class);
+            send(context, broker, "paid", "paid", "declined", "declined", "busy", "crash", "garbled", "never", "last");
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+            assertEquals(List.of(1, 1, 2, 1),
+                    Stream.of("paid", "declined", "busy", "crash").map(it -> Apps.runs(name + it)).toList());
+            assertTrue(Apps.runs(name + "never") <= 6, "it comes again without a pause");
+
+            release(context);
+            assertEquals(3, parked.resend(name));
+            send(context, broker, "end");
+            Apps.until(() -> Apps.runs(name + "end") == 1);
+            assertEquals("completed", Apps.state(context, name + "crash"));
+            assertEquals(2, parked.resend(name));
+        }
+    }
+
+    @Test
+    void kafka() throws Exception {
+        settlesEachKind(OfKafka.class, "kafka");
+    }
+
+    @Test
+    void rabbit() throws Exception {
+        settlesEachKind(OfRabbit.class, "rabbit");
+    }
+
+    @Test
+    void aListenerThatCallsExecute() throws Exception {
+        settlesEachKind(WithExecute.class, "kafka");
+    }
+
+    @Test
+    void forOrderADoubtHoldsItsPartition() throws Exception {
+        try (var context = app(OfKafka.class).properties("hapax.consumers.keep-order=true").run()) {
+            send(context, "kafka", "crash", "last");
+            Apps.until(() -> Apps.logged("@0 comes again: in_doubt") >= 2);
+            assertEquals(0, Apps.runs(name + "last"));
+            release(context);
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+            assertEquals(2, Apps.runs(name + "crash"));
+        }
+    }
+
+    @Test
+    void aMessageStaysUntilItsParkingIsConfirmed() throws Exception {
+        try (var context = app(OfRabbit.class).run()) {
+            var admin = context.getBean(AmqpAdmin.class);
+            admin.declareQueue(QueueBuilder.durable(name + ".parked").withArgument("x-max-length", 0)
+                    .withArgument("x-overflow", "reject-publish").build());
+            send(context, "rabbit", "crash", "last");
+            Apps.until(() -> Apps.logged(name + " cannot be parked") >= 2);
+            assertEquals(0, Apps.runs(name + "last"));
+            admin.deleteQueue(name + ".parked");
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+            assertEquals(1, admin.getQueueInfo(name + ".parked").getMessageCount());
+        }
+    }
+
+    @Test
+    void theStartSaysWhatIsNotSafe() {
+        app(OfKafka.class, OfRabbit.class, OwnHandler.class).properties("spring.rabbitmq.listener.simple.retry.enabled=true")
+                .run().close();
+        assertEquals(2, Apps.logged("own error handler takes over"));
+        Apps.assertDoesNotStart("listen to single records", app(OfBatches.class));
+        Apps.assertDoesNotStart("acknowledge mode AUTO",
+                app(OfRabbit.class).properties("spring.rabbitmq.listener.simple.acknowledge-mode=none"));
+    }
+}

@@ -1,0 +1,46 @@
+package hapax.starter;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import hapax.HapaxException;
+import hapax.RejectedException;
+import hapax.Reply;
+import hapax.internal.Replies;
+import hapax.spring.HapaxProperties;
+import hapax.spring.consumer.Delivery;
+import hapax.spring.consumer.Delivery.Step;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+
+class DeliveryTest {
+    private static Delivery delivery(boolean keepsOrder) {
+        return new Delivery(new HapaxProperties.Consumers(Duration.ofMillis(10), keepsOrder));
+    }
+
+    private static HapaxException refusal(String name, String outcome) {
+        return Replies.exception(new Reply(Map.of("reply", name, "outcome", outcome)));
+    }
+
+    @Test
+    void onlyWhatIsOverIsAcknowledged() {
+        Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.PARK, refusal("too_old", ""), Step.PARK,
+                new RejectedException(refusal("replayed", "rejected").reply(), null, null), Step.ACKNOWLEDGE,
+                new RejectedException(refusal("replayed", "error").reply(), null, null), Step.PARK,
+                new IllegalStateException(refusal("superseded", "")), Step.TRY_LATER, refusal("superseded", ""), Step.ACKNOWLEDGE,
+                refusal("mismatch", ""), Step.PARK, refusal("in_doubt", ""), Step.PARK, refusal("new", ""), Step.TRY_LATER)
+                .forEach((failure, step) -> assertEquals(step, delivery(false).next(failure, 0), failure::toString));
+        assertEquals(Step.TRY_LATER, delivery(true).next(refusal("in_doubt", ""), 0));
+    }
+
+    @Test
+    void anOutageDoesNotCountAgainstAMessage() {
+        Delivery delivery = delivery(false);
+        var failure = new IOException();
+        assertEquals(Step.TRY_LATER, delivery.next(failure, 0));
+        assertEquals(Step.TRY_LATER, delivery.next(refusal("unavailable", ""), 1000));
+        assertEquals(Step.TRY_LATER, delivery.next(failure, 2000));
+        assertEquals(Step.PARK, delivery.next(failure, 2010));
+    }
+}

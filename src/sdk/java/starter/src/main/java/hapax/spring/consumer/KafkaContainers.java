@@ -1,0 +1,67 @@
+package hapax.spring.consumer;
+
+import hapax.internal.Log;
+import java.lang.reflect.Method;
+import java.util.HashMap;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.kafka.config.AbstractKafkaListenerContainerFactory;
+import org.springframework.kafka.config.MethodKafkaListenerEndpoint;
+import org.springframework.kafka.config.MultiMethodKafkaListenerEndpoint;
+import org.springframework.kafka.listener.AbstractMessageListenerContainer;
+import org.springframework.kafka.listener.BatchMessageListener;
+import org.springframework.kafka.listener.ContainerProperties;
+import org.springframework.util.CollectionUtils;
+
+/** Gives the containers of Spring Kafka a {@link KafkaErrorHandler}. */
+final class KafkaContainers extends Containers {
+    /** The time for calls that an outage can take from one poll: a claim, an outcome and a verdict. */
+    private static final int TIMEOUTS_PER_POLL = 3;
+
+    KafkaContainers(ConfigurableListableBeanFactory beans) {
+        super(beans, AbstractKafkaListenerContainerFactory.class);
+    }
+
+    @Override
+    void guard(Object factory, Object endpoint, Object made) {
+        if (!(endpoint instanceof MethodKafkaListenerEndpoint<?, ?> listener)) {
+            return;
+        }
+        var container = (AbstractMessageListenerContainer<?, ?>) made;
+        var consumers = ((AbstractKafkaListenerContainerFactory<?, ?, ?>) factory).getConsumerFactory();
+        var config = new HashMap<String, Object>(consumers.getConfigurationProperties());
+        CollectionUtils.mergePropertiesIntoMap(container.getContainerProperties().getKafkaConsumerProperties(), config);
+
+        Method method = listener instanceof MultiMethodKafkaListenerEndpoint ? null : listener.getMethod();
+        boolean hasOwnHandler = container.getCommonErrorHandler() != null || hasErrorHandler(listener);
+        if (takesOn(listener.getBean(), method, obstacle(container.getContainerProperties(), config), hasOwnHandler)) {
+            var parking = new KafkaParking(config);
+            listener.getTopics().forEach(topic -> parkings.put(topic, parking));
+            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers()));
+            checkPollLimit(config);
+        }
+    }
+
+    private static String obstacle(ContainerProperties container, Map<String, Object> config) {
+        if (container.getMessageListener() instanceof BatchMessageListener) {
+            return "a batch has no key of its own: listen to single records";
+        } else if (container.getAckMode().name().startsWith("MANUAL")) {
+            return "a replay cannot acknowledge by hand: use the ack mode BATCH or RECORD";
+        } else if (Boolean.parseBoolean(String.valueOf(config.get(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG)))) {
+            return "offsets are committed whatever became of their records: set enable.auto.commit to false";
+        } else if (container.getKafkaAwareTransactionManager() != null) {
+            return "a transaction of Kafka can abort after the success is recorded: use a container without one";
+        }
+        return null;
+    }
+
+    private void checkPollLimit(Map<String, Object> config) {
+        long neededMs = TIMEOUTS_PER_POLL * properties().timeout().toMillis() + Delivery.BACKOFF_MAX_MS;
+        Object limit = config.get(ConsumerConfig.MAX_POLL_INTERVAL_MS_CONFIG);
+        if (limit != null && Long.parseLong(limit.toString().strip()) < neededMs) {
+            Log.warningOnce("an outage makes consumers leave their group: raise max.poll.interval.ms above " + neededMs
+                    + ", or lower hapax.timeout");
+        }
+    }
+}

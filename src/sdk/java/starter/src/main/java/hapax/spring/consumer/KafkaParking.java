@@ -1,0 +1,149 @@
+package hapax.spring.consumer;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import hapax.internal.Check;
+import hapax.spring.ParkedMessages;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AdminClientConfig;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.Producer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TopicExistsException;
+import org.apache.kafka.common.header.Header;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/** Copies records to the topic {@code NAME.parked} and back. It reads their bytes itself, since deserializers drop some. */
+final class KafkaParking implements ParkedMessages {
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+    private static final String PARTITION_HEADER = "hapax-partition";
+    private static final int RECORD_BYTES_MAX = 32 << 20;
+
+    private final Map<String, Object> connection;
+
+    /** Of a consumer's properties, it keeps those that say how to connect. */
+    KafkaParking(Map<String, Object> consumer) {
+        connection = new HashMap<>(consumer);
+        connection.keySet().removeIf(name -> ConsumerConfig.configNames().contains(name)
+                && !AdminClientConfig.configNames().contains(name));
+        connection.keySet().removeAll(Set.of("client.id", "transactional.id"));
+        connection.put("request.timeout.ms", (int) CALL_TIMEOUT.toMillis());
+        connection.put("default.api.timeout.ms", (int) CALL_TIMEOUT.toMillis());
+    }
+
+    void park(TopicPartition partition, long offset, String reason) throws IOException, InterruptedException {
+        String parked = partition.topic() + Delivery.PARKED_SUFFIX;
+        try (var consumer = consumer(); var producer = producer()) {
+            if (consumer.partitionsFor(parked).isEmpty()) {
+                create(parked);
+            }
+
+            consumer.assign(List.of(partition));
+            consumer.seek(partition, offset);
+            var record = consumer.poll(CALL_TIMEOUT).records(partition).stream().filter(it -> it.offset() == offset).findAny()
+                    .orElseThrow(() -> new IOException("the broker has not sent the record again"));
+
+            record.headers().add(Delivery.REASON_HEADER, reason.getBytes(UTF_8))
+                    .add(PARTITION_HEADER, Integer.toString(partition.partition()).getBytes(UTF_8));
+            await(producer.send(copy(record, parked, null)));
+        }
+    }
+
+    /** It deletes what it has sent. An offset of a group would expire, and all would be sent again when its keys are forgotten. */
+    @Override
+    public long resend(String topic) throws IOException, InterruptedException {
+        long count = 0;
+        try (var consumer = consumer(); var producer = producer(); var admin = Admin.create(connection)) {
+            Check.that(!consumer.partitionsFor(topic).isEmpty(), "there is no topic " + topic);
+            var ends = consumer.endOffsets(consumer.partitionsFor(topic + Delivery.PARKED_SUFFIX).stream()
+                    .map(it -> new TopicPartition(it.topic(), it.partition())).toList());
+
+            for (TopicPartition partition : ends.keySet()) {
+                consumer.assign(List.of(partition));
+                consumer.seekToBeginning(List.of(partition));
+                long end = ends.get(partition);
+                while (consumer.position(partition) < end) {
+                    count += sendBack(read(consumer, partition, end), producer, topic);
+                    var sent = RecordsToDelete.beforeOffset(Math.min(consumer.position(partition), end));
+                    await(admin.deleteRecords(Map.of(partition, sent)).all());
+                }
+            }
+        }
+        return count;
+    }
+
+    private static List<ConsumerRecord<byte[], byte[]>> read(KafkaConsumer<byte[], byte[]> consumer, TopicPartition partition,
+            long end) throws IOException {
+        long before = consumer.position(partition);
+        var records = consumer.poll(CALL_TIMEOUT).records(partition).stream().filter(it -> it.offset() < end).toList();
+        if (consumer.position(partition) == before) {
+            throw new IOException("the broker sends nothing of " + partition);
+        }
+        return records;
+    }
+
+    private static int sendBack(List<ConsumerRecord<byte[], byte[]>> records, Producer<byte[], byte[]> producer, String topic)
+            throws IOException, InterruptedException {
+        for (var record : records) {
+            Header origin = record.headers().lastHeader(PARTITION_HEADER);
+            record.headers().remove(PARTITION_HEADER).remove(Delivery.REASON_HEADER);
+            await(producer.send(copy(record, topic, origin == null ? null : Integer.valueOf(new String(origin.value(), UTF_8)))));
+        }
+        return records.size();
+    }
+
+    /** It gets a new time: with its own, the topic's retention could remove it before it is read. */
+    private static ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> record, String topic, Integer partition) {
+        return new ProducerRecord<>(topic, partition, record.key(), record.value(), record.headers());
+    }
+
+    /** A topic that the broker creates by itself would drop its records after a week. */
+    private void create(String name) throws IOException, InterruptedException {
+        var topic = new NewTopic(name, Optional.of(1), Optional.empty())
+                .configs(Map.of("retention.ms", "-1", "retention.bytes", "-1", "cleanup.policy", "delete"));
+        try (var admin = Admin.create(connection)) {
+            await(admin.createTopics(List.of(topic)).all());
+        } catch (IOException e) {
+            if (!(e.getCause() instanceof TopicExistsException)) {
+                throw e;
+            }
+        }
+    }
+
+    private KafkaConsumer<byte[], byte[]> consumer() {
+        var config = new HashMap<>(connection);
+        config.putAll(Map.of("allow.auto.create.topics", false, "auto.offset.reset", "none", "fetch.max.wait.ms", 20));
+        return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    private KafkaProducer<byte[], byte[]> producer() {
+        var config = new HashMap<>(connection);
+        config.putAll(Map.of("acks", "all", "linger.ms", 0, "compression.type", "gzip", "max.request.size", RECORD_BYTES_MAX,
+                "max.block.ms", CALL_TIMEOUT.toMillis(), "delivery.timeout.ms", (int) CALL_TIMEOUT.toMillis()));
+        return new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+    }
+
+    private static void await(Future<?> confirmation) throws IOException, InterruptedException {
+        try {
+            confirmation.get();
+        } catch (ExecutionException e) {
+            throw new IOException("Kafka has not confirmed: " + e.getCause().getMessage(), e.getCause());
+        }
+    }
+}

@@ -1,0 +1,2 @@
+/** The filter under Spring MVC. Not for applications. */
+package hapax.spring.web;
