@@ -61,12 +61,9 @@ need_python() {
     python3 -c 'import ensurepip' 2>/dev/null || need /var/lib/dpkg/info/python3-venv.list python3-venv
 }
 
-# Debian 12 has an older Go than 1.22.
+# The SDK needs only Go 1.22, but Gin and the Kafka client need a newer one.
 need_go() {
-    [[ $(go version 2>/dev/null) =~ \ go1\.(2[2-9]|[3-9][0-9]) ]] || from_conda go go-nocgo=1.22 || {
-        need /usr/lib/go-1.22/bin/go golang-1.22-go
-        PATH=/usr/lib/go-1.22/bin:$PATH
-    }
+    [[ $(go version 2>/dev/null) =~ \ go1\.(2[6-9]|[3-9][0-9]) ]] || from_conda go go-nocgo=1.26 || skip "Go 1.26 is missing"
 }
 
 # What the four languages of the SDKs need.

@@ -35,12 +35,32 @@ phase_matrix() {
     src/sdk/check-frameworks matrix "$program"
 }
 
-# The servlet filter under Spring Boot 3 and 4, with Spring Security.
-phase_spring() {
+# Runs a task of Java's tests, and adds Maven's totals in the form that is counted.
+test_spring() {
     need_languages
+    need pg_ctlcluster postgresql
     build_debug
-    mkdir -p "$HAPAX_SDK_WORK/java"
-    HAPAX_PROGRAM=$program src/sdk/java/tasks "$HAPAX_SDK_WORK/java" test-slow
+    HAPAX_PROGRAM=$program src/sdk/java/tasks "$HAPAX_SDK_WORK/java" "$1" |
+        sed -E 's/.*Tests run: ([0-9]+), Failures: 0, Errors: 0, Skipped: 0$/test result: ok. \1 passed; 0 failed; 0 ignored;/'
+}
+
+# The starter and the servlet filter under Spring Boot 3, with Spring Security and PostgreSQL.
+phase_starter() {
+    test_spring test-starter
+}
+
+# The same under Spring Boot 3 and 4, and with Kafka and RabbitMQ.
+phase_spring() {
+    need /usr/lib/rabbitmq/bin rabbitmq-server
+    test_spring test-slow
+}
+
+# Payments through both brokers, with kills, freezes and an outage: each is charged once.
+phase_queues() {
+    need_languages
+    need /usr/lib/rabbitmq/bin rabbitmq-server
+    build_debug
+    src/sdk/check-frameworks queues "$program"
 }
 
 # The example of each framework under kills; Stripe's clients; Jest and Vitest with the packed SDK.

@@ -68,7 +68,7 @@ phase_packages() {
 
     # Packages and their callers are built as users build them.
     unset RUSTFLAGS
-    DIST_PROFILE=quick deploy/packages/dist "$TMPDIR/packages"
+    DIST_PROFILE=quick deploy/packages/dist "$TMPDIR/packages" https://example.com/Team/hapax
     tests/packages/check "$TMPDIR/packages" | tee "$TMPDIR/output" || status=1
     tests/deploy/check "$TMPDIR/packages" | tee -a "$TMPDIR/output" || status=1
     sed -nE 's/^test result:.* ([1-9][0-9]*) ignored;.*/not checked: \1 tests, which need root or a missing tool/p' "$TMPDIR/output"

@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import matrix, shops, stripe_clients, subjects
+from . import matrix, queues, shops, stripe_clients, subjects
 from .cluster import running_cluster
 from .languages import Languages
 from .processes import Result
@@ -24,7 +24,7 @@ def bench(program: str, languages: Languages, directory: Path) -> Iterator[Resul
 
 def main() -> int:
     checks = {"cases": subjects.check, "shops": shops.check, "stripe": stripe_clients.check, "bench": bench,
-              "matrix": matrix.check, "matrix-sample": matrix.check_sample}
+              "matrix": matrix.check, "matrix-sample": matrix.check_sample, "queues": queues.check}
     parser = argparse.ArgumentParser(prog="check-frameworks")
     parser.add_argument("check", choices=checks)
     parser.add_argument("program", help="target/debug/hapax-under-test")

@@ -52,6 +52,15 @@ class Cluster:
         os.kill(pid_of(self._directory / f"node-{number}/config.toml"), which)
 
     @contextlib.contextmanager
+    def away(self) -> Iterator[None]:
+        """Freezes all nodes."""
+        with contextlib.ExitStack() as thaw:
+            for number in range(1, len(self._ports) + 1):
+                self.signal(number, signal.SIGSTOP)
+                thaw.callback(self.signal, number, signal.SIGCONT)
+            yield
+
+    @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         self.signal(1, signal.SIGSTOP)
         try:

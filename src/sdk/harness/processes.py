@@ -79,5 +79,8 @@ class Server:
         until(f"the port of {self.name} to close", lambda: not listens(self.port))
         self.__enter__().wait()
 
+    def log(self) -> str:
+        return self._log.read_text(errors="replace")
+
     def tail(self) -> str:
-        return self._log.read_text(errors="replace")[-3000:]
+        return self.log()[-3000:]

@@ -4,7 +4,7 @@ use crate::{all_keep, root};
 use std::fs;
 
 /// Files, and the text that stands before the version in each.
-const MENTIONS: [(&str, &[&str]); 14] = [
+const MENTIONS: [(&str, &[&str]); 17] = [
     (
         "Cargo.toml",
         &[
@@ -18,8 +18,11 @@ const MENTIONS: [(&str, &[&str]); 14] = [
     ("src/sdk/typescript/package.json", &["\"version\": \""]),
     ("src/sdk/go/tasks", &["\nversion="]),
     ("src/sdk/go/README.md", &["hapax-go-", "hapax@v"]),
-    ("docs/guides/go.md", &["hapax-go-", "hapax@v"]),
+    ("docs/guides/go.md", &["hapax-go-", "hapax-goproxy-", "hapax@v"]),
     ("src/sdk/java/pom.xml", &["\n  <version>"]),
+    ("src/sdk/java/starter/pom.xml", &["\n  <version>"]),
+    ("src/sdk/java/starter/example/pom.xml", &["hapax-maven-", "\n      <version>"]),
+    ("docs/guides/spring.md", &["hapax-maven-", "<version>"]),
     ("docs/guides/java.md", &["hapax-client-"]),
     ("deploy/helm/Chart.yaml", &["\nversion: ", "\nappVersion: "]),
     ("deploy/compose/compose.yaml", &["localhost/hapax:"]),

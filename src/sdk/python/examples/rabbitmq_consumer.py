@@ -1,0 +1,81 @@
+"""Charges each payment of the queue `payments` once."""
+
+import json
+import logging
+import os
+import time
+from datetime import timedelta
+from urllib.error import HTTPError
+from urllib.parse import quote
+from urllib.request import urlopen
+
+import pika
+
+import hapax
+
+BANK = os.environ.get("BANK", "http://127.0.0.1:9000")
+RECOVER_AFTER = timedelta(milliseconds=int(os.environ.get("RECOVER_AFTER_MS", "900000")))
+FAILURES_MAX = int(os.environ.get("FAILURES_MAX", "300"))
+FOR_A_PERSON = ("in_doubt", "mismatch", "spent", "too_old", "error", "invalid", "too_large")
+client = hapax.Client()
+
+
+def ask_bank(path, body, meanings):
+    try:
+        with urlopen(BANK + path, body, timeout=30) as response:
+            return json.load(response)
+    except HTTPError as error:
+        raise meanings.get(error.code, error) from None
+
+
+def pay(body):
+    payment = json.loads(body)
+    client.execute(
+        "payments.charge", payment["order"], payment,
+        lambda run: ask_bank("/charges", body, {402: hapax.Reject("declined"), 429: hapax.NothingHappened("the bank is busy")}),
+        recover=lambda doubt: ask_bank("/charges/" + quote(doubt.key, safe=""), None, {404: hapax.NothingHappened("not found")}),
+        recover_after=RECOVER_AFTER, wait_ms=1000,
+    )
+
+
+def is_over(body, pause):
+    """Tries until the payment is done or refused for good. False means that it is to be parked."""
+    failures = 0
+    while failures < FAILURES_MAX:
+        try:
+            pay(body)
+            return True
+        except hapax.HapaxError as error:
+            if error.reply == "rejected" or (error.reply == "spent" and error.answer.get("outcome") in ("success", "rejected")):
+                return True
+            logging.warning("not paid: %s", error)
+            if error.reply in FOR_A_PERSON:
+                return False
+            failures += error.reply == "try_again"  # Time lifts the others.
+        except Exception:
+            logging.exception("not paid")
+            failures += 1
+        pause(1)
+    return False
+
+
+def consume(connection):
+    channel = connection.channel()
+    channel.queue_declare("payments.parked", durable=True, arguments={"x-queue-type": "quorum"})
+    channel.confirm_delivery()  # A publish now raises unless the broker confirms it.
+    channel.basic_qos(prefetch_count=20)
+    for delivery, properties, body in channel.consume("payments"):
+        if not is_over(body, connection.sleep):  # That pause sends heartbeats.
+            properties.delivery_mode = pika.DeliveryMode.Persistent.value
+            properties.expiration = properties.user_id = None
+            channel.basic_publish("", "payments.parked", body, properties, mandatory=True)
+        channel.basic_ack(delivery.delivery_tag)
+
+
+while True:
+    try:
+        with pika.BlockingConnection(pika.URLParameters("amqp://" + os.environ.get("RABBITMQ", "127.0.0.1:5672"))) as connection:
+            consume(connection)
+    except pika.exceptions.AMQPError:
+        logging.exception("connecting again; what was not acknowledged comes again")
+        time.sleep(1)
