@@ -26,7 +26,7 @@ OUTAGE_S = 60
 FREEZE_S = 20  # Longer than a lease, and than a broker waits for a silent consumer.
 RECOVER_AFTER_S = 30  # A frozen consumer can still charge.
 ALWAYS_FAILING = ("not JSON", json.dumps({"order": "never", "amount": 1}))
-POLICIES = 'policies.rules = [{ tenant = "*", operation = "*", lease_ms = 10000 }]'
+POLICIES = "policies.default.lease_ms = 10000"
 
 
 class Bank:
