@@ -1,0 +1,193 @@
+package hapax.starter;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import hapax.HapaxClient;
+import hapax.NothingHappenedException;
+import hapax.spring.Idempotent;
+import hapax.spring.ParkedMessages;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.amqp.rabbit.annotation.Queue;
+import org.springframework.amqp.rabbit.annotation.RabbitListener;
+import org.springframework.amqp.rabbit.core.RabbitTemplate;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.dao.DataAccessException;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.annotation.RetryableTopic;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.scheduling.annotation.EnableScheduling;
+import org.springframework.transaction.annotation.Transactional;
+
+@Tag("brokers")
+@Timeout(60)
+class ListenerWiringTest {
+    private final String name = "t" + UUID.randomUUID();
+
+    static class Bank {
+        @Idempotent(operation = "op", key = "#key")
+        public void charge(String key) {
+            Apps.run(key);
+            if (key.endsWith("never")) {
+                throw new NothingHappenedException("busy");
+            }
+        }
+
+        @Transactional
+        @Idempotent(operation = "op", key = "#key", onlyDatabase = true)
+        public void book(String key) {
+            Apps.run(key);
+        }
+    }
+
+    static class InACycle {
+        @Autowired
+        InACycle self;
+
+        @KafkaListener(topics = "${name}")
+        @Idempotent(operation = "op", key = "#key")
+        public void pay(String key) {
+            Apps.run(key);
+        }
+    }
+
+    static class WithLazyBank {
+        @Lazy
+        @Autowired
+        Bank bank;
+
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            bank.charge(key);
+        }
+    }
+
+    static class InATransaction {
+        @Autowired
+        Bank bank;
+        @Autowired
+        JdbcTemplate database;
+
+        @Transactional
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            bank.book(key);
+            if (key.endsWith("aborted") && Apps.runs(key) == 1) {
+                assertThrows(DataAccessException.class, () -> database.execute("SELECT 1 / 0"));
+            }
+        }
+    }
+
+    @EnableAsync
+    static class InAnotherThread {
+        @Autowired
+        Bank bank;
+
+        @Async
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            bank.charge(key);
+        }
+    }
+
+    @EnableScheduling
+    static class WithRetryTopics {
+        @RetryableTopic
+        @KafkaListener(topics = "${name}")
+        @Idempotent(operation = "op", key = "#key")
+        public void pay(String key) {}
+    }
+
+    static class Unprotected {
+        @Autowired
+        HapaxClient forOtherMethods;
+
+        @RabbitListener(queuesToDeclare = @Queue("${name}"))
+        public void payOut(String key) {
+            Apps.run(key);
+            if (key.endsWith("crash")) {
+                throw new IllegalStateException("the bank is silent");
+            }
+        }
+    }
+
+    private SpringApplicationBuilder app(Class<?> listener) {
+        return Apps.of(listener, Bank.class, Apps.All.class).properties("name=" + name, "hapax.consumers.retry-for=2s",
+                "spring.kafka.bootstrap-servers=${KAFKA}", "spring.kafka.consumer.group-id=${name}",
+                "spring.kafka.consumer.auto-offset-reset=earliest", "spring.rabbitmq.addresses=${RABBITMQ}");
+    }
+
+    /** Returns when the consumer has moved past these records. */
+    @SuppressWarnings("unchecked")
+    private void consume(ApplicationContext context, String... kinds) throws InterruptedException {
+        Stream.concat(Stream.of(kinds), Stream.of("last"))
+                .forEach(kind -> context.getBean(KafkaTemplate.class).send(name, "one partition", name + kind).join());
+        Apps.until(() -> Apps.runs(name + "last") == 1);
+    }
+
+    private long parked(ApplicationContext context) throws Exception {
+        return context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name);
+    }
+
+    private void assertWarnsOf(Class<?> listener) {
+        app(listener).properties("logging.level.hapax=info").run().close();
+        assertEquals(List.of(false, true), Stream.of(".pay retries or parks", ".pay may lose messages")
+                .map(words -> Apps.logged(listener.getName() + words) > 0).toList());
+    }
+
+    @Test
+    void aListenerInACycleRunsOnce() throws Exception {
+        try (var context = app(InACycle.class).properties("spring.main.allow-circular-references=true").run()) {
+            consume(context, "paid", "paid");
+            assertEquals(1, Apps.runs(name + "paid"));
+        }
+    }
+
+    @Test
+    void aListenerWithALazyDependencyDropsNothing() throws Exception {
+        try (var context = app(WithLazyBank.class).run()) {
+            consume(context, "never");
+            assertEquals(1, parked(context));
+        }
+    }
+
+    @Test
+    void aRecordWhoseWorkWasRolledBackIsNotAcknowledged() throws Exception {
+        try (var context = app(InATransaction.class).run()) {
+            consume(context, "aborted");
+            assertNotEquals(List.of("open", 0L), List.of(Apps.state(context, name + "aborted"), parked(context)));
+        }
+    }
+
+    @Test
+    void theStartWarnsOfAnAsyncListener() {
+        assertWarnsOf(InAnotherThread.class);
+    }
+
+    @Test
+    void theStartWarnsOfRetryTopics() {
+        assertWarnsOf(WithRetryTopics.class);
+    }
+
+    @Test
+    void unprotectedWorkThatMustNotBeRequeuedIsNotRepeated() throws Exception {
+        try (var context = app(Unprotected.class).properties("spring.rabbitmq.listener.simple.default-requeue-rejected=false")
+                .run()) {
+            Stream.of("crash", "last").forEach(kind -> context.getBean(RabbitTemplate.class).convertAndSend(name, name + kind));
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+            assertEquals(1, Apps.runs(name + "crash"));
+        }
+    }
+}
