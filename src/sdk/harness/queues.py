@@ -94,12 +94,12 @@ class Drill:
     def _outage(self, consumers: list[Server]) -> None:
         for consumer in consumers:
             self._hit(consumer, signal.SIGCONT, arrives=True)  # It is at work.
-        self._drain_and_resend()
 
+        self._send(PAYMENTS // WAVES)
+        until("the consumers to be busy", lambda: len(self._bank.charges) >= PAYMENTS // WAVES // 2)
         with self._cluster.away():
-            self._send(PAYMENTS // WAVES)
             time.sleep(OUTAGE_S)
-            assert self._ask("resend") == 0, "the outage has parked messages"
+        assert self._drain_and_resend() == 0, "the outage has parked messages"
         assert not any("poll timeout has expired" in it.log() for it in consumers), "a consumer has left its group"
 
     def _hit(self, consumer: Server, which: signal.Signals, arrives: bool) -> None:

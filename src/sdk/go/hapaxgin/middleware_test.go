@@ -71,6 +71,8 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"a result without JSON":     {func(c *gin.Context) { c.JSON(201, make(chan int)) }, []int{502, 409, 1}},
 		"nothing happened":          {func(c *gin.Context) { c.AbortWithError(503, nothing) }, []int{503, 503, 2}},
 		"one step did nothing":      {func(c *gin.Context) { c.Error(errBank); c.Error(nothing) }, []int{502, 409, 1}},
+		"nothing, with a body":      {func(c *gin.Context) { c.Error(nothing); c.JSON(503, 7) }, []int{503, 503, 2}},
+		"the bank's denial":         {func(c *gin.Context) { c.Error(errBank); c.JSON(401, 7) }, []int{401, 409, 1}},
 		"silence":                   {func(c *gin.Context) { c.Abort() }, []int{502, 409, 1}},
 		"Fail":                      {func(c *gin.Context) { hapaxhttp.Fail(c, errBank); c.Status(401) }, []int{401, 409, 1}},
 		"a quick 503":               {func(c *gin.Context) { c.Status(503) }, []int{503, 409, 1}},

@@ -110,6 +110,9 @@ func (w *writer) CloseNotify() <-chan bool {
 func (w *writer) passOn() {
 	if !w.isPassedOn {
 		w.isPassedOn = true
+		if w.isProtected && w.status >= http.StatusBadRequest && !w.isRefusal() {
+			hapaxhttp.Fail(w.ctx, w.unansweredError())
+		}
 		w.knownErrors = len(w.gin.Errors)
 		w.to.WriteHeader(w.Status())
 	}
@@ -133,7 +136,7 @@ func (w *writer) reportFailure() {
 		return
 	case isSilent:
 		err = w.gin.Error(noResponse{}).Err
-	case err == nil, w.status/100 == 4: // A refusal that the handler has chosen stands.
+	case err == nil, w.isRefusal():
 		return
 	}
 
@@ -141,6 +144,11 @@ func (w *writer) reportFailure() {
 	if !w.isPassedOn && w.status < http.StatusBadRequest {
 		w.status = http.StatusInternalServerError // An outer handler can still replace it.
 	}
+}
+
+// isRefusal reports whether the status stands although it comes with an error. A denial may be another service's.
+func (w *writer) isRefusal() bool {
+	return w.status/100 == 4 && w.status != http.StatusUnauthorized && w.status != http.StatusForbidden
 }
 
 func (w *writer) unansweredError() error {

@@ -16,7 +16,7 @@ import hapax
 BANK = os.environ.get("BANK", "http://127.0.0.1:9000")
 RECOVER_AFTER = timedelta(milliseconds=int(os.environ.get("RECOVER_AFTER_MS", "900000")))
 FAILURES_MAX = int(os.environ.get("FAILURES_MAX", "300"))
-FOR_A_PERSON = ("in_doubt", "mismatch", "spent", "too_old", "error", "invalid", "too_large")
+FOR_A_PERSON = ("mismatch", "spent", "too_old", "error", "invalid", "too_large")
 client = hapax.Client()
 
 
@@ -40,8 +40,8 @@ def pay(body):
 
 def is_over(body, pause):
     """Tries until the payment is done or refused for good. False means that it is to be parked."""
-    failures = 0
-    while failures < FAILURES_MAX:
+    failures = doubts = 0
+    while failures < FAILURES_MAX and doubts < 5:  # After an outage, the outcome of a doubt may be on its way.
         try:
             pay(body)
             return True
@@ -51,6 +51,7 @@ def is_over(body, pause):
             logging.warning("not paid: %s", error)
             if error.reply in FOR_A_PERSON:
                 return False
+            doubts += error.reply == "in_doubt"
             failures += error.reply == "try_again"  # Time lifts the others.
         except Exception:
             logging.exception("not paid")

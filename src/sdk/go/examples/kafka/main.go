@@ -46,6 +46,7 @@ func main() {
 
 // settle tries until the record may be acknowledged. It reports false if the program stops first.
 func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record *kgo.Record) bool {
+	doubts := 0
 	for failures := 0; ctx.Err() == nil; time.Sleep(time.Second) {
 		err := pay(ctx, client, record.Value)
 		refusal := new(hapax.Error)
@@ -58,7 +59,11 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 		log.Printf("%s/%d@%d: %v", record.Topic, record.Partition, record.Offset, err)
 
 		switch refusal.Reply {
-		case "in_doubt", "mismatch", "spent", "too_old", "rejected", "invalid", "too_large":
+		case "in_doubt": // After an outage, its outcome may be on its way.
+			if doubts++; doubts < 5 {
+				continue
+			}
+		case "mismatch", "spent", "too_old", "rejected", "invalid", "too_large":
 		case "", "try_again": // The work has failed.
 			if failures++; failures < failuresMax {
 				continue
@@ -81,7 +86,6 @@ func pay(ctx context.Context, client *hapax.Client, message []byte) error {
 	if err := json.Unmarshal(message, &p); err != nil {
 		return &hapax.Error{Reply: "invalid", Cause: err}
 	}
-	_, err := hapax.Execute(ctx, client, "payments.charge", p.Order, p, p.charge,
-		hapax.ExactRequest(), hapax.Recover(recoverAfter, p.find))
+	_, err := hapax.Execute(ctx, client, "payments.charge", p.Order, p, p.charge, hapax.Recover(recoverAfter, p.find))
 	return err
 }

@@ -17,6 +17,7 @@ import hapax.internal.Supervisor;
 import hapax.internal.Supervisor.End;
 import hapax.internal.Text;
 import hapax.internal.Transactions;
+import hapax.internal.WorkFailures;
 import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.Map;
@@ -150,6 +151,7 @@ final class Attempt<T> {
                 value = finished(work.run(lease));
             } catch (Throwable thrown) {
                 endFailed(lease, thrown);
+                WorkFailures.add(Failures.unwrap(thrown));
                 throw thrown;
             }
             Result result = encode(lease, "success", value, options.type);

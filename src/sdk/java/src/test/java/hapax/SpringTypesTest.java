@@ -17,7 +17,11 @@ import org.springframework.web.context.request.async.DeferredResult;
 import tools.jackson.databind.json.JsonMapper;
 
 class SpringTypesTest {
-    private static final List<Codec> CODECS = List.of(new JacksonCodec(new ObjectMapper()), new Jackson3Codec(new JsonMapper()));
+    private static final List<Codec> CODECS = List.of(new JacksonCodec(new OwnMapper()), new Jackson3Codec(new JsonMapper()));
+
+    static class OwnMapper extends ObjectMapper {
+        private static final long serialVersionUID = 1;
+    }
 
     static class Receipt {
         public BigDecimal amount;

@@ -43,6 +43,11 @@ public final class Obligations {
     /** Returns whether none is left. */
     public synchronized boolean close(long timeoutMs) {
         isClosed = true;
+        return await(timeoutMs);
+    }
+
+    /** The same, but new work is still admitted. */
+    public synchronized boolean await(long timeoutMs) {
         long until = Clock.now() + timeoutMs;
         try {
             for (long left = timeoutMs; !open.isEmpty() && left > 0; left = until - Clock.now()) {

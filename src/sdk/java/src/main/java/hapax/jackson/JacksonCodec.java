@@ -31,10 +31,20 @@ public final class JacksonCodec implements Codec {
 
     /** Uses a copy of the mapper that keeps decimals exact, and refuses empty beans, futures and streams. */
     public JacksonCodec(ObjectMapper mapper) {
-        this.mapper = mapper.copy()
+        this.mapper = copy(mapper)
                 .enable(SerializationFeature.FAIL_ON_EMPTY_BEANS).enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS);
         this.mapper.setSerializerFactory(this.mapper.getSerializerFactory().withAdditionalSerializers(new LazyValues()));
-        withAllProperties = this.mapper.copy().registerModule(new AllProperties());
+        withAllProperties = copy(this.mapper).registerModule(new AllProperties());
+    }
+
+    private static ObjectMapper copy(ObjectMapper mapper) {
+        try {
+            return mapper.copy();
+        } catch (IllegalStateException subclassWithoutCopy) {
+            return new ObjectMapper(mapper) {
+                private static final long serialVersionUID = 1;
+            };
+        }
     }
 
     @Override

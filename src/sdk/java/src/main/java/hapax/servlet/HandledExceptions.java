@@ -31,13 +31,14 @@ final class HandledExceptions {
             "org.springframework.web.servlet.NoHandlerFoundException",
             "org.springframework.web.servlet.resource.NoResourceFoundException");
 
-    /** A call whose effect is not known. */
+    /** A call whose effect is not known, or a write that may have failed after an effect. */
     private static final Set<String> OF_LOST_CALLS = Set.of(
             "java.io.IOException", "java.lang.InterruptedException", "java.util.concurrent.TimeoutException",
-            "java.sql.SQLRecoverableException", "java.sql.SQLTimeoutException",
+            "java.sql.SQLException", "jakarta.persistence.OptimisticLockException",
+            "org.springframework.dao.ConcurrencyFailureException", "org.springframework.dao.DataIntegrityViolationException",
             "org.springframework.web.client.RestClientException",
             "org.springframework.web.reactive.function.client.WebClientRequestException",
-            "org.springframework.transaction.TransactionSystemException");
+            "org.springframework.transaction.TransactionException");
     private static final Set<String> OF_FAILED_SERVERS = Set.of(
             "org.springframework.web.client.HttpServerErrorException", "feign.FeignException$FeignServerException",
             "org.springframework.web.reactive.function.client.WebClientResponseException$InternalServerError",

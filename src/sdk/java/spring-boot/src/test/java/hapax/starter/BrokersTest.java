@@ -10,6 +10,7 @@ import hapax.RejectException;
 import hapax.internal.Check;
 import hapax.spring.Idempotent;
 import hapax.spring.ParkedMessages;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -68,8 +69,13 @@ class BrokersTest {
         HapaxClient client;
 
         @KafkaListener(topics = "${name}")
-        public void pay(String key) {
-            client.once("op", key, key, Integer.class).execute(execution -> work(key));
+        public void pay(String key) throws IOException {
+            client.once("op", key, key, Integer.class).retryable(IOException.class).execute(execution -> {
+                if (key.endsWith("garbled")) {
+                    throw new IOException("refused");
+                }
+                return work(key);
+            });
         }
     }
 
@@ -105,7 +111,6 @@ class BrokersTest {
         return Apps.of(listeners).sources(Apps.All.class).properties("name=" + name, "hapax.consumers.retry-for=2s",
                 "spring.kafka.bootstrap-servers=${KAFKA}", "spring.kafka.consumer.group-id=${name}",
                 "spring.kafka.consumer.auto-offset-reset=earliest",
-                "spring.kafka.consumer.value-deserializer=" + Picky.class.getName(),
                 "spring.rabbitmq.addresses=${RABBITMQ}");
     }
 
@@ -126,8 +131,8 @@ class BrokersTest {
         }).released());
     }
 
-    private void settlesEachKind(Class<?> listener, String broker) throws Exception {
-        try (var context = app(listener).run()) {
+    private void settlesEachKind(SpringApplicationBuilder app, String broker) throws Exception {
+        try (var context = app.run()) {
             var parked = context.getBean(broker + "ParkedMessages", ParkedMessages.class);
             send(context, broker, "paid", "paid", "declined", "declined", "busy", "crash", "garbled", "never", "last");
             Apps.until(() -> Apps.runs(name + "last") == 1);
@@ -146,17 +151,18 @@ class BrokersTest {
 
     @Test
     void kafka() throws Exception {
-        settlesEachKind(OfKafka.class, "kafka");
+        settlesEachKind(app(OfKafka.class).properties("spring.kafka.consumer.value-deserializer=" + Picky.class.getName()),
+                "kafka");
     }
 
     @Test
     void rabbit() throws Exception {
-        settlesEachKind(OfRabbit.class, "rabbit");
+        settlesEachKind(app(OfRabbit.class), "rabbit");
     }
 
     @Test
     void aListenerThatCallsExecute() throws Exception {
-        settlesEachKind(WithExecute.class, "kafka");
+        settlesEachKind(app(WithExecute.class), "kafka");
     }
 
     @Test
@@ -190,7 +196,8 @@ class BrokersTest {
     void theStartSaysWhatIsNotSafe() {
         app(OfKafka.class, OfRabbit.class, OwnHandler.class).properties("spring.rabbitmq.listener.simple.retry.enabled=true")
                 .run().close();
-        assertEquals(2, Apps.logged("own error handler takes over"));
+        assertEquals(List.of(1L, 1L, 0L), Stream.of("OfKafka.pay", "OfRabbit.pay", "unrelated")
+                .map(it -> Apps.logged(it + " may lose messages that fail, since the application's own")).toList());
         Apps.assertDoesNotStart("listen to single records", app(OfBatches.class));
         Apps.assertDoesNotStart("acknowledge mode AUTO",
                 app(OfRabbit.class).properties("spring.rabbitmq.listener.simple.acknowledge-mode=none"));

@@ -11,7 +11,10 @@ import hapax.spring.consumer.Delivery;
 import hapax.spring.consumer.Delivery.Step;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletionException;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class DeliveryTest {
@@ -28,10 +31,17 @@ class DeliveryTest {
         Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.PARK, refusal("too_old", ""), Step.PARK,
                 new RejectedException(refusal("replayed", "rejected").reply(), null, null), Step.ACKNOWLEDGE,
                 new RejectedException(refusal("replayed", "error").reply(), null, null), Step.PARK,
-                new IllegalStateException(refusal("superseded", "")), Step.TRY_LATER, refusal("superseded", ""), Step.ACKNOWLEDGE,
+                new IllegalStateException(refusal("superseded", "")), Step.PARK, refusal("superseded", ""), Step.ACKNOWLEDGE,
                 refusal("mismatch", ""), Step.PARK, refusal("in_doubt", ""), Step.PARK, refusal("new", ""), Step.TRY_LATER)
                 .forEach((failure, step) -> assertEquals(step, delivery(false).next(failure, 0), failure::toString));
         assertEquals(Step.TRY_LATER, delivery(true).next(refusal("in_doubt", ""), 0));
+    }
+
+    @Test
+    void aDoubtAfterAnOutageGetsOneMoreTry() {
+        Delivery delivery = delivery(false);
+        assertEquals(List.of(Step.TRY_LATER, Step.TRY_LATER, Step.PARK),
+                Stream.of("unavailable", "in_doubt", "in_doubt").map(it -> delivery.next(refusal(it, ""), 0)).toList());
     }
 
     @Test
@@ -39,7 +49,7 @@ class DeliveryTest {
         Delivery delivery = delivery(false);
         var failure = new IOException();
         assertEquals(Step.TRY_LATER, delivery.next(failure, 0));
-        assertEquals(Step.TRY_LATER, delivery.next(refusal("unavailable", ""), 1000));
+        assertEquals(Step.TRY_LATER, delivery.next(new CompletionException(refusal("unavailable", "")), 1000));
         assertEquals(Step.TRY_LATER, delivery.next(failure, 2000));
         assertEquals(Step.PARK, delivery.next(failure, 2010));
     }

@@ -1,7 +1,6 @@
 package hapax.starter;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import hapax.HapaxClient;
@@ -142,17 +141,13 @@ class ListenerWiringTest {
     }
 
     private void assertWarnsOf(Class<?> listener) {
-        app(listener).properties("logging.level.hapax=info").run().close();
-        assertEquals(List.of(false, true), Stream.of(".pay retries or parks", ".pay may lose messages")
-                .map(words -> Apps.logged(listener.getName() + words) > 0).toList());
+        app(listener).run().close();
+        assertEquals(1, Apps.logged(listener.getName() + ".pay may lose messages"));
     }
 
     @Test
-    void aListenerInACycleRunsOnce() throws Exception {
-        try (var context = app(InACycle.class).properties("spring.main.allow-circular-references=true").run()) {
-            consume(context, "paid", "paid");
-            assertEquals(1, Apps.runs(name + "paid"));
-        }
+    void aListenerInACycleIsRefused() {
+        Apps.assertDoesNotStart("bypasses the proxy", app(InACycle.class).properties("spring.main.allow-circular-references=true"));
     }
 
     @Test
@@ -167,7 +162,7 @@ class ListenerWiringTest {
     void aRecordWhoseWorkWasRolledBackIsNotAcknowledged() throws Exception {
         try (var context = app(InATransaction.class).run()) {
             consume(context, "aborted");
-            assertNotEquals(List.of("open", 0L), List.of(Apps.state(context, name + "aborted"), parked(context)));
+            assertEquals(List.of("completed", 0L), List.of(Apps.state(context, name + "aborted"), parked(context)));
         }
     }
 

@@ -23,6 +23,7 @@ import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.ResponseEntity;
 import org.springframework.security.access.AccessDeniedException;
@@ -94,6 +95,7 @@ class RequestsTest {
                 case "denied" -> throw new AccessDeniedException("by a second bean");
                 case "upstream" -> throw new ResponseStatusException(HttpStatus.UNAUTHORIZED);
                 case "timeout" -> throw new ResourceAccessException("the bank", new SocketTimeoutException());
+                case "conflict" -> throw new OptimisticLockingFailureException("at the commit of a service");
                 case "declined" -> throw new ResponseStatusException(HttpStatus.PAYMENT_REQUIRED);
                 case "nothing" -> throw new NothingHappenedException("busy");
                 default -> payment;
@@ -173,6 +175,7 @@ class RequestsTest {
     void aFailureOfIoOrAfterTheReturnLeavesDoubt() throws Exception {
         assertEquals(List.of(400, 409, 1), twice("/paid/timeout", "X-Advice", "400"));
         assertEquals(List.of(400, 409, 1), twice("/paid/post-authorize", "X-Advice", "400"));
+        assertEquals(List.of(422, 409, 1), twice("/paid/conflict", "X-Advice", "422"));
         assertEquals(List.of(406, 409, 1), twice("/paid/ok", "Accept", "image/png"));
     }
 
@@ -196,6 +199,7 @@ class RequestsTest {
         assertEquals(List.of(400, 200, 1), twice("/paid/nobody", "X-Role", "nobody"));
         assertEquals(List.of(400, 200, 1), twice("/paid/record", "X-Role", "record"));
         assertEquals(1, Apps.logged("caller is unknown"));
+        assertEquals(1, Apps.logged("has a key but passes"));
     }
 
     @Test

@@ -1,7 +1,6 @@
 package hapax.starter;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.spring.Idempotent;
@@ -107,7 +106,6 @@ class StartAndStopTest {
             assertTrue(context.isActive());
         }));
         closing.join();
-        assertThrows(IllegalStateException.class, () -> slow.pay("late", () -> {}));
     }
 
     @Test

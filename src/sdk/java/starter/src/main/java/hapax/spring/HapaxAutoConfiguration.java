@@ -19,7 +19,6 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.ssl.SslBundle;
 import org.springframework.boot.ssl.SslBundles;
-import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 import org.springframework.util.StringUtils;
@@ -48,8 +47,8 @@ public class HapaxAutoConfiguration {
     }
 
     @Bean
-    GracefulStop hapaxGracefulStop(List<HapaxClient> clients, HapaxProperties properties, ApplicationContext context) {
-        return new GracefulStop(clients, properties.stopTimeout(), context);
+    GracefulStop hapaxGracefulStop(List<HapaxClient> clients, HapaxProperties properties) {
+        return new GracefulStop(clients, properties.stopTimeout());
     }
 
     private static HttpClient httpClient(SslBundle bundle) {

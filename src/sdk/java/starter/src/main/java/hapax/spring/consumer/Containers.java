@@ -1,20 +1,26 @@
 package hapax.spring.consumer;
 
 import hapax.HapaxClient;
+import hapax.internal.Lazy;
 import hapax.internal.Log;
 import hapax.spring.HapaxProperties;
 import hapax.spring.ParkedMessages;
 import hapax.spring.method.IdempotentAdvisor;
+import hapax.spring.method.Libraries;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.ArrayDeque;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
+import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
@@ -22,13 +28,28 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.core.MethodIntrospector;
+import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
 /**
  * Sees each listener's container when its factory has made it. Only there are both the method and the container known, and
  * a factory's one customizer belongs to the application.
  */
 abstract class Containers implements BeanPostProcessor {
+    /** Which failures of a listener the starter handles. */
+    enum Scope {
+        NONE,
+        /** Those that come out of a protected call. The wiring of beans cannot show which listeners make one. */
+        CALLS,
+        ALL;
+
+        boolean covers(Throwable failure) {
+            return this == ALL || (this == CALLS && Delivery.isOfHapax(failure));
+        }
+    }
+
     final Map<String, ParkedMessages> parkings = new ConcurrentHashMap<>();
 
     private final ConfigurableListableBeanFactory beans;
@@ -69,29 +90,40 @@ abstract class Containers implements BeanPostProcessor {
     }
 
     /**
-     * Whether the starter handles the failures of a listener. It says so, or says why not.
+     * Decides for a listener, and warns of one that uses Hapax and is not safe.
      *
      * @param method null if the whole class listens
      * @param obstacle what no error handler could make safe, with its remedy; or null
      */
-    boolean takesOn(Object bean, Method method, String obstacle, boolean hasOwnHandler) {
+    Scope scopeOf(Object bean, Method method, String obstacle, boolean hasOwnHandler) {
         Class<?> type = ClassUtils.getUserClass(AopProxyUtils.ultimateTargetClass(bean));
-        Optional<Method> annotated = method == null ? IdempotentAdvisor.methodsOf(type).stream().findAny()
-                : Optional.of(AopUtils.getMostSpecificMethod(method, type)).filter(IdempotentAdvisor::isAnnotated);
-        if (annotated.isEmpty() && !dependsOnHapax(bean)) {
-            return false;
-        } else if (annotated.isPresent() && obstacle != null) {
-            throw IdempotentAdvisor.refusal(annotated.get(), obstacle);
+        Set<Method> handlers = method != null ? Set.of(AopUtils.getMostSpecificMethod(method, type))
+                : MethodIntrospector.selectMethods(type, (ReflectionUtils.MethodFilter) it -> Libraries.isAnnotated(it,
+                        "org.springframework.kafka.annotation.KafkaHandler",
+                        "org.springframework.amqp.rabbit.annotation.RabbitHandler"));
+        List<Method> annotated = handlers.stream().filter(IdempotentAdvisor::isAnnotated).toList();
+        if (!annotated.isEmpty() && (obstacle != null || !(bean instanceof Advised))) {
+            throw IdempotentAdvisor.refusal(annotated.get(0),
+                    Objects.requireNonNullElse(obstacle, "its container bypasses the proxy: break the bean's cycle with @Lazy"));
         }
 
-        String listener = "the listener " + type.getName() + (method == null ? "" : "." + method.getName());
-        if (obstacle != null || hasOwnHandler) {
-            Log.warning(listener + " may lose messages that fail, since "
-                    + Objects.requireNonNullElse(obstacle, "the application's own error handler takes over: remove that"));
-            return false;
+        Predicate<String> has = name ->
+                Libraries.isAnnotated(type, name) || handlers.stream().anyMatch(it -> Libraries.isAnnotated(it, name));
+        String danger = obstacle;
+        if (has.test(Async.class.getName()) || handlers.stream().map(Method::getReturnType).anyMatch(Lazy::includes)) {
+            danger = "it returns before its work is over: raise its concurrency instead";
+        } else if (hasOwnHandler || has.test("org.springframework.kafka.annotation.RetryableTopic")) {
+            danger = "the application's own error handler takes over";
         }
-        System.getLogger("hapax").log(System.Logger.Level.INFO, listener + " retries or parks messages that fail");
-        return true;
+        if (danger == null) {
+            return annotated.size() == handlers.size() ? Scope.ALL : Scope.CALLS;
+        }
+
+        if (!annotated.isEmpty() || dependsOnHapax(bean)) {
+            String name = type.getName() + (method == null ? "" : "." + method.getName());
+            Log.warningOnce("the listener " + name + " may lose messages that fail, since " + danger);
+        }
+        return Scope.NONE;
     }
 
     /** Whether a client or a bean with an annotated method was injected into this one, or into one that it has. */

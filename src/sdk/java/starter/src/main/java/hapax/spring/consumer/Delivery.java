@@ -4,10 +4,13 @@ import hapax.HapaxException;
 import hapax.LostLeaseException;
 import hapax.RejectedException;
 import hapax.UnrecordedException;
+import hapax.internal.WorkFailures;
 import hapax.spring.HapaxProperties;
+import hapax.spring.method.InvalidCallException;
 import hapax.spring.method.Libraries;
 import java.util.Objects;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** Decides what becomes of one message each time its listener fails. It knows no broker and no clock. */
 public final class Delivery {
@@ -16,6 +19,7 @@ public final class Delivery {
     static final long BACKOFF_MAX_MS = 5000;
 
     private static final long BACKOFF_MIN_MS = 100;
+    private static final int CAUSES_MAX = 32;
     private static final Set<String> WRAPPERS =
             Set.of("ListenerExecutionFailedException", "TimestampedException", "UndeclaredThrowableException");
     /** Spring has several of each, and has moved some. */
@@ -31,6 +35,7 @@ public final class Delivery {
     private final HapaxProperties.Consumers options;
     private Long failsSinceMs;
     private long backoffMs;
+    private boolean followsOutage;
 
     public Delivery(HapaxProperties.Consumers options) {
         this.options = options;
@@ -39,6 +44,14 @@ public final class Delivery {
     public Step next(Throwable failure, long nowMs) {
         Kind kind = kind(unwrap(failure));
         backoffMs = Math.min(Math.max(2 * backoffMs, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
+
+        // After an outage, an outcome or a release that is on its way may yet end the doubt.
+        if (followsOutage && reason(failure).equals("in_doubt")) {
+            kind = Kind.PASSING;
+            backoffMs = BACKOFF_MAX_MS;
+        }
+        followsOutage = reason(failure).equals("unavailable") || (followsOutage && reason(failure).equals("in_flight"));
+
         // The time of an outage does not count against a message.
         failsSinceMs = kind == Kind.FAILED ? Objects.requireNonNullElse(failsSinceMs, nowMs) : null;
 
@@ -60,14 +73,25 @@ public final class Delivery {
         return cause instanceof HapaxException refusal ? refusal.reply().name() : cause.getClass().getName();
     }
 
+    /** Whether it came out of a protected call. Other work of a listener may not be safe to repeat. */
+    static boolean isOfHapax(Throwable failure) {
+        return causes(failure).anyMatch(it -> it instanceof HapaxException || it instanceof InvalidCallException
+                || WorkFailures.includes(it));
+    }
+
+    private static Stream<Throwable> causes(Throwable failure) {
+        return Stream.iterate(failure, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
+    }
+
     static Throwable unwrap(Throwable thrown) {
         boolean isWrapper = WRAPPERS.contains(thrown.getClass().getSimpleName()) && thrown.getCause() != null;
         return isWrapper ? unwrap(thrown.getCause()) : thrown;
     }
 
     private Kind kind(Throwable cause) {
-        if (cause instanceof HapaxException refusal) {
-            return kind(refusal);
+        if (causes(cause).filter(HapaxException.class::isInstance).findFirst().orElse(null) instanceof HapaxException refusal) {
+            Kind kind = kind(refusal);
+            return kind == Kind.OVER && refusal != cause ? Kind.NEEDS_A_PERSON : kind; // A wrapped one may speak for one step only.
         } else if (Libraries.isAny(cause.getClass(), "org.springframework.transaction.CannotCreateTransactionException")) {
             return Kind.PASSING;
         }

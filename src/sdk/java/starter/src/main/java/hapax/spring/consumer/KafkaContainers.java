@@ -5,7 +5,9 @@ import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.Scope;
 import org.springframework.kafka.config.AbstractKafkaListenerContainerFactory;
 import org.springframework.kafka.config.MethodKafkaListenerEndpoint;
 import org.springframework.kafka.config.MultiMethodKafkaListenerEndpoint;
@@ -35,10 +37,13 @@ final class KafkaContainers extends Containers {
 
         Method method = listener instanceof MultiMethodKafkaListenerEndpoint ? null : listener.getMethod();
         boolean hasOwnHandler = container.getCommonErrorHandler() != null || hasErrorHandler(listener);
-        if (takesOn(listener.getBean(), method, obstacle(container.getContainerProperties(), config), hasOwnHandler)) {
+        Scope scope = scopeOf(listener.getBean(), method, obstacle(container.getContainerProperties(), config), hasOwnHandler);
+        if (scope != Scope.NONE) {
             var parking = new KafkaParking(config);
             listener.getTopics().forEach(topic -> parkings.put(topic, parking));
-            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers()));
+            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers(), scope));
+        }
+        if (scope == Scope.ALL) {
             checkPollLimit(config);
         }
     }
@@ -50,10 +55,16 @@ final class KafkaContainers extends Containers {
             return "a replay cannot acknowledge by hand: use the ack mode BATCH or RECORD";
         } else if (Boolean.parseBoolean(String.valueOf(config.get(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG)))) {
             return "offsets are committed whatever became of their records: set enable.auto.commit to false";
-        } else if (container.getKafkaAwareTransactionManager() != null) {
+        } else if (container.getKafkaAwareTransactionManager() != null || hasOlderTransactions(container)) {
             return "a transaction of Kafka can abort after the success is recorded: use a container without one";
         }
         return null;
+    }
+
+    /** Its getter is about to be removed. */
+    private static boolean hasOlderTransactions(ContainerProperties container) {
+        var fields = new DirectFieldAccessor(container);
+        return fields.isReadableProperty("transactionManager") && fields.getPropertyValue("transactionManager") != null;
     }
 
     private void checkPollLimit(Map<String, Object> config) {

@@ -16,6 +16,7 @@ import org.springframework.amqp.rabbit.listener.MultiMethodRabbitListenerEndpoin
 import org.springframework.amqp.rabbit.listener.api.ChannelAwareMessageListener;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.Scope;
 
 /** Wraps the listeners of Spring AMQP, so that they return only when their message is over or parked. */
 final class RabbitContainers extends Containers {
@@ -34,11 +35,12 @@ final class RabbitContainers extends Containers {
                 || (chain != null && Stream.of(chain).anyMatch(Libraries::isRetry));
 
         Method method = listener instanceof MultiMethodRabbitListenerEndpoint ? null : listener.getMethod();
-        if (takesOn(listener.getBean(), method, obstacle(listener, container), hasOwnHandler)) {
+        Scope scope = scopeOf(listener.getBean(), method, obstacle(listener, container), hasOwnHandler);
+        if (scope != Scope.NONE) {
             var parking = new RabbitParking(container.getConnectionFactory());
             Stream.of(container.getQueueNames()).forEach(queue -> parkings.put(queue, parking));
             var inner = (ChannelAwareMessageListener) container.getMessageListener();
-            container.setMessageListener(new Guarded(inner, container, parking, properties().consumers()));
+            container.setMessageListener(new Guarded(inner, container, parking, properties().consumers(), scope));
         }
     }
 
@@ -56,21 +58,24 @@ final class RabbitContainers extends Containers {
 
     /** It keeps a message between its tries. A quorum queue counts each return, and drops the message at its delivery limit. */
     private record Guarded(ChannelAwareMessageListener inner, AbstractMessageListenerContainer container, RabbitParking parking,
-            HapaxProperties.Consumers options) implements ChannelAwareMessageListener {
+            HapaxProperties.Consumers options, Scope scope) implements ChannelAwareMessageListener {
         @Override
-        public void onMessage(Message message, Channel channel) {
+        public void onMessage(Message message, Channel channel) throws Exception {
             var delivery = new Delivery(options);
-            String name = "a message of " + message.getMessageProperties().getConsumerQueue();
-            while (container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted()) {
+            do {
                 try {
                     inner.onMessage(message, channel);
                     return;
                 } catch (Exception failure) {
-                    if (Settling.settle(name, delivery, failure, reason -> parking.park(message, reason))) {
+                    if (!scope.covers(failure)) {
+                        throw failure;
+                    }
+                    String name = "a message of " + message.getMessageProperties().getConsumerQueue();
+                    if (Settling.settle(name, delivery, failure, reason -> parking.park(message, reason), scope)) {
                         return;
                     }
                 }
-            }
+            } while (container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted());
             throw new ImmediateRequeueAmqpException("the consumer is stopping"); // With a cause, Spring might drop the message.
         }
 

@@ -16,10 +16,15 @@ final class Settling {
     private Settling() {}
 
     /** Returns whether the message may be acknowledged. If not, it has paused for the next try. */
-    static boolean settle(String message, Delivery delivery, Throwable failure, Park parking) {
+    static boolean settle(String message, Delivery delivery, Throwable failure, Park parking, Containers.Scope scope) {
         String reason = Delivery.reason(failure);
         boolean isFirst = delivery.backoffMs() == 0;
         Delivery.Step step = delivery.next(failure, TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
+        if (step == Delivery.Step.ACKNOWLEDGE && scope == Containers.Scope.CALLS) {
+            Log.warning(message + " is acknowledged, since a " + Delivery.unwrap(failure).getClass().getSimpleName()
+                    + " has ended its listener: catch that there, above all if the message has further work");
+        }
+
         try {
             if (step == Delivery.Step.ACKNOWLEDGE || (step == Delivery.Step.PARK && park(message, failure, parking))) {
                 return true;

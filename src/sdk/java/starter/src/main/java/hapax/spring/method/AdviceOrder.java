@@ -4,12 +4,10 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
-import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.PointcutAdvisor;
 import org.springframework.aop.framework.Advised;
-import org.springframework.aop.support.DefaultPointcutAdvisor;
-import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
 
 /**
  * Checks the annotated methods of each bean, and orders its advice. From the outside in: {@code @Async}, security, validation,
@@ -17,7 +15,7 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
  *
  * <p>An order number cannot do that: Spring appends validation after all else. This has no order itself, and so runs last.
  */
-final class AdviceOrder implements BeanPostProcessor {
+final class AdviceOrder implements SmartInstantiationAwareBeanPostProcessor {
     private static final String TRANSACTION = "org.springframework.transaction.interceptor.TransactionInterceptor";
     private static final String VALIDATION = "org.springframework.validation.beanvalidation.MethodValidationInterceptor";
 
@@ -35,9 +33,15 @@ final class AdviceOrder implements BeanPostProcessor {
         return bean;
     }
 
+    /** A bean in a cycle gets its proxy here. */
+    @Override
+    public Object getEarlyBeanReference(Object bean, String name) {
+        return postProcessAfterInitialization(bean, name);
+    }
+
     @Override
     public Object postProcessAfterInitialization(Object bean, String name) {
-        if (bean instanceof Advised proxy && proxy.indexOf(claim) >= 0) {
+        if (bean instanceof Advised proxy && proxy.indexOf(claim) >= 0 && proxy.indexOf(claim.entry) < 0) {
             List<Advisor> ordered = ordered(List.of(proxy.getAdvisors()), proxy.getTargetClass());
             Stream.of(proxy.getAdvisors()).forEach(proxy::removeAdvisor);
             ordered.forEach(proxy::addAdvisor);
@@ -58,7 +62,7 @@ final class AdviceOrder implements BeanPostProcessor {
 
         others.add(transaction, claim);
         others.addAll(transaction, guards);
-        others.add(new DefaultPointcutAdvisor(claim, (MethodInterceptor) Invocation::enterBody));
+        others.add(claim.entry);
         return others;
     }
 

@@ -11,11 +11,14 @@ import java.util.function.Supplier;
 import org.aopalliance.aop.Advice;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.springframework.aop.Advisor;
 import org.springframework.aop.Pointcut;
 import org.springframework.aop.PointcutAdvisor;
+import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.aop.support.StaticMethodMatcherPointcut;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.MethodClassKey;
@@ -29,6 +32,9 @@ import org.springframework.util.function.SingletonSupplier;
 
 /** Finds the methods with {@link Idempotent}, and intercepts their calls. */
 public final class IdempotentAdvisor extends StaticMethodMatcherPointcut implements PointcutAdvisor {
+    /** The innermost advisor, which {@link AdviceOrder} adds. */
+    final Advisor entry = new DefaultPointcutAdvisor(this, (MethodInterceptor) Invocation::enterBody);
+
     private final ConfigurableListableBeanFactory beans;
     private final Supplier<HapaxClient> client;
     private final Supplier<ObservationRegistry> observations;
@@ -82,13 +88,14 @@ public final class IdempotentAdvisor extends StaticMethodMatcherPointcut impleme
     }
 
     /** Checks what is known only when all beans exist. */
-    void checkBeans() {
+    void checkBeans(AdviceOrder order) {
         for (String name : beans.getSingletonNames()) {
             Object bean = beans.getSingleton(name);
             if (!(bean instanceof Advised)) {
                 continue;
             }
 
+            order.postProcessAfterInitialization(bean, name); // It may be older than the post-processors.
             Class<?> type = ClassUtils.getUserClass(AopProxyUtils.ultimateTargetClass(bean));
             for (Method method : methodsOf(type)) {
                 try {
@@ -105,6 +112,11 @@ public final class IdempotentAdvisor extends StaticMethodMatcherPointcut impleme
     }
 
     private Object invoke(MethodInvocation call) throws Exception {
+        // Without the entry, each failure would pass for one before the body, and release its key.
+        if (!(((ProxyMethodInvocation) call).getProxy() instanceof Advised proxy) || proxy.indexOf(entry) < 0) {
+            throw refusal(call.getMethod(), "its bean is not ready: call it when all beans exist");
+        }
+
         IdempotentMethod method = describe(call.getMethod(), AopProxyUtils.ultimateTargetClass(call.getThis()));
         return new Invocation(method, call).run(client.get(), observations.get());
     }

@@ -32,8 +32,8 @@ public class MethodConfiguration {
     }
 
     @Bean
-    static SmartInitializingSingleton hapaxMethodCheck(IdempotentAdvisor advisor) {
-        return advisor::checkBeans;
+    static SmartInitializingSingleton hapaxMethodCheck(IdempotentAdvisor advisor, AdviceOrder order) {
+        return () -> advisor.checkBeans(order);
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -1,5 +1,7 @@
 package hapax.spring.transaction;
 
+import hapax.UnrecordedException;
+import hapax.internal.Replies;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.Set;
@@ -47,6 +49,9 @@ final class OuterTransaction implements TransactionSynchronization {
 
     @Override
     public void beforeCommit(boolean isReadOnly) {
+        if (!isUndone && PostgreSql.isAborted()) { // Otherwise a listener would return, and acknowledge.
+            throw new UnrecordedException(Replies.local("unrecorded", "a statement has failed, so nothing commits"), null, null);
+        }
         isCommitting = true;
     }
 

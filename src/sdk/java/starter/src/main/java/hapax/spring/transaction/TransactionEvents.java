@@ -7,6 +7,7 @@ import org.springframework.transaction.ConfigurableTransactionManager;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
+import org.springframework.transaction.support.AbstractTransactionStatus;
 
 /** Listens to each transaction manager that is a bean, and tells the watches of the thread. */
 public final class TransactionEvents implements BeanPostProcessor, PriorityOrdered {
@@ -40,12 +41,13 @@ public final class TransactionEvents implements BeanPostProcessor, PriorityOrder
 
         @Override
         public void afterCommit(TransactionExecution transaction, Throwable failure) {
-            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), failure == null));
+            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), failure == null, false));
         }
 
         @Override
         public void afterRollback(TransactionExecution transaction, Throwable failure) {
-            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), false));
+            boolean isRollbackOnly = transaction instanceof AbstractTransactionStatus status && status.isLocalRollbackOnly();
+            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), false, isRollbackOnly));
         }
     }
 }

@@ -10,6 +10,7 @@ import hapax.internal.Supervisor;
 public final class TransactionSupervisor implements Supervisor {
     private final Watch watch = new Watch();
     private final boolean onlyDatabase;
+    private final boolean hasOuter = Watch.HAS_TRANSACTIONS && OuterTransaction.writes();
     private boolean isEntered;
     private boolean hasJoined;
 
@@ -31,7 +32,12 @@ public final class TransactionSupervisor implements Supervisor {
         if (onlyDatabase && !writes) {
             throw new IllegalStateException("onlyDatabase needs a transaction around the whole method: add @Transactional");
         }
+
         hasJoined = writes && !watch.isInOwnTransaction();
+        if (hasJoined && !hasOuter) {
+            throw new IllegalStateException("@Idempotent cannot see the end of this transaction: after another one's end, as in "
+                    + "a @TransactionalEventListener, use Propagation.REQUIRES_NEW; and its manager must be a bean");
+        }
         isEntered = true;
     }
 
@@ -44,7 +50,7 @@ public final class TransactionSupervisor implements Supervisor {
 
         boolean mayHaveCommitted = watch.mayHaveCommitted(thrown);
         Verdict own = Verdict.of(end, mayHaveCommitted, watch.lacksCommit(), onlyDatabase);
-        if (own == Verdict.AS_SAID && hasJoined && OuterTransaction.writes()) {
+        if (own == Verdict.AS_SAID && hasJoined) {
             OuterTransaction.await((outerMayHave, lacksCommit) ->
                     obey(Verdict.of(end, mayHaveCommitted || outerMayHave, lacksCommit, onlyDatabase), lease, end, asSaid));
             return true;

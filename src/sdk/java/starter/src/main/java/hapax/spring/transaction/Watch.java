@@ -27,10 +27,11 @@ public final class Watch {
     }
 
     private final Map<Object, Begun> open = new IdentityHashMap<>();
-    /** The outermost ones that did not commit, by name. A later one of the same name is its retry. */
+    /** The outermost ones that ended with an exception, by name. A later one of the same name is its retry. */
     private final Set<String> uncommitted = new HashSet<>();
     private Watch outer;
     private boolean hasCommitted;
+    private boolean hasSilentRollback;
     private int failedCommits;
 
     public static boolean isInTransaction() {
@@ -66,7 +67,7 @@ public final class Watch {
     }
 
     /** Spring also reports a rollback after a commit whose answer was lost. */
-    void ended(Object transaction, String name, boolean isCommitted) {
+    void ended(Object transaction, String name, boolean isCommitted, boolean isRollbackOnly) {
         Begun begun = open.remove(transaction);
         if (begun == null) {
             return;
@@ -74,7 +75,8 @@ public final class Watch {
         hasCommitted |= begun.isCommitting && isCommitted;
         failedCommits += begun.isCommitting && !isCommitted ? 1 : 0;
 
-        if (open.isEmpty() && isCommitted && !begun.isAborted) {
+        hasSilentRollback |= open.isEmpty() && (begun.isAborted || (isRollbackOnly && !isCommitted));
+        if (open.isEmpty() && isCommitted) {
             uncommitted.remove(name);
         } else if (open.isEmpty()) {
             uncommitted.add(name);
@@ -91,13 +93,13 @@ public final class Watch {
     }
 
     public boolean lacksCommit() {
-        return !uncommitted.isEmpty();
+        return hasSilentRollback || !uncommitted.isEmpty();
     }
 
-    /** Whether the database has refused for a constraint, a conflict or a deadlock. */
+    /** Whether the database has refused for a value, a constraint, a statement, a conflict or a deadlock. */
     private static boolean isRefusedCommit(Throwable thrown) {
         return Stream.iterate(thrown, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX).anyMatch(it ->
-                (it instanceof SQLException sql && String.valueOf(sql.getSQLState()).matches("23...|4000[12]|40P01"))
+                (it instanceof SQLException sql && String.valueOf(sql.getSQLState()).matches("(22|23|42)...|4000[12]|40P01"))
                         || Lazy.inherits(it.getClass(), "org.springframework.dao.OptimisticLockingFailureException"));
     }
 }

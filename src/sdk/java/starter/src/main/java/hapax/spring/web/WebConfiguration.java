@@ -1,20 +1,11 @@
 package hapax.spring.web;
 
 import hapax.HapaxClient;
-import hapax.internal.Progress;
 import hapax.servlet.FilterBuilder;
 import hapax.servlet.IdempotencyFilter;
 import hapax.spring.HapaxProperties;
 import hapax.spring.IdempotencyFilterCustomizer;
-import hapax.spring.transaction.Watch;
-import jakarta.servlet.DispatcherType;
-import jakarta.servlet.Filter;
-import jakarta.servlet.FilterChain;
-import jakarta.servlet.ServletException;
-import jakarta.servlet.ServletRequest;
-import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
-import java.io.IOException;
 import java.util.stream.Stream;
 import org.springframework.aop.framework.Advised;
 import org.springframework.beans.factory.ObjectProvider;
@@ -23,7 +14,6 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.context.properties.bind.Binder;
-import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.ConditionContext;
 import org.springframework.context.annotation.Conditional;
@@ -40,9 +30,9 @@ import org.springframework.web.servlet.handler.MappedInterceptor;
 @ConditionalOnClass(name = "org.springframework.web.servlet.DispatcherServlet")
 @Conditional(WebConfiguration.IsChosen.class)
 public class WebConfiguration {
-    /** It is the last filter, and so after Spring Security. */
+    /** As a bean without a registration or an order, it comes after all of the application's filters. */
     @Bean
-    FilterRegistrationBean<Filter> hapaxFilter(HapaxClient client, HapaxProperties properties,
+    WatchingFilter hapaxFilter(HapaxClient client, HapaxProperties properties, Environment environment,
             ObjectProvider<IdempotencyFilterCustomizer> customizers) {
         FilterBuilder builder = IdempotencyFilter.builder().client(client).strict(true)
                 .caller(HttpServletRequest::getRemoteUser).callerMustBeId(true).ignoreFields("_csrf");
@@ -50,13 +40,12 @@ public class WebConfiguration {
             builder.oneCaller();
         }
         customizers.orderedStream().forEach(customizer -> customizer.customize(builder));
-        properties.http().paths().forEach(path -> builder.route(path, route -> {}));
-        IdempotencyFilter filter = builder.exempt("/{*rest}").build();
 
-        var registration = new FilterRegistrationBean<Filter>(
-                (request, response, chain) -> filter.doFilter(request, response, (in, out) -> watch(in, out, chain)));
-        registration.setDispatcherTypes(DispatcherType.REQUEST, DispatcherType.ASYNC);
-        return registration;
+        String servlet = environment.getProperty("spring.mvc.servlet.path", "").replaceFirst("/$", "");
+        for (String path : properties.http().paths()) {
+            builder.route(path.startsWith(servlet + "/") ? path : servlet + path, route -> {});
+        }
+        return new WatchingFilter(builder.exempt("/{*rest}").build());
     }
 
     @Bean
@@ -88,23 +77,6 @@ public class WebConfiguration {
     @Bean
     MappedInterceptor hapaxInterceptor(Dispatches dispatches) {
         return new MappedInterceptor(null, dispatches);
-    }
-
-    private static void watch(ServletRequest request, ServletResponse response, FilterChain chain)
-            throws IOException, ServletException {
-        if (!(request.getAttribute(Progress.ATTRIBUTE) instanceof Progress progress)) {
-            chain.doFilter(request, response);
-            return;
-        }
-
-        var watch = new Watch();
-        watch.open();
-        try {
-            chain.doFilter(request, response);
-        } finally {
-            watch.close();
-            progress.transactions(watch.mayHaveCommitted(null), watch.lacksCommit());
-        }
     }
 
     static class IsChosen implements ConfigurationCondition {
