@@ -1,6 +1,6 @@
 """Writes the Go modules as a directory for GOPROXY, under the repository's address: `go_proxy.py ADDRESS [VERSION SOURCES OUT]`.
 
-In the sources the module is named `hapax`, which `go get` cannot fetch. With the address alone, it only prints the module's path."""
+In the sources the module is named `hapax`, which `go get` cannot fetch. With the address alone, it prints the module's path."""
 
 import json
 import re

@@ -79,4 +79,4 @@ while True:
             consume(connection)
     except pika.exceptions.AMQPError:
         logging.exception("connecting again; what was not acknowledged comes again")
-        time.sleep(1)
+    time.sleep(1)

@@ -74,7 +74,7 @@ export function isDue({ witness, time_ms, since_ms }: Answer, after_ms: number):
  */
 export function recover(calls: Calls, claim: Answer, answer: Answer, lookUp: (doubt: Doubt) => unknown, store: Store): Promise<boolean>;
 /** @param {Calls} calls @param {Answer} members @param {Finding} finding @param {Store} store @returns {Promise<unknown>} */
-export function resolve(calls: Calls, members: Answer, finding: Finding, store: Store): Promise<unknown>;
+export function resolve(calls: Calls, { since_ms, ...members }: Answer, finding: Finding, store: Store): Promise<unknown>;
 /**
  * Stores a result as `execute` stores that of its work.
  * @param {Calls} calls @param {number | undefined} retention_ms @param {import("./options.cjs").Hooks} hooks @returns {Store}
