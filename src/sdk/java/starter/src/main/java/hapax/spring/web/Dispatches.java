@@ -54,7 +54,7 @@ final class Dispatches implements AsyncHandlerInterceptor, HandlerExceptionResol
     /** Without a handler, as for a wrong Content-Type, no interceptor is called. */
     @Override
     public ModelAndView resolveException(HttpServletRequest request, HttpServletResponse response, Object handler, Exception e) {
-        if (isFirst(request) && request.getAttribute(Progress.ATTRIBUTE) instanceof Progress progress) {
+        if (handler == null && isFirst(request) && request.getAttribute(Progress.ATTRIBUTE) instanceof Progress progress) {
             progress.reach(Stage.WAITING);
         }
         return null;
