@@ -8,7 +8,7 @@ use super::{Router, Rules, Turn};
 use crate::base::call::{Call, Caller, ReplySink};
 use hapax_core::request::{ClaimAsk, GetAsk};
 use hapax_core::split::is_moved;
-use hapax_core::{Address, Answer, Ask, ErrorCode, Refusal, Reply};
+use hapax_core::{Address, Answer, Ask, ErrorCode, Refusal, Reply, Request};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,11 +78,8 @@ impl Proxy {
             sleep(backoff).await;
             backoff = (2 * backoff).min(MOVED_BACKOFF_MAX);
 
-            // As in the scheduler, a claim that may have waited gets no mark.
             for call in &mut line {
-                if let Ask::Claim(claim) = &mut call.request.ask {
-                    claim.mark &= claim.wait_ms == 0;
-                }
+                drop_mark_after_wait(&mut call.request);
             }
             self.rules.access = self.router.context().config.security.access();
             answers = self.send(&line, turn);
@@ -138,6 +135,13 @@ pub(super) fn may_wait(ask: &Ask) -> bool {
     matches!(ask, Ask::Claim(ClaimAsk { wait_ms: 1.., .. }) | Ask::Get(GetAsk { wait_ms: 1.., .. }))
 }
 
+/// As in the scheduler, a claim that may have waited gets no mark. One without `not_after` keeps it, and so stays invalid.
+fn drop_mark_after_wait(request: &mut Request) {
+    if let Ask::Claim(claim) = &mut request.ask {
+        claim.mark &= claim.wait_ms == 0 || request.not_after.is_none();
+    }
+}
+
 fn after(call: &Call, passed_ms: u32) -> Call {
     let mut request = call.request.clone();
     match &mut request.ask {
@@ -146,4 +150,39 @@ fn after(call: &Call, passed_ms: u32) -> Call {
         _ => {}
     }
     Call { request, deadline_ms: call.deadline_ms.saturating_sub(passed_ms), ..*call }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use hapax_core::{Fields, Key, LogTime, Nonce, Operation, Tenant};
+
+    fn keeps_mark(wait_ms: u64, not_after: Option<LogTime>) -> bool {
+        let (tenant, operation) = (Tenant::new("acme").unwrap(), Operation::new("pay").unwrap());
+        let ask = Ask::Claim(ClaimAsk {
+            address: Address::new(&tenant, &operation, &Key::new("key").unwrap()),
+            fingerprint: None,
+            fields: Fields::default(),
+            nonce: Nonce::try_from([1; 16]).unwrap(),
+            lease_ms: None,
+            wait_ms,
+            first_sent: None,
+            label: None,
+            trace: None,
+            value: None,
+            revision: None,
+            mark: true,
+        });
+
+        let mut request = Request { not_after, ask };
+        drop_mark_after_wait(&mut request);
+        matches!(request.ask, Ask::Claim(claim) if claim.mark)
+    }
+
+    #[test]
+    fn only_a_valid_claim_that_waits_loses_its_mark() {
+        assert!(!keeps_mark(1, Some(LogTime(9))));
+        assert!(keeps_mark(0, Some(LogTime(9))));
+        assert!(keeps_mark(1, None));
+    }
 }
