@@ -91,9 +91,10 @@ impl Drop for Over<'_> {
     }
 }
 
-#[test]
-fn a_merge_takes_nothing_of_the_reserve_where_claims_are_refused_in_time() {
-    let (home, disk, needed) = small_home();
+/// Fills the small disk until claims would be refused, and returns the least that was ever free.
+fn least_free_while_filling(has_windows: bool) -> u64 {
+    let (mut home, disk, needed) = small_home();
+    home.config.engine.windows.take_if(|_| !has_windows);
     let mut replica = home.replica();
     let is_over = AtomicBool::new(false);
     let stored = std::thread::scope(|scope| {
@@ -120,8 +121,21 @@ fn a_merge_takes_nothing_of_the_reserve_where_claims_are_refused_in_time() {
     });
     assert!(stored >= 24, "only {stored} MiB were taken: less than half of what a merge leaves room for");
     let least = disk.least_free.load(Ordering::Relaxed);
-    assert!(least >= RESERVE / 2, "{least} bytes were left after {stored} MiB");
     keep_a_mib(&mut replica, 999);
+    least
+}
+
+#[test]
+fn a_merge_takes_nothing_of_the_reserve_where_claims_are_refused_in_time() {
+    let least = least_free_while_filling(false);
+    assert!(least >= RESERVE / 2, "{least} bytes were left");
+}
+
+/// Room is kept for only one of them. Both stop 4 MiB above the quarter, but check only now and then.
+#[test]
+fn a_merge_beside_a_seal_leaves_the_writer_its_quarter_of_the_reserve() {
+    let least = least_free_while_filling(true);
+    assert!(least >= RESERVE / 2 / 4 + MIB, "{least} bytes were left");
 }
 
 /// Completes `keys` keys with 10 kB each, for a second, and writes nothing.
