@@ -94,7 +94,7 @@ function isEmpty(result) {
 function resolve(calls, { since_ms, ...members }, finding, store) {
   if (finding.outcome !== "release") return store(members, finding);
 
-  // A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+  // A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen.
   /** @param {Answer} condition */
   const release = (condition) => calls.call("resolve", members.operation, members.key, { ...members, ...condition, verdict: "release" });
   return release({ since_ms }).catch((error) => (comparesOnlyTokens(error) ? release({}) : Promise.reject(error)));

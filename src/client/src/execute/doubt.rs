@@ -118,7 +118,7 @@ impl Doubt {
 /// Sends a resolution, and returns whether it was taken. If the result exceeds the policy's size limit, records the end without
 /// the result.
 pub(crate) async fn resolve(client: &Client, mut ask: ResolveAsk, since: LogTime) -> Result<bool, Error> {
-    // A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+    // A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen.
     if ask.outcome.is_none() {
         return client.resolve_unless_later(ask, since).await;
     }

@@ -89,7 +89,7 @@ class Resolver:
         return "completed", self._completion(doubt, "success", value.value if isinstance(value, Found) else value, layers)
 
     def _release(self, doubt: Doubt) -> None:
-        """A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen."""
+        """A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen."""
         try:
             self._send("resolve", doubt, verdict="release", since_ms=round(doubt.since.timestamp() * 1000))
         except HapaxError as error:

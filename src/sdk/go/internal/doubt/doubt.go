@@ -98,7 +98,7 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 	body, nothingHappened, err := r.ask(ctx, Of(address, reply))
 	switch {
 	case nothingHappened:
-		// A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen.
+		// A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen.
 		verb, result, body = "resolve", released, wire.Body{"verdict": "release", "since_ms": reply.SinceMS}
 	case err != nil:
 		log.ErrorContext(ctx, "hapax: the lookup failed, and the key stays in doubt", "error", err)

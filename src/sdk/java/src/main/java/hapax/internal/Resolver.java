@@ -122,7 +122,7 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         return new Decision(Verdict.COMPLETED, "resolve", Result.encode(core, address, outcome, value, declared, retentionMs));
     }
 
-    /** A doubt that was dated anew during the lookup stands for a run that the lookup may not have seen. */
+    /** A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen. */
     private Reply release(Address address, Reply doubt, Map<String, Object> members) {
         var conditional = new HashMap<>(members);
         conditional.put("since_ms", doubt.number("since_ms").orElseThrow());
