@@ -1,9 +1,13 @@
 package hapax.starter;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.NothingHappenedException;
+import hapax.UnrecordedException;
+import hapax.internal.Check;
 import hapax.spring.Idempotent;
 import java.util.List;
 import java.util.UUID;
@@ -85,6 +89,35 @@ class HiddenTransactionEndsTest {
         assertNoSuccessWithoutRow(() -> ledger.delegate(key, () -> {
             ledger.insert(key, () -> TransactionAspectSupport.currentTransactionStatus().setRollbackOnly());
             ledger.insert(key + "-fee", () -> {});
+        }));
+    }
+
+    private void failAndInsert(String second) {
+        Runnable failsOnce = () -> Check.that(Apps.run(key) > 1, "a conflict");
+        ledger.delegate(key, () -> {
+            assertThrows(RuntimeException.class, () -> ledger.insert(key, failsOnce));
+            ledger.insert(second, failsOnce);
+        });
+    }
+
+    @Test
+    void aCallWithOtherArgumentsIsNoRetry() {
+        assertThrows(UnrecordedException.class, () -> failAndInsert(key + "-fee"));
+        assertEquals("in_doubt", Apps.state(context, key));
+    }
+
+    @Test
+    void aRetryMakesUpForItsRollback() {
+        failAndInsert(key);
+        assertEquals(List.of("completed", 1), List.of(Apps.state(context, key), rows()));
+    }
+
+    @Test
+    void oneTemplateDoesNotMakeUpForAnother() {
+        var template = context.getBean(TransactionTemplate.class);
+        assertThrows(UnrecordedException.class, () -> ledger.delegate(key, () -> {
+            assertThrows(RuntimeException.class, () -> template.executeWithoutResult(status -> database.execute("SELECT 1 / 0")));
+            template.executeWithoutResult(status -> database.execute("SELECT 1"));
         }));
     }
 

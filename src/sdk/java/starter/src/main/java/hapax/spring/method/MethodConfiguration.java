@@ -2,6 +2,7 @@ package hapax.spring.method;
 
 import hapax.spring.Idempotent;
 import hapax.spring.transaction.TransactionEvents;
+import hapax.spring.transaction.TransactionalCalls;
 import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanDefinition;
@@ -42,6 +43,11 @@ public class MethodConfiguration {
         @Bean
         static TransactionEvents hapaxTransactionEvents() {
             return new TransactionEvents();
+        }
+
+        @Bean
+        static TransactionalCalls hapaxTransactionalCalls() {
+            return new TransactionalCalls();
         }
     }
 

@@ -30,7 +30,7 @@ public final class TransactionEvents implements BeanPostProcessor, PriorityOrder
         @Override
         public void afterBegin(TransactionExecution transaction, Throwable failure) {
             if (failure == null && !transaction.isReadOnly()) {
-                Watch.tellAll(watch -> watch.began(transaction, transaction.isNested()));
+                Watch.tellAll(watch -> watch.began(transaction, transaction.getTransactionName(), transaction.isNested()));
             }
         }
 
@@ -41,13 +41,13 @@ public final class TransactionEvents implements BeanPostProcessor, PriorityOrder
 
         @Override
         public void afterCommit(TransactionExecution transaction, Throwable failure) {
-            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), failure == null, false));
+            Watch.tellAll(watch -> watch.ended(transaction, failure == null, false));
         }
 
         @Override
         public void afterRollback(TransactionExecution transaction, Throwable failure) {
             boolean isRollbackOnly = transaction instanceof AbstractTransactionStatus status && status.isLocalRollbackOnly();
-            Watch.tellAll(watch -> watch.ended(transaction, transaction.getTransactionName(), false, isRollbackOnly));
+            Watch.tellAll(watch -> watch.ended(transaction, false, isRollbackOnly));
         }
     }
 }

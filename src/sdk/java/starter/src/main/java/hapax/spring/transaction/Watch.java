@@ -1,12 +1,14 @@
 package hapax.spring.transaction;
 
 import hapax.internal.Lazy;
+import java.lang.reflect.Method;
 import java.sql.SQLException;
-import java.util.HashSet;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.IdentityHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.springframework.util.ClassUtils;
@@ -19,16 +21,28 @@ public final class Watch {
     private static final ThreadLocal<Watch> INNERMOST = new ThreadLocal<>();
     private static final int CAUSES_MAX = 32;
 
+    /** A call of a transactional method. */
+    record Call(Object bean, Method method, Object[] arguments) {
+        /** Without arguments, nothing shows that two calls do the same. */
+        boolean repeats(Call other) {
+            return bean == other.bean && method.equals(other.method) && arguments.length > 0
+                    && Arrays.deepEquals(arguments, other.arguments);
+        }
+    }
+
     /** A transaction, or a savepoint within one. */
     private static final class Begun {
+        private String name;
+        /** The one that began it; null if that is unknown. */
+        private Call call;
         private boolean isSavepoint;
         private boolean isCommitting;
         private boolean isAborted;
     }
 
     private final Map<Object, Begun> open = new IdentityHashMap<>();
-    /** The outermost ones that ended with an exception, by name. A later one of the same name is its retry. */
-    private final Set<String> uncommitted = new HashSet<>();
+    /** The outermost ones that did not commit, until a retry does. */
+    private final List<Begun> uncommitted = new ArrayList<>();
     private Watch outer;
     private boolean hasCommitted;
     private boolean hasSilentRollback;
@@ -53,8 +67,19 @@ public final class Watch {
         INNERMOST.set(outer);
     }
 
-    void began(Object transaction, boolean isSavepoint) {
-        open.computeIfAbsent(transaction, absent -> new Begun()).isSavepoint = isSavepoint;
+    void began(Object transaction, String name, boolean isSavepoint) {
+        Begun begun = open.computeIfAbsent(transaction, absent -> new Begun());
+        begun.name = Objects.requireNonNullElse(name, "");
+        begun.isSavepoint = isSavepoint;
+    }
+
+    /** Spring names a transaction after the method that begins it. */
+    void entered(Call call) {
+        for (Begun begun : open.values()) {
+            if (begun.call == null && begun.name.endsWith("." + call.method.getName())) {
+                begun.call = call;
+            }
+        }
     }
 
     /** With {@code isAborted}, the database will answer the commit with a rollback. */
@@ -67,7 +92,7 @@ public final class Watch {
     }
 
     /** Spring also reports a rollback after a commit whose answer was lost. */
-    void ended(Object transaction, String name, boolean isCommitted, boolean isRollbackOnly) {
+    void ended(Object transaction, boolean isCommitted, boolean isRollbackOnly) {
         Begun begun = open.remove(transaction);
         if (begun == null) {
             return;
@@ -77,9 +102,9 @@ public final class Watch {
 
         hasSilentRollback |= open.isEmpty() && (begun.isAborted || (isRollbackOnly && !isCommitted));
         if (open.isEmpty() && isCommitted) {
-            uncommitted.remove(name);
+            uncommitted.removeIf(failed -> begun.call != null && failed.call != null && begun.call.repeats(failed.call));
         } else if (open.isEmpty()) {
-            uncommitted.add(name);
+            uncommitted.add(begun);
         }
     }
 
