@@ -16,6 +16,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 
 @Timeout(120)
 class BeanLifecycleTest {
@@ -43,8 +44,7 @@ class BeanLifecycleTest {
     static class Queued {
         @Async
         @Idempotent(operation = "op", key = "#key + ':' + #part")
-        public void charge(String key, int part) throws InterruptedException {
-            Thread.sleep(500);
+        public void charge(String key, int part) {
             Apps.run(key);
         }
     }
@@ -90,6 +90,11 @@ class BeanLifecycleTest {
         try (var context = Apps.of(Apps.All.class, Queued.class).properties("spring.task.execution.pool.core-size=1",
                 "spring.task.execution.shutdown.await-termination=true",
                 "spring.task.execution.shutdown.await-termination-period=60s").run()) {
+            var executor = context.getBean(ThreadPoolTaskExecutor.class).getThreadPoolExecutor();
+            executor.submit(() -> {
+                Apps.until(executor::isShutdown);
+                return null;
+            });
             for (int part = 0; part < 5; part++) {
                 context.getBean(Queued.class).charge(key, part);
             }
