@@ -22,6 +22,7 @@ from .processes import Result, Server, until
 
 PAYMENTS = 5000
 WAVES = 10
+MISMATCHES = 12  # Some for each consumer.
 OUTAGE_S = 60
 FREEZE_S = 20  # Longer than a lease, and than a broker waits for a silent consumer.
 RECOVER_AFTER_S = 30  # A frozen consumer can still charge.
@@ -131,7 +132,10 @@ class Drill:
         wrong = {order: count for it in range(PAYMENTS) if (count := self._bank.charges[order := f"o-{it}"]) != 1}
         assert not wrong, f"these were not charged once: {wrong!s:.500}"
         assert self._bank.declines == {"declined": 1}, self._bank.declines
-        assert self._drain_and_resend() == len(ALWAYS_FAILING), "a message that always fails is not parked"
+
+        self._ask("send", MISMATCHES * [json.dumps({"order": "o-1", "amount": 2})])
+        assert self._drain_and_resend() == len(ALWAYS_FAILING), "exactly the messages that always fail must be parked"
+        assert self._ask("review") == MISMATCHES, "exactly the mismatches must be parked for review"
         assert self._cluster.count(self._broker, "in_doubt") == 0, "keys are left in doubt"
 
     def _ask(self, verb: str, body: object = None) -> int:

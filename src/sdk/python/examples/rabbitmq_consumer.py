@@ -16,7 +16,9 @@ import hapax
 BANK = os.environ.get("BANK", "http://127.0.0.1:9000")
 RECOVER_AFTER = timedelta(milliseconds=int(os.environ.get("RECOVER_AFTER_MS", "900000")))
 FAILURES_MAX = int(os.environ.get("FAILURES_MAX", "300"))
-FOR_A_PERSON = ("mismatch", "spent", "too_old", "error", "invalid", "too_large")
+FOR_A_PERSON = ("mismatch", "spent", "too_old", "error")  # If these kept coming, they would run when their keys have expired.
+PARKED = "payments.parked"
+REVIEW = "payments.parked-for-review"
 client = hapax.Client()
 
 
@@ -38,38 +40,41 @@ def pay(body):
     )
 
 
-def is_over(body, pause):
-    """Tries until the payment is done or refused for good. False means that it is to be parked."""
+def settle(body, pause):
+    """Tries until the payment is done or refused for good. Otherwise returns the queue to park it in."""
     failures = doubts = 0
     while failures < FAILURES_MAX and doubts < 5:  # After an outage, the outcome of a doubt may be on its way.
         try:
             pay(body)
-            return True
+            return None
         except hapax.HapaxError as error:
             if error.reply == "rejected" or (error.reply == "spent" and error.answer.get("outcome") in ("success", "rejected")):
-                return True
+                return None
             logging.warning("not paid: %s", error)
             if error.reply in FOR_A_PERSON:
-                return False
+                return REVIEW
+            if error.reply in ("invalid", "too_large"):
+                return PARKED
             doubts += error.reply == "in_doubt"
             failures += error.reply == "try_again"  # Time lifts the others.
         except Exception:
             logging.exception("not paid")
             failures += 1
         pause(1)
-    return False
+    return PARKED
 
 
 def consume(connection):
     channel = connection.channel()
-    channel.queue_declare("payments.parked", durable=True, arguments={"x-queue-type": "quorum"})
+    for queue in (PARKED, REVIEW):
+        channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "quorum"})
     channel.confirm_delivery()  # A publish now raises unless the broker confirms it.
     channel.basic_qos(prefetch_count=20)
     for delivery, properties, body in channel.consume("payments"):
-        if not is_over(body, connection.sleep):  # That pause sends heartbeats.
+        if queue := settle(body, connection.sleep):  # That pause sends heartbeats.
             properties.delivery_mode = pika.DeliveryMode.Persistent.value
             properties.expiration = properties.user_id = None
-            channel.basic_publish("", "payments.parked", body, properties, mandatory=True)
+            channel.basic_publish("", queue, body, properties, mandatory=True)
         channel.basic_ack(delivery.delivery_tag)
 
 

@@ -58,12 +58,15 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 		}
 		log.Printf("%s/%d@%d: %v", record.Topic, record.Partition, record.Offset, err)
 
+		place := ".parked"
 		switch refusal.Reply {
 		case "in_doubt": // After an outage, its outcome may be on its way.
 			if doubts++; doubts < 5 {
 				continue
 			}
-		case "mismatch", "spent", "too_old", "rejected", "invalid", "too_large":
+		case "mismatch", "spent", "too_old", "rejected": // If it kept coming, it would run when its key has expired.
+			place = ".parked-for-review"
+		case "invalid", "too_large":
 		case "", "try_again": // The work has failed.
 			if failures++; failures < failuresMax {
 				continue
@@ -72,7 +75,7 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 			continue
 		}
 
-		parked := &kgo.Record{Topic: record.Topic + ".parked", Key: record.Key, Value: record.Value, Headers: record.Headers}
+		parked := &kgo.Record{Topic: record.Topic + place, Key: record.Key, Value: record.Value, Headers: record.Headers}
 		if err = kafka.ProduceSync(ctx, parked).FirstErr(); err == nil {
 			return true
 		}

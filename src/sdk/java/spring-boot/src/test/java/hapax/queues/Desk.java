@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.sun.net.httpserver.HttpServer;
 import hapax.internal.Json;
 import hapax.spring.ParkedMessages;
+import hapax.spring.ParkedMessages.Place;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
@@ -22,7 +23,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ApplicationContext;
 import org.springframework.kafka.core.KafkaTemplate;
 
-/** Serves {@code check-frameworks queues}: {@code /BROKER/send} with a list, {@code /BROKER/resend} and {@code /kafka/left}. */
+/** Serves the drill: {@code /BROKER/send} with a list, {@code resend}, {@code review}, and {@code /kafka/left}. */
 @EnableAutoConfiguration
 public class Desk {
     private static final String NAME = "payments";
@@ -31,8 +32,8 @@ public class Desk {
     public static void main(String[] args) throws Exception {
         var context = Payments.app(Desk.class).run();
         var admin = Admin.create(Map.of("bootstrap.servers", System.getenv("KAFKA")));
-        admin.createTopics(List.of(new NewTopic(NAME, PARTITIONS, (short) 1), new NewTopic(NAME + ".parked", 1, (short) 1)))
-                .all().get();
+        admin.createTopics(List.of(new NewTopic(NAME, PARTITIONS, (short) 1), new NewTopic(NAME + ".parked", 1, (short) 1),
+                new NewTopic(NAME + ".parked-for-review", 1, (short) 1))).all().get();
         context.getBean(AmqpAdmin.class).declareQueue(QueueBuilder.durable(NAME).build()); // A quorum queue's count lags.
 
         var server = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(System.getenv("PORT"))), 0);
@@ -42,6 +43,7 @@ public class Desk {
                 long count = switch (path[2]) {
                     case "send" -> send(context, path[1], new String(exchange.getRequestBody().readAllBytes(), UTF_8));
                     case "resend" -> context.getBean(path[1] + "ParkedMessages", ParkedMessages.class).resend(NAME);
+                    case "review" -> context.getBean(path[1] + "ParkedMessages", ParkedMessages.class).resend(NAME, Place.REVIEW);
                     default -> uncommitted(admin);
                 };
                 exchange.sendResponseHeaders(200, 0);

@@ -28,11 +28,11 @@ class DeliveryTest {
 
     @Test
     void onlyWhatIsOverIsAcknowledged() {
-        Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.PARK, refusal("too_old", ""), Step.PARK,
+        Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.REVIEW, refusal("invalid", ""), Step.PARK,
                 new RejectedException(refusal("replayed", "rejected").reply(), null, null), Step.ACKNOWLEDGE,
-                new RejectedException(refusal("replayed", "error").reply(), null, null), Step.PARK,
-                new IllegalStateException(refusal("superseded", "")), Step.PARK, refusal("superseded", ""), Step.ACKNOWLEDGE,
-                refusal("mismatch", ""), Step.PARK, refusal("in_doubt", ""), Step.PARK, refusal("new", ""), Step.TRY_LATER)
+                new RejectedException(refusal("replayed", "error").reply(), null, null), Step.REVIEW,
+                new IllegalStateException(refusal("superseded", "")), Step.REVIEW, refusal("superseded", ""), Step.ACKNOWLEDGE,
+                refusal("mismatch", ""), Step.REVIEW, refusal("in_doubt", ""), Step.PARK, refusal("new", ""), Step.TRY_LATER)
                 .forEach((failure, step) -> assertEquals(step, delivery(false).next(failure, 0), failure::toString));
         assertEquals(Step.TRY_LATER, delivery(true).next(refusal("in_doubt", ""), 0));
     }

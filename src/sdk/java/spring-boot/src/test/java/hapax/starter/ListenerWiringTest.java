@@ -5,8 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import hapax.HapaxClient;
 import hapax.NothingHappenedException;
+import hapax.RejectException;
 import hapax.spring.Idempotent;
 import hapax.spring.ParkedMessages;
+import hapax.spring.ParkedMessages.Place;
 import java.util.List;
 import java.util.UUID;
 import java.util.stream.Stream;
@@ -41,6 +43,8 @@ class ListenerWiringTest {
             Apps.run(key);
             if (key.endsWith("never")) {
                 throw new NothingHappenedException("busy");
+            } else if (key.endsWith("declined")) {
+                throw new RejectException("declined");
             }
         }
 
@@ -68,8 +72,21 @@ class ListenerWiringTest {
         Bank bank;
 
         @KafkaListener(topics = "${name}")
-        public void pay(String key) {
-            bank.charge(key);
+        public void pay(String keys) {
+            for (String key : keys.split(",")) {
+                if (key.endsWith("unknown")) {
+                    throw new IllegalStateException("the customers' service is away");
+                }
+                bank.charge(key);
+            }
+        }
+    }
+
+    static class WithAmounts {
+        @KafkaListener(topics = "${name}")
+        @Idempotent(operation = "op", key = "#payment.split('=')[0]")
+        public void pay(String payment) {
+            Apps.run(payment);
         }
     }
 
@@ -140,6 +157,14 @@ class ListenerWiringTest {
         return context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name);
     }
 
+    private void assertOneIsForReview(Class<?> listener, String... kinds) throws Exception {
+        try (var context = app(listener).run()) {
+            consume(context, kinds);
+            assertEquals(0, parked(context));
+            assertEquals(1, context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name, Place.REVIEW));
+        }
+    }
+
     private void assertWarnsOf(Class<?> listener) {
         app(listener).run().close();
         assertEquals(1, Apps.logged(listener.getName() + ".pay may lose messages"));
@@ -156,6 +181,21 @@ class ListenerWiringTest {
             consume(context, "never");
             assertEquals(1, parked(context));
         }
+    }
+
+    @Test
+    void aDeclineDoesNotDropTheOtherPaymentsOfItsMessage() throws Exception {
+        assertOneIsForReview(WithLazyBank.class, "declined,second");
+    }
+
+    @Test
+    void aFailureBeforeTheProtectedCallDropsNothing() throws Exception {
+        assertOneIsForReview(WithLazyBank.class, "unknown");
+    }
+
+    @Test
+    void aMismatchDoesNotCircleUntilItsKeyExpires() throws Exception {
+        assertOneIsForReview(WithAmounts.class, "order=1", "order=2");
     }
 
     @Test
@@ -177,12 +217,13 @@ class ListenerWiringTest {
     }
 
     @Test
-    void unprotectedWorkThatMustNotBeRequeuedIsNotRepeated() throws Exception {
+    void unprotectedWorkThatMustNotBeRequeuedIsNeitherRepeatedNorDropped() throws Exception {
         try (var context = app(Unprotected.class).properties("spring.rabbitmq.listener.simple.default-requeue-rejected=false")
                 .run()) {
             Stream.of("crash", "last").forEach(kind -> context.getBean(RabbitTemplate.class).convertAndSend(name, name + kind));
             Apps.until(() -> Apps.runs(name + "last") == 1);
             assertEquals(1, Apps.runs(name + "crash"));
+            assertEquals(1, context.getBean("rabbitParkedMessages", ParkedMessages.class).resend(name, Place.REVIEW));
         }
     }
 }

@@ -22,8 +22,8 @@ public class ConsumerConfiguration {
 
         @Bean
         ParkedMessages kafkaParkedMessages(KafkaContainers containers, ObjectProvider<ConsumerFactory<?, ?>> consumers) {
-            return topic -> containers.parkingOf(topic)
-                    .orElseGet(() -> new KafkaParking(consumers.getObject().getConfigurationProperties())).resend(topic);
+            return (topic, from) -> containers.parkingOf(topic)
+                    .orElseGet(() -> new KafkaParking(consumers.getObject().getConfigurationProperties())).resend(topic, from);
         }
     }
 
@@ -37,7 +37,8 @@ public class ConsumerConfiguration {
 
         @Bean
         ParkedMessages rabbitParkedMessages(RabbitContainers containers, ObjectProvider<ConnectionFactory> connections) {
-            return queue -> containers.parkingOf(queue).orElseGet(() -> new RabbitParking(connections.getObject())).resend(queue);
+            return (queue, from) -> containers.parkingOf(queue)
+                    .orElseGet(() -> new RabbitParking(connections.getObject())).resend(queue, from);
         }
     }
 }

@@ -29,6 +29,7 @@ import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.MethodIntrospector;
+import org.springframework.core.ResolvableType;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
@@ -127,7 +128,7 @@ abstract class Containers implements BeanPostProcessor {
     }
 
     /** Whether a client or a bean with an annotated method was injected into this one, or into one that it has. */
-    private boolean dependsOnHapax(Object bean) {
+    boolean dependsOnHapax(Object bean) {
         var pending = new ArrayDeque<String>();
         Stream.of(beans.getBeanNamesForType(bean.getClass(), true, false)).forEach(pending::add);
         Stream.of(beans.getBeanNamesForType(AopProxyUtils.ultimateTargetClass(bean), true, false)).forEach(pending::add);
@@ -137,8 +138,16 @@ abstract class Containers implements BeanPostProcessor {
             Stream.of(beans.getDependenciesForBean(pending.pop())).filter(beans::containsBean)
                     .filter(seen::add).forEach(pending::add);
         }
-        return seen.stream().map(name -> AutoProxyUtils.determineTargetClass(beans, name)).filter(Objects::nonNull)
+        Stream<Class<?>> wired = seen.stream().map(name -> AutoProxyUtils.determineTargetClass(beans, name));
+        return Stream.concat(wired, fieldTypes(bean)).filter(Objects::nonNull)
                 .anyMatch(type -> type == HapaxClient.class || !IdempotentAdvisor.methodsOf(type).isEmpty());
+    }
+
+    /** A lazy bean is in the wiring only from its first use, and one from a provider never. */
+    private static Stream<Class<?>> fieldTypes(Object bean) {
+        Stream.Builder<ResolvableType> types = Stream.builder();
+        ReflectionUtils.doWithFields(AopProxyUtils.ultimateTargetClass(bean), field -> types.add(ResolvableType.forField(field)));
+        return types.build().flatMap(type -> Stream.of(type, type.getGeneric())).map(ResolvableType::resolve);
     }
 
     /** Spring has no getter for it. */

@@ -14,7 +14,6 @@ import java.util.stream.Stream;
 
 /** Decides what becomes of one message each time its listener fails. It knows no broker and no clock. */
 public final class Delivery {
-    static final String PARKED_SUFFIX = ".parked";
     static final String REASON_HEADER = "hapax-reason";
     static final long BACKOFF_MAX_MS = 5000;
 
@@ -28,9 +27,9 @@ public final class Delivery {
             "MethodArgumentTypeMismatchException", "MethodArgumentResolutionException", "ConstraintViolationException",
             "AmqpRejectAndDontRequeueException", "RecordDeserializationException");
 
-    public enum Step { ACKNOWLEDGE, TRY_LATER, PARK }
+    public enum Step { ACKNOWLEDGE, TRY_LATER, PARK, REVIEW }
 
-    private enum Kind { OVER, PASSING, FAILED, NEEDS_A_PERSON }
+    private enum Kind { OVER, PASSING, FAILED, STUCK, NEEDS_A_PERSON }
 
     private final HapaxProperties.Consumers options;
     private Long failsSinceMs;
@@ -59,7 +58,8 @@ public final class Delivery {
             case OVER -> Step.ACKNOWLEDGE;
             case PASSING -> Step.TRY_LATER;
             case FAILED -> nowMs - failsSinceMs < options.retryFor().toMillis() ? Step.TRY_LATER : Step.PARK;
-            case NEEDS_A_PERSON -> Step.PARK;
+            case STUCK -> Step.PARK;
+            case NEEDS_A_PERSON -> Step.REVIEW;
         };
     }
 
@@ -79,6 +79,13 @@ public final class Delivery {
                 || WorkFailures.includes(it));
     }
 
+    /** Whether Spring AMQP may reject its message for good, although it requeues others. */
+    static boolean isFatal(Throwable failure) {
+        return causes(failure).anyMatch(it -> it instanceof ClassCastException || it instanceof NoSuchMethodException
+                || Stream.<Class<?>>iterate(it.getClass(), Objects::nonNull, Class::getSuperclass)
+                        .anyMatch(type -> OF_BAD_MESSAGES.contains(type.getSimpleName())));
+    }
+
     private static Stream<Throwable> causes(Throwable failure) {
         return Stream.iterate(failure, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
     }
@@ -95,7 +102,7 @@ public final class Delivery {
         } else if (Libraries.isAny(cause.getClass(), "org.springframework.transaction.CannotCreateTransactionException")) {
             return Kind.PASSING;
         }
-        return OF_BAD_MESSAGES.contains(cause.getClass().getSimpleName()) ? Kind.NEEDS_A_PERSON : Kind.FAILED;
+        return OF_BAD_MESSAGES.contains(cause.getClass().getSimpleName()) ? Kind.STUCK : Kind.FAILED;
     }
 
     private Kind kind(HapaxException refusal) {
@@ -109,8 +116,9 @@ public final class Delivery {
         return switch (refusal.reply().name()) {
             case "superseded" -> Kind.OVER;
             case "spent" -> outcome.equals("success") || outcome.equals("rejected") ? Kind.OVER : Kind.NEEDS_A_PERSON;
-            case "in_doubt" -> options.keepOrder() ? Kind.PASSING : Kind.NEEDS_A_PERSON;
-            case "mismatch", "too_old", "revision_conflict", "invalid", "too_large" -> Kind.NEEDS_A_PERSON;
+            case "in_doubt" -> options.keepOrder() ? Kind.PASSING : Kind.STUCK;
+            case "mismatch", "too_old", "revision_conflict" -> Kind.NEEDS_A_PERSON;
+            case "invalid", "too_large" -> Kind.STUCK;
             case "try_again" -> Kind.FAILED;
             default -> Kind.PASSING;
         };

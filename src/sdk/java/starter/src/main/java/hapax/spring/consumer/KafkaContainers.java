@@ -7,7 +7,6 @@ import java.util.Map;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
-import org.springframework.beans.factory.config.Scope;
 import org.springframework.kafka.config.AbstractKafkaListenerContainerFactory;
 import org.springframework.kafka.config.MethodKafkaListenerEndpoint;
 import org.springframework.kafka.config.MultiMethodKafkaListenerEndpoint;
@@ -41,7 +40,8 @@ final class KafkaContainers extends Containers {
         if (scope != Scope.NONE) {
             var parking = new KafkaParking(config);
             listener.getTopics().forEach(topic -> parkings.put(topic, parking));
-            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers(), scope));
+            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers(), scope,
+                    () -> dependsOnHapax(listener.getBean()), container::isRunning));
         }
         if (scope == Scope.ALL) {
             checkPollLimit(config);

@@ -4,6 +4,7 @@ import hapax.spring.HapaxProperties;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -25,23 +26,37 @@ final class KafkaErrorHandler extends DefaultErrorHandler {
     private final KafkaParking parking;
     private final HapaxProperties.Consumers options;
     private final Containers.Scope scope;
+    private final BooleanSupplier usesHapax;
+    /** Tries as often as Spring does, and then parks what Spring would drop. */
+    private final DefaultErrorHandler keeping;
 
-    KafkaErrorHandler(KafkaParking parking, HapaxProperties.Consumers options, Containers.Scope scope) {
+    KafkaErrorHandler(KafkaParking parking, HapaxProperties.Consumers options, Containers.Scope scope,
+            BooleanSupplier usesHapax, BooleanSupplier isRunning) {
         this.scope = scope;
         this.parking = parking;
         this.options = options;
+        this.usesHapax = usesHapax;
+        keeping = new DefaultErrorHandler((record, failure) -> keep(record, failure, isRunning));
     }
 
     @Override
     public void handleRemaining(Exception failure, List<ConsumerRecord<?, ?>> records, Consumer<?, ?> consumer,
             MessageListenerContainer container) {
-        if (!scope.covers(failure)) {
+        if (scope.covers(failure)) {
+            SeekUtils.seekOrRecover(failure, records, consumer, container, false,
+                    (record, e) -> settle(new TopicPartition(record.topic(), record.partition()), record.offset(), failure),
+                    LOG, KafkaException.Level.DEBUG);
+        } else if (usesHapax.getAsBoolean()) {
+            keeping.handleRemaining(failure, records, consumer, container);
+        } else {
             super.handleRemaining(failure, records, consumer, container);
-            return;
         }
-        SeekUtils.seekOrRecover(failure, records, consumer, container, false,
-                (record, e) -> settle(new TopicPartition(record.topic(), record.partition()), record.offset(), failure),
-                LOG, KafkaException.Level.DEBUG);
+    }
+
+    @Override
+    public void clearThreadState() {
+        super.clearThreadState();
+        keeping.clearThreadState();
     }
 
     /** A record that the deserializer refuses fails the poll itself. */
@@ -60,6 +75,14 @@ final class KafkaErrorHandler extends DefaultErrorHandler {
         Failing record = failing.compute(partition,
                 (same, last) -> last != null && last.offset == offset ? last : new Failing(offset, new Delivery(options)));
         return Settling.settle("the record " + partition + "@" + offset, record.delivery, failure,
-                reason -> parking.park(partition, offset, reason), scope);
+                (place, reason) -> parking.park(partition, offset, place, reason), scope);
+    }
+
+    private void keep(ConsumerRecord<?, ?> record, Exception failure, BooleanSupplier isRunning) {
+        var partition = new TopicPartition(record.topic(), record.partition());
+        if (!Settling.keep("the record " + partition + "@" + record.offset(), failure,
+                (place, reason) -> parking.park(partition, record.offset(), place, reason), isRunning)) {
+            throw new KafkaException("the consumer is stopping");
+        }
     }
 }

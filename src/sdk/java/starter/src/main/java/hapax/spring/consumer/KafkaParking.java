@@ -29,7 +29,7 @@ import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Copies records to the topic {@code NAME.parked} and back. It reads their bytes itself, since deserializers drop some. */
+/** Copies records to the topic of a place and back. It reads their bytes itself, since deserializers drop some. */
 final class KafkaParking implements ParkedMessages {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final String PARTITION_HEADER = "hapax-partition";
@@ -47,8 +47,8 @@ final class KafkaParking implements ParkedMessages {
         connection.put("default.api.timeout.ms", (int) CALL_TIMEOUT.toMillis());
     }
 
-    void park(TopicPartition partition, long offset, String reason) throws IOException, InterruptedException {
-        String parked = partition.topic() + Delivery.PARKED_SUFFIX;
+    void park(TopicPartition partition, long offset, Place place, String reason) throws IOException, InterruptedException {
+        String parked = place.of(partition.topic());
         try (var consumer = consumer(); var producer = producer()) {
             if (consumer.partitionsFor(parked).isEmpty()) {
                 create(parked);
@@ -67,11 +67,11 @@ final class KafkaParking implements ParkedMessages {
 
     /** It deletes what it has sent. An offset of a group would expire, and all would be sent again when its keys are forgotten. */
     @Override
-    public long resend(String topic) throws IOException, InterruptedException {
+    public long resend(String topic, Place from) throws IOException, InterruptedException {
         long count = 0;
         try (var consumer = consumer(); var producer = producer(); var admin = Admin.create(connection)) {
             Check.that(!consumer.partitionsFor(topic).isEmpty(), "there is no topic " + topic);
-            var ends = consumer.endOffsets(consumer.partitionsFor(topic + Delivery.PARKED_SUFFIX).stream()
+            var ends = consumer.endOffsets(consumer.partitionsFor(from.of(topic)).stream()
                     .map(it -> new TopicPartition(it.topic(), it.partition())).toList());
 
             for (TopicPartition partition : ends.keySet()) {

@@ -4,6 +4,7 @@ import com.rabbitmq.client.Channel;
 import hapax.spring.HapaxProperties;
 import hapax.spring.method.Libraries;
 import java.lang.reflect.Method;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.aopalliance.aop.Advice;
 import org.springframework.amqp.ImmediateRequeueAmqpException;
@@ -16,7 +17,6 @@ import org.springframework.amqp.rabbit.listener.MultiMethodRabbitListenerEndpoin
 import org.springframework.amqp.rabbit.listener.api.ChannelAwareMessageListener;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
-import org.springframework.beans.factory.config.Scope;
 
 /** Wraps the listeners of Spring AMQP, so that they return only when their message is over or parked. */
 final class RabbitContainers extends Containers {
@@ -40,7 +40,8 @@ final class RabbitContainers extends Containers {
             var parking = new RabbitParking(container.getConnectionFactory());
             Stream.of(container.getQueueNames()).forEach(queue -> parkings.put(queue, parking));
             var inner = (ChannelAwareMessageListener) container.getMessageListener();
-            container.setMessageListener(new Guarded(inner, container, parking, properties().consumers(), scope));
+            container.setMessageListener(new Guarded(inner, container, parking, properties().consumers(), scope,
+                    () -> dependsOnHapax(listener.getBean())));
         }
     }
 
@@ -58,25 +59,35 @@ final class RabbitContainers extends Containers {
 
     /** It keeps a message between its tries. A quorum queue counts each return, and drops the message at its delivery limit. */
     private record Guarded(ChannelAwareMessageListener inner, AbstractMessageListenerContainer container, RabbitParking parking,
-            HapaxProperties.Consumers options, Scope scope) implements ChannelAwareMessageListener {
+            HapaxProperties.Consumers options, Scope scope, BooleanSupplier usesHapax) implements ChannelAwareMessageListener {
         @Override
         public void onMessage(Message message, Channel channel) throws Exception {
             var delivery = new Delivery(options);
+            String name = "a message of " + message.getMessageProperties().getConsumerQueue();
+            Settling.Park park = (place, reason) -> parking.park(message, place, reason);
+            BooleanSupplier isRunning = () -> container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted();
+
             do {
                 try {
                     inner.onMessage(message, channel);
                     return;
                 } catch (Exception failure) {
-                    if (!scope.covers(failure)) {
+                    if (scope.covers(failure)) {
+                        if (Settling.settle(name, delivery, failure, park, scope)) {
+                            return;
+                        }
+                    } else if (!mustKeep(failure) || Settling.keep(name, failure, park, isRunning)) {
                         throw failure;
                     }
-                    String name = "a message of " + message.getMessageProperties().getConsumerQueue();
-                    if (Settling.settle(name, delivery, failure, reason -> parking.park(message, reason), scope)) {
-                        return;
-                    }
                 }
-            } while (container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted());
+            } while (isRunning.getAsBoolean());
             throw new ImmediateRequeueAmqpException("the consumer is stopping"); // With a cause, Spring might drop the message.
+        }
+
+        /** Whether Spring may drop a message with protected work for this failure. */
+        private boolean mustKeep(Exception failure) {
+            boolean requeues = Boolean.TRUE.equals(new DirectFieldAccessor(container).getPropertyValue("defaultRequeueRejected"));
+            return (!requeues || Delivery.isFatal(failure)) && usesHapax.getAsBoolean();
         }
 
         @Override

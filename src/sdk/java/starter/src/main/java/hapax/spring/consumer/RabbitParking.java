@@ -18,7 +18,7 @@ import org.springframework.amqp.rabbit.connection.ConnectionFactory;
 import org.springframework.amqp.rabbit.connection.RabbitUtils;
 import org.springframework.amqp.rabbit.support.DefaultMessagePropertiesConverter;
 
-/** Copies messages to the queue {@code NAME.parked} and back, on channels of its own with confirmations. */
+/** Copies messages to the queue of a place and back, on channels of its own with confirmations. */
 final class RabbitParking implements ParkedMessages {
     private static final long CONFIRM_TIMEOUT_MS = 10_000;
     private static final int PERSISTENT = 2;
@@ -29,8 +29,8 @@ final class RabbitParking implements ParkedMessages {
         this.connections = connections;
     }
 
-    void park(Message message, String reason) throws IOException, InterruptedException {
-        String parked = message.getMessageProperties().getConsumerQueue() + Delivery.PARKED_SUFFIX;
+    void park(Message message, Place place, String reason) throws IOException, InterruptedException {
+        String parked = place.of(message.getMessageProperties().getConsumerQueue());
         var properties = new DefaultMessagePropertiesConverter().fromMessageProperties(message.getMessageProperties(), "UTF-8");
         try (var connection = connections.createConnection(); var channel = connection.getDelegate().createChannel()) {
             if (!exists(connection.getDelegate(), parked)) {
@@ -44,8 +44,8 @@ final class RabbitParking implements ParkedMessages {
     }
 
     @Override
-    public long resend(String queue) throws IOException, InterruptedException {
-        String parked = queue + Delivery.PARKED_SUFFIX;
+    public long resend(String queue, Place from) throws IOException, InterruptedException {
+        String parked = from.of(queue);
         try (var connection = connections.createConnection(); var channel = connection.getDelegate().createChannel()) {
             Check.that(exists(connection.getDelegate(), queue), "there is no queue " + queue);
             long due = exists(connection.getDelegate(), parked) ? channel.messageCount(parked) : 0; // Not those that come back.

@@ -1,8 +1,10 @@
 package hapax.spring.consumer;
 
 import hapax.internal.Log;
+import hapax.spring.ParkedMessages.Place;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /** Takes the steps that a {@link Delivery} decides. */
 final class Settling {
@@ -10,7 +12,7 @@ final class Settling {
 
     /** Returns only when the broker has confirmed the copy. */
     interface Park {
-        void park(String reason) throws IOException, InterruptedException;
+        void park(Place place, String reason) throws IOException, InterruptedException;
     }
 
     private Settling() {}
@@ -21,12 +23,19 @@ final class Settling {
         boolean isFirst = delivery.backoffMs() == 0;
         Delivery.Step step = delivery.next(failure, TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
         if (step == Delivery.Step.ACKNOWLEDGE && scope == Containers.Scope.CALLS) {
-            Log.warning(message + " is acknowledged, since a " + Delivery.unwrap(failure).getClass().getSimpleName()
-                    + " has ended its listener: catch that there, above all if the message has further work");
+            Log.warning(message + " may have further work, which a " + Delivery.unwrap(failure).getClass().getSimpleName()
+                    + " has skipped: catch that in its listener");
+            step = Delivery.Step.REVIEW;
         }
 
         try {
-            if (step == Delivery.Step.ACKNOWLEDGE || (step == Delivery.Step.PARK && park(message, failure, parking))) {
+            boolean isSettled = switch (step) {
+                case ACKNOWLEDGE -> true;
+                case TRY_LATER -> false;
+                case PARK -> park(message, failure, parking, Place.PARKED);
+                case REVIEW -> park(message, failure, parking, Place.REVIEW);
+            };
+            if (isSettled) {
                 return true;
             }
 
@@ -41,10 +50,26 @@ final class Settling {
         return false;
     }
 
-    private static boolean park(String message, Throwable failure, Park parking) throws InterruptedException {
+    /** Parks a message that Spring gives up, and does not run its listener again. Returns false if the consumer stops first. */
+    static boolean keep(String message, Throwable failure, Park parking, BooleanSupplier isRunning) {
         try {
-            parking.park(Delivery.reason(failure));
-            Log.error(message + " is parked", Delivery.unwrap(failure));
+            while (!park(message, failure, parking, Place.REVIEW)) {
+                if (!isRunning.getAsBoolean()) {
+                    return false;
+                }
+                Thread.sleep(Delivery.BACKOFF_MAX_MS);
+            }
+            return true;
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+    }
+
+    private static boolean park(String message, Throwable failure, Park parking, Place place) throws InterruptedException {
+        try {
+            parking.park(place, Delivery.reason(failure));
+            Log.error(message + (place == Place.REVIEW ? " is parked for review" : " is parked"), Delivery.unwrap(failure));
             return true;
         } catch (IOException | RuntimeException e) {
             Log.error(message + " cannot be parked", e);
