@@ -52,3 +52,8 @@ def with_released_rust_tests(release: str, directory: Path) -> None:
     shutil.rmtree(directory, ignore_errors=True)
     copy_todays(directory, re.compile(""))
     extract(release, directory, *RUST_TESTS)
+
+    # Their fake node lists each message of `hapax_wire`, whose enum the client does not export. None of them may send a newer one.
+    world = directory / "src/client/tests/scripted/world.rs"
+    arm = "ToServer::Calls(calls) => {"
+    world.write_text(world.read_text().replace(arm, f"ToServer::ShardsAsk(_) => unreachable!(),\n{arm}"))
