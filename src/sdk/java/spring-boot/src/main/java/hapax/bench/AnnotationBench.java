@@ -15,7 +15,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 /** Prints what the annotation adds to {@code execute}: the medians of new keys, measured in turns. */
 @EnableAutoConfiguration
 public class AnnotationBench {
-    private static final int ROUNDS = 10_000;
+    private static final int ROUNDS = 20_000; // The first half is for the optimising compiler.
 
     public record Payment(String id, long amount) {}
 
