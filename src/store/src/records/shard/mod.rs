@@ -62,6 +62,8 @@ pub struct ShardRecords {
     side: Mutex<WriterSide>,
     /// Whether a replacement waits for the batch that is being written.
     replacing: AtomicBool,
+    /// Held while the catalog already names the next generation and `state` does not. Locked after `side`.
+    switching: Mutex<()>,
     durable: watch::Sender<Durable>,
     /// Where sampling for expired rows resumes.
     looked_up_to: Mutex<Option<Bytes>>,
@@ -169,6 +171,7 @@ impl ShardRecords {
             durable: watch::Sender::new(durable),
             looked_up_to: Mutex::default(),
             replacing: AtomicBool::new(false),
+            switching: Mutex::default(),
             lag_bytes: AtomicUsize::new(0),
         })
     }
@@ -450,6 +453,7 @@ impl ShardRecords {
 
     /// Whether these are the active records, not a placeholder until a snapshot replaces them.
     pub(super) fn counts(&self) -> bool {
+        let _settled = self.switching.lock();
         self.shared.catalog.counts((self.id, self.state.lock().generation))
     }
 
@@ -495,6 +499,7 @@ impl ShardRecords {
         self.replacing.store(true, Ordering::Relaxed);
         let mut side = self.side.lock();
         self.replacing.store(false, Ordering::Relaxed);
+        let switching = self.switching.lock();
         let open = self.state.lock().generation;
         let counted = self.shared.let_count((self.id, generation), by, Some(open));
         let replaced = self.shared.check_fatal(counted)?;
@@ -516,6 +521,7 @@ impl ShardRecords {
             });
             old
         };
+        drop(switching);
         self.note_lag(0);
         drop(old);
         // The new filter waits for the writer.
@@ -616,5 +622,35 @@ mod tests {
             replaced.join().expect("no panic").expect("is replaced");
         });
         assert!(!shard.pending().replacement_waits);
+    }
+
+    /// The writer serves only one handle of a replica: the holder of another would wait for its next flush for ever.
+    #[test]
+    fn a_shard_that_is_looked_up_while_it_is_replaced_keeps_its_handle() {
+        let config =
+            RecordConfig { kind: EngineKind::Memory(MemoryEngine::new()), ..RecordConfig::default() };
+        let (store, _writer) =
+            RecordStore::open(Arc::new(SimDisk::new()), Path::new("/records"), config).expect("opens");
+        let shard = store.shard(GroupId { shard: 1, replica: 1 }).expect("opens");
+        let fresh = shard.shared.fresh(shard.id).expect("is created");
+        let next = (shard.id, fresh.generation);
+
+        let found = std::thread::scope(|scope| {
+            // Stops the replacement after it has changed the catalog.
+            let positions = shard.shared.durable_positions.lock();
+            let replaced = scope.spawn(|| shard.replace(fresh, &Replacement::New));
+            while !shard.shared.catalog.counts(next) {
+                std::thread::yield_now();
+            }
+            let found = scope.spawn(|| store.shard_from(shard.id, None));
+            while !store.shards.is_locked() && !found.is_finished() {
+                std::thread::yield_now();
+            }
+            drop(positions);
+            replaced.join().expect("no panic").expect("is replaced");
+            found.join().expect("no panic").expect("is found")
+        });
+
+        assert!(Arc::ptr_eq(&found, &shard));
     }
 }
