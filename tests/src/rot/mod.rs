@@ -151,11 +151,14 @@ impl Rounds {
                     report.quarantined += 1;
                     return Ok(());
                 }
-                bit.flip(&dir).with_context(|| format!("it said: {why}"))?;
+                // If the node has replaced the file meanwhile, it must serve everything without it.
+                if dir.join(&bit.path).try_exists()? {
+                    bit.flip(&dir).with_context(|| format!("it said: {why}"))?;
+                }
                 match self.start_and_read(victim).await? {
                     Settled::Serves => report.refused += 1,
                     Settled::Refuses(still) => {
-                        bail!("with the bit right again it says: {still}; before: {why}")
+                        bail!("without the wrong bit it says: {still}; before: {why}")
                     }
                 }
             }

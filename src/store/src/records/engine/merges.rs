@@ -150,6 +150,9 @@ impl Merges {
     pub(super) fn fail(&self, error: StoreError) {
         if !self.is_closed() {
             tracing::error!(%error, "a merge of the record store has failed");
+
+            // All spaces get it. As damage, it would make sound replicas give up their records.
+            let error = if error.is_damage() { StoreError::io("merge tables", error) } else { error };
             self.state.lock().error = Some(error);
         }
     }
@@ -419,6 +422,15 @@ mod tests {
         assert!(merges.begin_step(true).is_none());
         assert!(merges.take_replaced());
         assert!(merges.begin_step(false).is_some());
+    }
+
+    #[test]
+    fn the_damage_of_one_space_ends_the_engine_and_is_no_damage_of_the_others() {
+        let merges = Merges::default();
+        merges.fail(StoreError::damaged("drop sealed rows", "a wrong checksum"));
+
+        let error = merges.check().expect_err("it has ended");
+        assert!(!error.is_damage() && error.to_string().contains("a wrong checksum"), "{error}");
     }
 
     #[test]
