@@ -10,7 +10,9 @@ import hapax.spring.Idempotent;
 import hapax.spring.ParkedMessages;
 import hapax.spring.ParkedMessages.Place;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -18,9 +20,12 @@ import org.junit.jupiter.api.Timeout;
 import org.springframework.amqp.rabbit.annotation.Queue;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
 import org.springframework.amqp.rabbit.core.RabbitTemplate;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -79,6 +84,127 @@ class ListenerWiringTest {
                 }
                 bank.charge(key);
             }
+        }
+    }
+
+    abstract static class FailsEarly {
+        abstract Bank bank();
+
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            if (key.endsWith("unknown")) {
+                throw new IllegalStateException("the customers' service is away");
+            }
+            bank().charge(key);
+        }
+    }
+
+    interface Banks {
+        Bank get();
+    }
+
+    record Checkout(ObjectProvider<Bank> banks) implements Banks {
+        @Override
+        public Bank get() {
+            return banks.getObject();
+        }
+    }
+
+    @Import(Checkout.class)
+    static class BehindAnInterface extends FailsEarly {
+        @Lazy
+        @Autowired
+        Banks checkout;
+
+        @Override
+        Bank bank() {
+            return checkout.get();
+        }
+    }
+
+    static class Locator {
+        static ApplicationContext context;
+
+        Locator(ApplicationContext context) {
+            Locator.context = context;
+        }
+    }
+
+    @Import(Locator.class)
+    static class BehindALocator extends FailsEarly {
+        @Override
+        Bank bank() {
+            return Locator.context.getBean(Bank.class);
+        }
+    }
+
+    /** It is no bean. */
+    static class Holder {
+        static Bank bank;
+
+        static Bank bank() {
+            return bank;
+        }
+    }
+
+    static class FillsTheHolder {
+        FillsTheHolder(Bank bank) {
+            Holder.bank = bank;
+        }
+    }
+
+    @Import(FillsTheHolder.class)
+    static class BehindAHolder extends FailsEarly {
+        @Override
+        Bank bank() {
+            return Holder.bank();
+        }
+    }
+
+    /** It is no bean, and no field or signature shows the client. */
+    static class Payouts {
+        static final Map<String, Object> SERVICES = new ConcurrentHashMap<>();
+
+        static void pay(String key) {
+            ((HapaxClient) SERVICES.get("hapax")).once("op", key, key, Integer.class).execute(execution -> Apps.run(key));
+        }
+    }
+
+    static class CallsAHelper {
+        @KafkaListener(topics = "${name}")
+        public void pay(String key) {
+            if (key.endsWith("unknown")) {
+                throw new IllegalStateException("the customers' service is away");
+            }
+            Payouts.pay(key);
+        }
+
+        @Bean
+        static String fillsTheServices(HapaxClient client) {
+            Payouts.SERVICES.put("hapax", client);
+            return "filled";
+        }
+    }
+
+    static class Archive {
+        static Map<String, Integer> runs;
+
+        static void add(String key) {
+            runs.merge(key, 1, Integer::sum);
+        }
+    }
+
+    static class Unrelated {
+        @Autowired
+        KafkaTemplate<?, ?> kafka;
+        Object lock;
+
+        @KafkaListener(topics = "${name}")
+        public void audit(String key) {
+            if (key.endsWith("unknown")) {
+                throw new IllegalStateException("the archive is away");
+            }
+            Archive.add(key);
         }
     }
 
@@ -191,6 +317,35 @@ class ListenerWiringTest {
     @Test
     void aFailureBeforeTheProtectedCallDropsNothing() throws Exception {
         assertOneIsForReview(WithLazyBank.class, "unknown");
+    }
+
+    @Test
+    void aProviderBehindALazyInterfaceDropsNothing() throws Exception {
+        assertOneIsForReview(BehindAnInterface.class, "unknown");
+    }
+
+    @Test
+    void aStaticLocatorDropsNothing() throws Exception {
+        assertOneIsForReview(BehindALocator.class, "unknown");
+    }
+
+    @Test
+    void aStaticHolderThatIsNoBeanDropsNothing() throws Exception {
+        assertOneIsForReview(BehindAHolder.class, "unknown");
+    }
+
+    @Test
+    void aStaticHelperThatCallsTheClientDropsNothing() throws Exception {
+        assertOneIsForReview(CallsAHelper.class, "unknown");
+    }
+
+    @Test
+    void anUnrelatedListenerParksNothing() throws Exception {
+        Archive.runs = Apps.RUNS;
+        try (var context = app(Unrelated.class).run()) {
+            consume(context, "unknown");
+            assertEquals(0, context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name, Place.REVIEW));
+        }
     }
 
     @Test

@@ -1,6 +1,5 @@
 package hapax.spring.consumer;
 
-import hapax.HapaxClient;
 import hapax.internal.Lazy;
 import hapax.internal.Log;
 import hapax.spring.HapaxProperties;
@@ -9,8 +8,6 @@ import hapax.spring.method.IdempotentAdvisor;
 import hapax.spring.method.Libraries;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
-import java.util.ArrayDeque;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -18,18 +15,15 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
-import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.ProxyFactory;
-import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.MethodIntrospector;
-import org.springframework.core.ResolvableType;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
@@ -127,27 +121,8 @@ abstract class Containers implements BeanPostProcessor {
         return Scope.NONE;
     }
 
-    /** Whether a client or a bean with an annotated method was injected into this one, or into one that it has. */
     boolean dependsOnHapax(Object bean) {
-        var pending = new ArrayDeque<String>();
-        Stream.of(beans.getBeanNamesForType(bean.getClass(), true, false)).forEach(pending::add);
-        Stream.of(beans.getBeanNamesForType(AopProxyUtils.ultimateTargetClass(bean), true, false)).forEach(pending::add);
-
-        var seen = new HashSet<String>();
-        while (!pending.isEmpty()) {
-            Stream.of(beans.getDependenciesForBean(pending.pop())).filter(beans::containsBean)
-                    .filter(seen::add).forEach(pending::add);
-        }
-        Stream<Class<?>> wired = seen.stream().map(name -> AutoProxyUtils.determineTargetClass(beans, name));
-        return Stream.concat(wired, fieldTypes(bean)).filter(Objects::nonNull)
-                .anyMatch(type -> type == HapaxClient.class || !IdempotentAdvisor.methodsOf(type).isEmpty());
-    }
-
-    /** A lazy bean is in the wiring only from its first use, and one from a provider never. */
-    private static Stream<Class<?>> fieldTypes(Object bean) {
-        Stream.Builder<ResolvableType> types = Stream.builder();
-        ReflectionUtils.doWithFields(AopProxyUtils.ultimateTargetClass(bean), field -> types.add(ResolvableType.forField(field)));
-        return types.build().flatMap(type -> Stream.of(type, type.getGeneric())).map(ResolvableType::resolve);
+        return new Wiring(beans).mayUseHapax(bean);
     }
 
     /** Spring has no getter for it. */
