@@ -24,6 +24,22 @@ async fn fill(cluster: &Cluster, i: usize, name: &str) {
     }
 }
 
+/// Writes entries until a node has found a difference. A number of claims would not do: between two leaders each is refused at
+/// once, without an entry, and so is each after the shard has stopped.
+pub(crate) async fn claim_until_replicas_differ(cluster: &Cluster) {
+    let claims = async {
+        for n in 0_u64.. {
+            ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
+            tokio::task::yield_now().await;
+        }
+    };
+    let is_found = |it: &Cluster| it.homes.iter().any(|home| home.observer.has(Anomaly::DigestDiffers));
+    tokio::select! {
+        () = cluster.wait("a node finds the difference", is_found) => {}
+        () = claims => {}
+    }
+}
+
 /// Whether a node's replica of shard 0 is out of service, and says why.
 fn waits(cluster: &Cluster, i: usize, why: &str) -> bool {
     match cluster.node(i).node.readiness() {
@@ -86,12 +102,11 @@ async fn a_stopped_replica_stays_out_after_a_restart_until_it_has_the_records_of
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn where_no_majority_agrees_the_whole_shard_stops_and_stays_stopped() {
     let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    // A ready follower may have applied nothing yet. It would differ alone at index 0, and be outvoted there.
+    cluster.check_agreement().await;
     corrupt(&cluster, 0, 1);
     corrupt(&cluster, 1, 2);
-    for n in 0..2 * ENTRIES_PER_DIGEST {
-        // The shard may stop in the middle.
-        ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
-    }
+    claim_until_replicas_differ(&cluster).await;
     cluster
         .wait("every replica is stopped", |cluster| {
             (0..3).all(|i| cluster.replica(i, 0).is_some_and(|replica| replica.role == ShardRole::Stopped))

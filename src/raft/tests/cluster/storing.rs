@@ -1,7 +1,7 @@
 //! Snapshots, purging, and replicas that lost something.
 
 use crate::asks::{ask_all, ask_node, claim, complete, get, key_in, refusal_of, token_of};
-use crate::digests::{corrupt, is_stopped};
+use crate::digests::{claim_until_replicas_differ, corrupt, is_stopped};
 use crate::gate::Gate;
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
@@ -11,7 +11,6 @@ use hapax_core::{Ask, Basis, Payload, Reply, StateKind};
 use hapax_raft::base::config::NodeLimits;
 use hapax_raft::base::observe::Anomaly;
 use hapax_raft::node::Readiness;
-use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_store::disk::Disk;
 use hapax_store::records::engine::RecordEngine as _;
 use hapax_wire::status::ShardRole;
@@ -427,10 +426,7 @@ async fn check_that_no_disputed_replica_is_copied(meanwhile: fn(&Cluster)) {
         purged(&cluster, i, 0, left_at + 2 * KEPT).await;
     }
     corrupt(&cluster, 0, 1);
-    for n in 0..2 * ENTRIES_PER_DIGEST {
-        // The shard may stop in the middle.
-        ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
-    }
+    claim_until_replicas_differ(&cluster).await;
     let both_know = |it: &Cluster| it.homes[..2].iter().all(|home| home.observer.has(Anomaly::DigestDiffers));
     cluster.wait("both see the difference", both_know).await;
     cluster.start(2).await;
