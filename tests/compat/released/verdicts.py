@@ -61,12 +61,11 @@ def judge(tests: Sequence[Test], listed: Sequence[Listed]) -> Tally:
     tally = Tally()
     entries = {name: it for it in listed for name in it.names}
     for test in tests:
-        entry = entries.get(test.name)
         if test.verdict == "passed":
             tally.passed += 1
         elif test.verdict == "skipped":
             tally.ignored.append(f"not checked: {test.name} ({test.detail})")
-        elif entry and entry.shows in test.detail:
+        elif any(test.name in it.names and it.shows in test.detail for it in listed):
             tally.ignored.append(f"fails as listed: {test.name}")
         else:
             tally.failures.append(f"FAILED {test.name}\n{shortened(test.detail)}")
