@@ -193,7 +193,13 @@ async fn judge(world: &World, shop: &Shop, forbids_double_charges: bool) -> Resu
         for run in &conflict.others {
             let pair = Pair { tenant: conflict.tenant.clone(), operation: conflict.operation.clone() };
             let (key_hex, token) = (conflict.key_hex.clone(), run.token.parse()?);
-            let ack = RegionQuestion::Ack { pair, key_hex, token, reason: "refunded".to_owned() };
+            let ack = RegionQuestion::Ack {
+                pair,
+                key_hex,
+                token,
+                reason: "refunded".to_owned(),
+                seen: conflict.seen(&run.token),
+            };
             until("an acknowledgement", WITHIN, async || {
                 world.ask::<bool>(home, ack.clone()).await.map_err(|error| format!("{error:#}"))
             })

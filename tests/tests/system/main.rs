@@ -9,6 +9,7 @@ mod changing_nodes;
 mod changing_settings;
 mod charges;
 mod command_line;
+mod console;
 mod dev;
 mod failover;
 mod five_nodes;

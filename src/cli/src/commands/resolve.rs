@@ -18,7 +18,7 @@ Examples:
   hapax resolve payments.charge order-991 --token 8193 --complete success --result receipt.json \\
       --reason 'found in the ledger of the card network'
   hapax resolve payments.charge order-991 --token 8193 --release \\
-      --reason 'never reached the card network'
+      --since-ms 1767225600000 --reason 'never reached the card network'
   hapax resolve payments.charge order-991 --token 8193 --complete rejected \\
       --replaces DIGEST --reason 'was declined'
       corrects an earlier resolve; `hapax get` shows the digest of its outcome"

@@ -123,7 +123,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         },
         Verb::Region(RegionVerb::Clear(token)) => gap::clear((*token, &command.address), found, site),
         Verb::Region(RegionVerb::Acknowledge(token)) => conflict::acknowledge(*token, found, site),
-        Verb::Region(RegionVerb::Keep(token)) => conflict::keep(*token, found, site),
+        Verb::Region(RegionVerb::SettleSeen(verdict)) => conflict::settle_seen(verdict, found, site),
         _ => decided(),
     };
     let Change::Put(mut record) = transition.change else { return transition };

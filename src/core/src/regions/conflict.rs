@@ -5,6 +5,7 @@
 use super::ancestry::{Run, RunDetail};
 use super::apply::{Site, held_back};
 use super::early;
+use super::seen_runs::SettleSeen;
 use crate::command::Complete;
 use crate::error::{ErrorCode, Invalid, Refusal};
 use crate::fingerprint::Fields;
@@ -104,6 +105,16 @@ fn without(token: Token, found: Option<&Record>) -> Option<(Record, Vec<Run>)> {
     (!runs.is_empty()).then_some((record, runs))
 }
 
+pub(super) fn settle_seen(verdict: &SettleSeen, found: Option<&Record>, site: Site<'_>) -> Transition {
+    if found.is_some_and(|record| verdict.is_outdated(record)) {
+        Transition::keep(Reply::Changed)
+    } else if verdict.keeps {
+        keep(verdict.token, found, site)
+    } else {
+        acknowledge(verdict.token, found, site)
+    }
+}
+
 pub(super) fn acknowledge(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
     let Some((mut record, runs)) = without(token, found) else { return Transition::keep(Reply::NotInDoubt) };
 
@@ -121,7 +132,7 @@ pub(super) fn acknowledge(token: Token, found: Option<&Record>, site: Site<'_>) 
 }
 
 /// Makes a listed run the kept one. The run that was kept counts as acknowledged if it has ended, and is listed otherwise.
-pub(super) fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
+fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
     let now = site.at.time;
     if site.format < 4 {
         let why = "the other region of the route runs an earlier version";

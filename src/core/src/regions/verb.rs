@@ -1,5 +1,6 @@
 //! The commands that a cluster gives itself for its routes. No client can send one.
 
+use super::seen_runs::SettleSeen;
 use super::table::RouteTable;
 use crate::address::{Address, Key, Operation, RESERVED_TENANT, Tenant};
 use crate::bytes::Blob;
@@ -28,12 +29,12 @@ pub enum RegionVerb {
     Acknowledge(Token),
     /// Writes a register of the meta shard: `Imported`, or `Changed` if it has another number.
     Store(Store),
-    /// Makes the run with this token the kept one of its conflict, with the replies of [`RegionVerb::Acknowledge`].
-    Keep(Token),
+    /// Acknowledges or keeps a run on a condition, with the replies of [`RegionVerb::Acknowledge`], or `Changed`.
+    SettleSeen(Box<SettleSeen>),
 }
 tagged!(RegionVerb {
     1 => SetRoutes(Arc<RouteTable>), 2 => Merge(Merge), 3 => Drop(u64), 4 => Clear(Token), 5 => Acknowledge(Token),
-    6 => Store(Store), 7 => Keep(Token),
+    6 => Store(Store), 7 => SettleSeen(Box<SettleSeen>),
 });
 
 /// A record from the feed.
@@ -82,7 +83,7 @@ impl RegionVerb {
             }
             Self::SetRoutes(table) => table.routes.iter().map(|it| it.format).fold(super::FORMAT, u8::max),
             Self::Merge(merge) if merge.record.needs_format_4() => 4,
-            Self::Keep(_) => 4,
+            Self::SettleSeen(_) => 4,
             Self::Merge(_) | Self::Drop(_) | Self::Clear(_) | Self::Acknowledge(_) | Self::Store(_) => {
                 super::FORMAT
             }

@@ -35,7 +35,7 @@ use crate::base::call::{Call, Caller};
 use crate::router::{OtherRegions, Router};
 use futures_util::future::BoxFuture;
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
-use hapax_core::regions::{Prefix, RegionVerb};
+use hapax_core::regions::{Prefix, RegionVerb, SettleSeen};
 use hapax_core::split::Slice;
 use hapax_core::{Access, Address, ErrorCode, META_SHARD, Refusal, Reply, Token};
 use hapax_host::net::TcpListener;
@@ -161,28 +161,36 @@ impl Regions {
         }
     }
 
-    /// Acknowledges the run with this token in a conflict; returns whether it was listed.
+    /// Acknowledges the run with this token in a conflict, or `keeps` it; returns whether it was listed.
     ///
     /// # Errors
-    /// `unavailable`, also outside the home.
-    pub async fn acknowledge(self: &Arc<Self>, address: Address, token: Token) -> Result<bool, Refusal> {
-        self.settle(address, RegionVerb::Acknowledge(token)).await
-    }
-
-    /// Makes the run with this token the kept one of a conflict; returns whether it was listed.
-    ///
-    /// # Errors
-    /// As for [`Regions::acknowledge`]; `invalid` if callers could not be answered with that run.
-    pub async fn keep(self: &Arc<Self>, address: Address, token: Token) -> Result<bool, Refusal> {
-        self.settle(address, RegionVerb::Keep(token)).await
-    }
-
-    async fn settle(self: &Arc<Self>, address: Address, verb: RegionVerb) -> Result<bool, Refusal> {
-        if self.conflict(address.clone()).await?.is_none() {
-            return Ok(false);
+    /// `unavailable`, also outside the home. `invalid` if the conflict is not as the caller has seen it, or if callers could
+    /// not be answered with a run that is to be kept.
+    pub async fn settle(
+        self: &Arc<Self>,
+        address: Address,
+        token: Token,
+        keeps: bool,
+        is_as_seen: impl FnOnce(&Conflict) -> bool,
+    ) -> Result<bool, Refusal> {
+        let changed = || {
+            invalid(format!("the conflict of the run {token} has changed: list it again, and check its runs"))
+        };
+        let Some(conflict) = self.conflict(address.clone()).await? else { return Ok(false) };
+        if conflict.others.losers.iter().any(|run| run.token == token) && !is_as_seen(&conflict) {
+            return Err(changed());
         }
+
+        let verb = if self.local.context().links.format() < 4 && !keeps {
+            RegionVerb::Acknowledge(token)
+        } else {
+            RegionVerb::SettleSeen(Box::new(SettleSeen::new(token, keeps, &conflict.kept, &conflict.others)))
+        };
         let shard = self.local.context().map.now().owner(&address).0;
-        Ok(self.local.commit(shard, vec![verb.on(address)]).await? == [Reply::Resolved])
+        match &self.local.commit(shard, vec![verb.on(address)]).await?[..] {
+            [Reply::Changed] => Err(changed()),
+            replies => Ok(replies == [Reply::Resolved]),
+        }
     }
 
     /// Whether this cluster is configured as a region, or has routes.

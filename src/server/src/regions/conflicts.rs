@@ -43,3 +43,15 @@ pub(super) fn page(node: &Node, found: Vec<Conflict>, has_more: bool, shown: Opt
     };
     ConflictPage { conflicts: found.into_iter().map(row).collect(), next }
 }
+
+/// Whether the kept run and those with this token are the ones that were `seen`, and have ended as shown. True if none was.
+pub(super) fn is_as_seen(conflict: &Conflict, token: Token, seen: &[RunRow]) -> bool {
+    let others = conflict.others.losers.iter().filter(|run| run.token == token);
+    let now = std::iter::once(&conflict.kept)
+        .chain(others)
+        .map(|run| (run.token.to_string(), run.ending.map(|(class, _)| (class.name(), run.is_verdict))));
+    let shown = seen
+        .iter()
+        .map(|row| (row.token.clone(), row.outcome.as_deref().map(|class| (class, row.is_verdict))));
+    seen.is_empty() || now.eq(shown)
+}

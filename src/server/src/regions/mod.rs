@@ -79,10 +79,10 @@ fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str
         ),
         RegionQuestion::Conflicts { under, .. } => ("conflicts", vec![("tenant", under.to_string())]),
         RegionQuestion::Conflict { pair, key_hex, token } => ("conflict", of_run(pair, key_hex, token)),
-        RegionQuestion::Ack { pair, key_hex, token, reason } => {
+        RegionQuestion::Ack { pair, key_hex, token, reason, .. } => {
             ("ack", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
         }
-        RegionQuestion::Keep { pair, key_hex, token, reason } => {
+        RegionQuestion::Keep { pair, key_hex, token, reason, .. } => {
             ("keep", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
         }
     })
@@ -120,15 +120,13 @@ async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> R
             let found = regions.conflict(region_address(pair, key_hex)?).await?;
             json(&conflicts::page(node, found.into_iter().collect(), false, Some(Token::from(*token))))
         }
-        RegionQuestion::Ack { pair, key_hex, token, reason }
-        | RegionQuestion::Keep { pair, key_hex, token, reason } => {
+        RegionQuestion::Ack { pair, key_hex, token, reason, seen }
+        | RegionQuestion::Keep { pair, key_hex, token, reason, seen } => {
             let (address, reason) = (region_address(pair, key_hex)?, Reason::new(reason.as_str())?);
             let keeps = matches!(question, RegionQuestion::Keep { .. });
-            let is_listed = if keeps {
-                regions.keep(address, Token::from(*token)).await?
-            } else {
-                regions.acknowledge(address, Token::from(*token)).await?
-            };
+            let run = Token::from(*token);
+            let is_listed =
+                regions.settle(address, run, keeps, |now| conflicts::is_as_seen(now, run, seen)).await?;
             if is_listed {
                 let (tenant, operation, reason) = (&pair.tenant, &pair.operation, reason.as_str());
                 tracing::warn!(tenant, operation, token, keeps, principal = %caller.principal(), reason, "a conflict was acknowledged");

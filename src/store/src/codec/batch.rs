@@ -77,9 +77,8 @@ fn variable_bytes(command: &Command) -> usize {
         Verb::Region(RegionVerb::Merge(merge)) => encoded_bytes(&merge.record),
         Verb::Region(RegionVerb::SetRoutes(table)) => encoded_bytes(table),
         Verb::Region(RegionVerb::Store(store)) => store.value.len(),
-        Verb::Region(
-            RegionVerb::Drop(_) | RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::Keep(_),
-        ) => 0,
+        Verb::Region(RegionVerb::SettleSeen(verdict)) => encoded_bytes(verdict),
+        Verb::Region(RegionVerb::Drop(_) | RegionVerb::Clear(_) | RegionVerb::Acknowledge(_)) => 0,
     };
     command.principal.as_str().len() + command.address.canonical().len() + of_verb
 }

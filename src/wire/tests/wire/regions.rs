@@ -11,7 +11,7 @@ use hapax_core::regions::orders::{
 use hapax_core::regions::verb::{Merge, Store};
 use hapax_core::regions::{
     Ancestry, Conflicts, Dot, Duty, Extension, Gap, Prefix, RegionVerb, Route, RouteSettings, RouteTable,
-    Run, ShardRoute, Side, Suspect, Vector, Vote,
+    Run, SettleSeen, ShardRoute, Side, Suspect, Vector, Vote,
 };
 use hapax_core::split::{Attempt, ShardSplit, Slice, SplitStep};
 use hapax_core::{
@@ -149,7 +149,18 @@ fn tasks() -> Vec<(&'static str, Task)> {
         ("failover", change(RouteChange::Failover { force: true })),
         ("failover_to_weaker", change(RouteChange::FailoverToWeaker { force: true })),
         ("free", change(RouteChange::Free)),
-        ("keep", Task::Commit(vec![RegionVerb::Keep(token(2)).on(address())])),
+        (
+            "keep",
+            Task::Commit(vec![
+                RegionVerb::SettleSeen(Box::new(SettleSeen::new(
+                    token(2),
+                    true,
+                    &record().run(),
+                    &conflicts(),
+                )))
+                .on(address()),
+            ]),
+        ),
         ("publish_set_back", Task::Publish(Some(table_of_format_4()))),
         ("set_back", Task::SetBack(9)),
         ("routes_of", Task::RoutesOf("us".into())),

@@ -215,7 +215,8 @@ impl Run {
                     }
 
                     let done =
-                        Box::pin(node.regions().acknowledge(conflict.address.clone(), run.token)).await;
+                        Box::pin(node.regions().settle(conflict.address.clone(), run.token, false, |_| true))
+                            .await;
                     if done == Ok(true) {
                         settle();
                         counts.add("orders: ack", 1);

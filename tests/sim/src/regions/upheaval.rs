@@ -115,7 +115,7 @@ impl Run {
 
                 for conflict in all {
                     let token = conflict.others.losers[0].token;
-                    let kept = Box::pin(node.regions().keep(conflict.address, token)).await;
+                    let kept = Box::pin(node.regions().settle(conflict.address, token, true, |_| true)).await;
                     counts.add("orders: keep", u64::from(kept == Ok(true)));
                 }
             });

@@ -91,3 +91,26 @@ async fn an_operator_keeps_the_other_run_or_acknowledges_many_and_frees_no_key()
     ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
     world.finish()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listing_acknowledges_no_run_that_has_ended_since() -> Result<()> {
+    let world = start(3).await?;
+    let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
+    let address = charge("slow")?;
+    world.add(short()).await?;
+    open_gap(&world).await?;
+    let token = granted(&eu, &address).await?;
+    lose_the_home(&world).await?;
+    keep(&us, "slow").await?;
+    ensure!(bring_all_back(&world).await? == US);
+
+    let file = world.cluster(US).path("conflicts.json");
+    std::fs::write(&file, hapax(&world, US, "region conflicts acme --json").await?.stdout)?;
+    let reply = us.complete(complete(&address, token, "a second charge")).await?.reply;
+    ensure!(matches!(reply, CompleteReply::Completed(_)), "{reply:?}");
+
+    let refused = hapax(&world, US, &format!("region ack-all {} --reason test", file.display())).await?;
+    ensure!(refused.status != 0 && refused.stderr.contains("has changed"), "{refused:?}");
+    ensure!(world.conflicts(US).await?.len() == 1);
+    world.finish()
+}

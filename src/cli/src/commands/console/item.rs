@@ -45,7 +45,7 @@ pub(super) struct Item {
     /// Why it needs a person.
     pub(super) reason: String,
     /// The kept run of a conflict, and this one.
-    runs: Option<Box<[RunRow; 2]>>,
+    pub(super) runs: Option<Box<[RunRow; 2]>>,
 }
 
 impl Item {

@@ -1,7 +1,7 @@
 //! Decides doubts and conflicts.
 //!
 //! Contract: all of an order is checked before its first call. Each item is read again, and left alone unless it is as the page
-//! showed it. The cluster then takes a verdict only while the doubt is [as it was read](SeenDoubt).
+//! showed it. The cluster then takes a verdict only while the doubt or conflict is as it was read.
 
 use super::Console;
 use super::item::{Item, Kind, Named};
@@ -13,15 +13,15 @@ use hapax_core::record::Spent;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{CorrectAsk, GetAsk, ResolveAsk};
 use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
-use hapax_core::{
-    Address, Answer, Ask, ErrorCode, Metadata, Outcome, OutcomeClass, Reason, Reply, View, limits,
-};
+use hapax_core::{Address, Ask, ErrorCode, Metadata, Outcome, OutcomeClass, Reason, Reply, View, limits};
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 const ITEMS_MAX: usize = 1000;
 const ITEMS_AT_ONCE: usize = 64;
+const NO_CONDITIONS: &str = "a node runs 0.2.0 or is held by cluster.protocol_version, so the cluster cannot check that \
+    the doubt is unchanged: finish the upgrade, or use `hapax resolve`";
 
 /// One verdict on some items.
 #[derive(Debug, Deserialize)]
@@ -80,7 +80,7 @@ impl From<Error> for End {
 
 enum Act {
     OnDoubt(Box<Ask>),
-    OnConflict(Box<Question>),
+    OnConflict { token: u64, keeps: bool, reason: Reason },
 }
 
 impl Order {
@@ -94,15 +94,11 @@ impl Order {
                 bail!("it was erased, so only `hapax forget --reset` frees it")
             }
             (Kind::Conflict, Verdict::Acknowledge | Verdict::KeepOther) => {
-                let Named { pair, key_hex } = shown.named.clone();
-                let reason = reason.as_str().to_owned();
-                return Ok(Act::OnConflict(Box::new(Question::Region(
-                    if self.verdict == Verdict::KeepOther {
-                        RegionQuestion::Keep { pair, key_hex, token: number, reason }
-                    } else {
-                        RegionQuestion::Ack { pair, key_hex, token: number, reason }
-                    },
-                ))));
+                return Ok(Act::OnConflict {
+                    token: number,
+                    keeps: self.verdict == Verdict::KeepOther,
+                    reason,
+                });
             }
             _ => bail!("doubts and conflicts have different verdicts"),
         };
@@ -161,7 +157,9 @@ impl Console {
         let ends = stream::iter(acts).map(|(shown, act, address)| async move {
             let end = match act {
                 Act::OnDoubt(ask) => Box::pin(self.decide_doubt(shown, &address, *ask)).await,
-                Act::OnConflict(order) => Box::pin(self.decide_conflict(shown, &address, &order)).await,
+                Act::OnConflict { token, keeps, reason } => {
+                    Box::pin(self.decide_conflict(shown, &address, token, keeps, &reason)).await
+                }
             };
             end.unwrap_or_else(|unsent| End::Refused(format!("{unsent:#}")))
         });
@@ -175,7 +173,11 @@ impl Console {
             return Ok(changed(view.as_ref()));
         }
 
-        Ok(match Box::pin(self.send(ask, view.as_ref().and_then(SeenDoubt::of))).await {
+        let ask = match (ask, view.as_ref().and_then(SeenDoubt::of)) {
+            (Ask::Resolve(resolve), Some(seen)) => Ask::ResolveSeen(Box::new(IfUnchanged { resolve, seen })),
+            (of_erased, _) => of_erased,
+        };
+        Ok(match Box::pin(self.session.call(ask)).await {
             Ok(answer) if answer.reply == Reply::Resolved => {
                 self.inbox.borrow_mut().items.remove(&(address.clone(), None));
                 End::Settled
@@ -185,33 +187,37 @@ impl Console {
                 End::Unknown("a new attempt has just begun".to_owned())
             }
             Ok(_) => changed(self.read_again(address).await.ok().flatten().as_ref()),
+            Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {
+                End::Refused(NO_CONDITIONS.to_owned())
+            }
             Err(error) => error.into(),
         })
-    }
-
-    /// Sends a verdict. Until all nodes have command format 4, its only condition is its token.
-    async fn send(&self, ask: Ask, seen: Option<SeenDoubt>) -> Result<Answer, Error> {
-        if let (Ask::Resolve(resolve), Some(seen)) = (&ask, seen) {
-            let verdict = IfUnchanged { resolve: resolve.clone(), seen };
-            match self.session.call(Ask::ResolveSeen(Box::new(verdict))).await {
-                Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {}
-                answer => return answer,
-            }
-        }
-        self.session.call(ask).await
     }
 
     async fn decide_conflict(
         &self,
         shown: &Shown,
         address: &Address,
-        order: &Question,
+        token: u64,
+        keeps: bool,
+        reason: &Reason,
     ) -> anyhow::Result<End> {
-        let listed = self.conflicts(&Prefix::new(address.tenant())?).await?;
-        let is_as_shown =
-            listed.iter().any(|item| item.address == *address && item.version() == shown.version);
-        let is_settled = if is_as_shown {
-            Box::pin(order::send(&self.session, order, Duration::ZERO)).await?
+        let mut listed = self.conflicts(&Prefix::new(address.tenant())?).await?;
+        listed.retain(|item| item.address == *address && item.token == token.into());
+        let runs = || listed.iter().filter_map(|item| item.runs.as_deref());
+        let kept = runs().map(|[kept, _]| kept).take(1);
+        let seen = kept.chain(runs().map(|[_, other]| other)).cloned().collect();
+
+        let Named { pair, key_hex } = shown.named.clone();
+        let reason = reason.as_str().to_owned();
+        let order = Question::Region(if keeps {
+            RegionQuestion::Keep { pair, key_hex, token, reason, seen }
+        } else {
+            RegionQuestion::Ack { pair, key_hex, token, reason, seen }
+        });
+
+        let is_settled = if listed.iter().any(|item| item.version() == shown.version) {
+            Box::pin(order::send(&self.session, &order, Duration::ZERO)).await?
         } else {
             Ok(false)
         };

@@ -1,6 +1,7 @@
 //! `hapax region ack`: settles runs of conflicts, one or many.
 //!
 //! Contract: a file is read and checked whole before the first run is acknowledged. The command can be repeated with it.
+//! It stops at a conflict that is no longer as the file shows it.
 
 use super::conflicts::{NO_SUCH_RUN, RunArgs, may_be_only_run};
 use super::order;
@@ -14,7 +15,7 @@ use clap::Args;
 use hapax_core::StateKind;
 use hapax_server::config::read_text;
 use hapax_server::telemetry::inspect::region_address;
-use hapax_server::telemetry::report::{ConflictRow, Pair, Question, RegionQuestion};
+use hapax_server::telemetry::report::{ConflictRow, Pair, Question, RegionQuestion, RunRow};
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -48,17 +49,19 @@ struct Other {
     pair: Pair,
     key_hex: String,
     token: u64,
+    seen: Vec<RunRow>,
 }
 
 impl Other {
     fn question(&self, keeps: bool, reason: &str) -> anyhow::Result<Question> {
         let pair = self.pair.clone();
         let key_hex = self.key_hex.clone();
+        let seen = self.seen.clone();
         let reason = args::reason(reason)?.as_str().to_owned();
         Ok(Question::Region(if keeps {
-            RegionQuestion::Keep { pair, key_hex, token: self.token, reason }
+            RegionQuestion::Keep { pair, key_hex, token: self.token, reason, seen }
         } else {
-            RegionQuestion::Ack { pair, key_hex, token: self.token, reason }
+            RegionQuestion::Ack { pair, key_hex, token: self.token, reason, seen }
         }))
     }
 
@@ -82,7 +85,7 @@ impl AckArgs {
         screen: Screen,
     ) -> anyhow::Result<Exit> {
         let (pair, key_hex) = self.run.address();
-        let run = Other { pair, key_hex, token: self.run.token };
+        let run = Other { pair, key_hex, token: self.run.token, seen: Vec::new() };
         match order::send(session, &run.question(self.keep, &self.reason)?, globals.timeout).await? {
             Ok(true) => {}
             Ok(false) => bail!("{NO_SUCH_RUN}, and only a run shown as other can be acknowledged"),
@@ -149,9 +152,9 @@ fn others_in(listing: &str) -> anyhow::Result<Vec<Other>> {
         serde_json::from_str(listing).context("this is not the output of `hapax region conflicts --json`")?;
     let mut all = Vec::new();
     for (number, row) in (1..).zip(conflicts) {
-        let pair = Pair { tenant: row.tenant, operation: row.operation };
+        let pair = Pair { tenant: row.tenant.clone(), operation: row.operation.clone() };
         region_address(&pair, &row.key_hex).with_context(|| format!("conflict {number}"))?;
-        for run in row.others {
+        for run in &row.others {
             ensure!(
                 !row.kept.is_verdict || run.is_verdict || run.outcome.is_none(),
                 "conflict {number}: callers get a verdict, and the run {} has the real result. Settle it with `hapax region ack`, \
@@ -159,7 +162,7 @@ fn others_in(listing: &str) -> anyhow::Result<Vec<Other>> {
                 run.token.escape_debug()
             );
             ensure!(
-                !may_be_only_run(&run, &row.kept),
+                !may_be_only_run(run, &row.kept),
                 "conflict {number}: the run {} may have the only result of its request. Wait for the gap to close, or settle it \
                  with `hapax region ack`, and remove it from the file",
                 run.token.escape_debug()
@@ -167,7 +170,12 @@ fn others_in(listing: &str) -> anyhow::Result<Vec<Other>> {
 
             let token =
                 run.token.parse().with_context(|| format!("conflict {number}: a token is no number"))?;
-            all.push(Other { pair: pair.clone(), key_hex: row.key_hex.clone(), token });
+            all.push(Other {
+                pair: pair.clone(),
+                key_hex: row.key_hex.clone(),
+                token,
+                seen: row.seen(&run.token),
+            });
         }
     }
     Ok(all)

@@ -16,13 +16,14 @@
 //! | `us: show` | the record, and what only regions see of it |
 //! | `us: look`, `us: decide t1 release` | reads a doubt; resolves it if it is as it was read |
 //! | `us: ack t1`, `us: keep t1`, `us: export` | settles a run of a conflict; the state that an export has |
+//! | `us: plan_ack t1`, `us: plan_keep t1`, `us: settle` | reads a conflict; settles it if it is as it was read |
 
 use super::pair::{EU, Pair, ROUTE_ID, Region, Shipment, US};
 use crate::scripts::{Failure, Script, duration};
 use crate::tell;
 use crate::world::{address_of, command};
 use goldenscript::{ArgumentConsumer, Context, Runner};
-use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, Side, date_view};
+use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, SettleSeen, Side, date_view};
 use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
 use hapax_core::{Address, Command, LogTime, Record, Reply, Token, Verb, ViewLevel};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,8 +36,14 @@ struct Regions {
     held: BTreeMap<String, Shipment>,
     copy: Option<Region>,
     seen: Option<SeenDoubt>,
+    planned: Option<RegionVerb>,
     /// The positions of the changes of each record, by region.
     changes: BTreeMap<Address, [BTreeSet<Token>; 2]>,
+}
+
+fn verdict_on(record: &Record, token: Token, keeps: bool) -> RegionVerb {
+    let others = record.conflicts().cloned().unwrap_or_default();
+    RegionVerb::SettleSeen(Box::new(SettleSeen::new(token, keeps, &record.run(), &others)))
 }
 
 impl Regions {
@@ -135,7 +142,21 @@ impl Regions {
             "ack" => {
                 RegionVerb::Acknowledge(self.language.token(args.next_pos().ok_or("whose?")?)?).on(address)
             }
-            "keep" => RegionVerb::Keep(self.language.token(args.next_pos().ok_or("whose?")?)?).on(address),
+            "keep" | "plan_keep" | "plan_ack" => {
+                let token = self.language.token(args.next_pos().ok_or("whose?")?)?;
+                let record = region.record(&address).ok_or("no record")?;
+                let verb = verdict_on(
+                    &*record.settle(region.now).ok_or("it has expired")?,
+                    token,
+                    name != "plan_ack",
+                );
+                if name != "keep" {
+                    self.planned = Some(verb);
+                    return Ok(String::new());
+                }
+                verb.on(address)
+            }
+            "settle" => self.planned.clone().ok_or("no verdict was planned")?.on(address),
             "export" => {
                 let exported = region.record(&address).and_then(|record| record.portable(region.now));
                 let Some(exported) = exported else { return Ok("nothing".to_owned()) };
@@ -257,6 +278,7 @@ fn every_script_of_regions() {
             held: BTreeMap::new(),
             copy: None,
             seen: None,
+            planned: None,
             changes: BTreeMap::new(),
         };
         goldenscript::run(&mut regions, &path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));

@@ -167,7 +167,7 @@ impl QueuedCall {
                 Purpose::Free
             }
             Verb::Region(RegionVerb::Merge(_)) | Verb::Split(_) => Purpose::Begin,
-            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::Keep(_)) => {
+            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::SettleSeen(_)) => {
                 Purpose::End
             }
         }

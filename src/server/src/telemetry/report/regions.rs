@@ -50,6 +50,9 @@ pub enum RegionQuestion {
         token: u64,
         /// For the audit log.
         reason: String,
+        /// The kept run and then those with the token, as listed. If they have changed, the order is refused. Empty: no condition.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        seen: Vec<RunRow>,
     },
     /// The same, but callers get that run from now on.
     Keep {
@@ -61,6 +64,9 @@ pub enum RegionQuestion {
         token: u64,
         /// For the audit log.
         reason: String,
+        /// The kept run and then those with the token, as listed. If they have changed, the order is refused. Empty: no condition.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        seen: Vec<RunRow>,
     },
 }
 
@@ -90,6 +96,18 @@ pub struct ConflictRow {
     pub others: Vec<RunRow>,
     /// How many further runs there were.
     pub unlisted: u32,
+}
+
+impl ConflictRow {
+    /// The condition of an order about the run with this token: the `seen` of [`RegionQuestion::Ack`].
+    #[must_use]
+    pub fn seen(&self, token: &str) -> Vec<RunRow> {
+        let others = self.others.iter().filter(|run| run.token == token);
+        std::iter::once(&self.kept)
+            .chain(others)
+            .map(|run| RunRow { result_base64: None, ..run.clone() })
+            .collect()
+    }
 }
 
 /// One side of a conflict.
