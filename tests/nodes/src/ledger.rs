@@ -84,6 +84,12 @@ impl Ledger {
         self.entries.lock().entry(key).or_default().acknowledged = true;
     }
 
+    /// Whether a complete of this key was acknowledged.
+    #[must_use]
+    pub fn is_acknowledged(&self, key: u32) -> bool {
+        self.entries.lock().get(&key).is_some_and(|entry| entry.acknowledged)
+    }
+
     /// A caller was handed a result.
     pub fn replayed(&self, key: u32, result: &[u8]) {
         let mut entries = self.entries.lock();

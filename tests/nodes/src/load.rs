@@ -264,6 +264,7 @@ async fn once(key: u32, caller: &Caller, ledger: &Ledger, progress: &Progress) -
     // Whether an earlier call under this nonce may have had its effect.
     let mut in_doubt = false;
     loop {
+        let has_ended = ledger.is_acknowledged(key);
         match claim(key, nonce, caller, ledger).await? {
             Ok(ClaimReply::Granted(granted)) => {
                 let result = result_of(key, granted.token);
@@ -274,7 +275,8 @@ async fn once(key: u32, caller: &Caller, ledger: &Ledger, progress: &Progress) -
                 ledger.replayed(key, replayed.result.kept().map_or(&[][..], Blob::as_slice));
                 return Ok(());
             }
-            Ok(ClaimReply::InFlight(_)) => {}
+            // After its result, that is a lost complete, and nobody would end the claim within its lease.
+            Ok(ClaimReply::InFlight(_)) if !has_ended => {}
             Ok(other) => {
                 ledger.breach(format!("key {key}: a claim was answered with {other:?}"));
                 return Ok(());

@@ -27,6 +27,8 @@ const CALLS_BETWEEN: u32 = 100;
 const GO_ON_MS: u64 = 6_000;
 /// How long the calls between two cuts may take; elections included.
 const LOADED_WITHIN: Duration = Duration::from_secs(60);
+/// How long the calls that are under way may take. One that waits for a claim that nobody holds would wait for its whole lease.
+const ENDED_WITHIN: Duration = Duration::from_secs(180);
 /// How long it may take until a disk has pages that it has not flushed.
 const BUSY_WITHIN: Duration = Duration::from_secs(30);
 /// Results read back after a cut although they were read after an earlier one.
@@ -164,16 +166,17 @@ impl Scene {
             sleep(Duration::from_millis(self.dice.below(GO_ON_MS))).await;
             self.cut(&mut report, options).await?;
             // Calls that were under way are ended by the cluster that came back.
-            let paused = load.progress.pause().await;
+            let paused = timeout(ENDED_WITHIN, load.progress.pause()).await;
             ensure!(!load.is_over(), "the load has ended by itself");
             load.ledger.unbroken()?;
+            let paused = paused.context("a call from before the cut does not end")?;
             let keys = self.unread(&load.ledger, &mut read);
             report.read_back += load.ledger.check_keys_on_every_node(&self.cluster, &keys).await?;
             report.compared += replicas_agree(&self.cluster.client().await?, 3).await?;
             drop(paused);
         }
         report.errors = load.progress.errors();
-        let ledger = load.end().await?;
+        let ledger = timeout(ENDED_WITHIN, load.end()).await.context("the last calls do not end")??;
         report.acknowledged = ledger.acknowledged_keys().len();
         report.read_back += ledger.check_on_every_node(&self.cluster).await?;
         report.took = begun.elapsed();
