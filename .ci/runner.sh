@@ -12,6 +12,8 @@ export CI_LENGTHS='FIXED_SIM_SECONDS=90 SIM_SECONDS=900 SECURE_SIM_SECONDS=180 R
     CHAOS_MINUTES=5 SECURE_CHAOS_MINUTES=3 SPLIT_CHAOS_MINUTES=3 UPGRADE_KILLS=60 FUZZ_SECONDS=60 POWER_CUTS=15
     FLIPPED_BITS=2000 FAILOVERS=30 GATEWAY_ORDERS=2500'
 PHASE_TIMEOUT=${PHASE_TIMEOUT:-45m}
+# A phase that runs beside others gets what time they leave.
+BESIDE_TIMEOUT=${BESIDE_TIMEOUT:-90m}
 
 print_help() {
     local line
@@ -57,7 +59,8 @@ end_group() {
 
 # run_phase PHASE [&]: runs it and notes its result. Without &, its output is shown as it comes.
 run_phase() {
-    local phase=$1 log=$CI_DIR/logs/$1.log begun=$SECONDS status=0 tree commit leader scratch
+    local phase=$1 log=$CI_DIR/logs/$1.log begun=$SECONDS status=0 limit=$PHASE_TIMEOUT tree commit leader scratch
+    [ -z "${2:-}" ] || limit=$BESIDE_TIMEOUT
     tree=$(tree_hash)
     commit=$(commit_of "$tree")
     # Servers that run as other users have their directories in it.
@@ -66,7 +69,7 @@ run_phase() {
     : >"$log"
 
     # `timeout` leads a new process group. Signals that this shell ignores would be ignored by all that the tests start.
-    TMPDIR=$scratch timeout --verbose --kill-after=10 "$PHASE_TIMEOUT" env --default-signal \
+    TMPDIR=$scratch timeout --verbose --kill-after=10 "$limit" env --default-signal \
         bash -euo pipefail -c "source .ci/phases.sh; phase_${phase//-/_}" >>"$log" 2>&1 </dev/null &
     leader=$!
     echo "$leader" >"$CI_WORK/$phase.group"
@@ -82,7 +85,7 @@ run_phase() {
     local verdict=ok remark
     remark=$(sed -nE 's/^(not checked|shortened): //p' "$log" | sort -u | tr '\t' ' ' | paste -sd ';')
     if [ "$status" != 0 ] && grep -q 'timeout: sending signal TERM' "$log"; then
-        verdict=FAILED remark="no end within $PHASE_TIMEOUT$(unfinished_tests "$log")"
+        verdict=FAILED remark="no end within $limit$(unfinished_tests "$log")"
     elif [ "$status" != 0 ]; then
         verdict=FAILED remark="see ${log#"$PWD/"}"
     elif grep -q '^not checked: ' "$log"; then
@@ -180,14 +183,14 @@ main() {
     trap 'exit 130' INT TERM HUP
     [ $# = 0 ] || printf 'seed %s: repeat this run with SEED=%s AGAIN=1 .ci/run %s\n' "$SEED" "$SEED" "$*"
 
-    local group phase beside seed last_group=
+    local group phase ampersand seed last_group=
     while read -r _ phase _; do
         if [ "$again" != 0 ] || ! is_green "$phase" "$given_seed"; then
             touch "$CI_WORK/$phase.due"
         fi
     done <<<"$chosen"
 
-    while read -r group phase beside; do
+    while read -r group phase ampersand; do
         [ "$group" = "$last_group" ] || wait
         last_group=$group
         seed=$given_seed
@@ -196,8 +199,8 @@ main() {
 
         if [ ! -e "$CI_WORK/$phase.due" ]; then
             printf '== %s: green for this tree\n' "$phase"
-        elif [ -n "$beside" ]; then
-            SEED=$seed run_phase "$phase" "$beside" &
+        elif [ -n "$ampersand" ]; then
+            SEED=$seed run_phase "$phase" "$ampersand" &
         else
             SEED=$seed run_phase "$phase"
         fi

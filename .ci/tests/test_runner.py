@@ -119,6 +119,11 @@ class Runner(unittest.TestCase):
         (self.top / "target/lock").touch()
         self.assert_nothing_hangs()
 
+    def test_a_phase_beside_others_may_outlast_their_limit(self):
+        outlasts = 'until grep -q ^last "$CI_WORK/results"; do sleep 0.1; done'
+        self.ran("full", "night", beside=outlasts, last=HANGS, PHASE_TIMEOUT="2s", status=1)
+        self.assertRegex(self.output, r"beside +ok ")
+
     def test_an_interrupted_run_ends_its_phase_and_keeps_earlier_results(self):
         run = self.start(second=HANGS)
         self.assertIn("hanging\n", run.stdout)
