@@ -20,6 +20,7 @@ mod gap;
 mod merge;
 mod order;
 pub mod orders;
+mod partial_release;
 mod seen_runs;
 pub mod table;
 pub mod verb;

@@ -101,10 +101,21 @@ pub struct Ancestry {
     /// Its doubt also stands for an acknowledged run, so its holder's release does not end it. In an entity whose last revision
     /// has ended, the next one begins with such a doubt.
     pub needs_verdict: bool,
+    /// Set if it is open by a release that named only its token, and may rest on a lookup from before this.
+    pub release_misses: Option<Missed>,
     /// What this region has done to the entity under its open gap.
     pub order: Option<Box<GapOrder>>,
     /// Its first changes after the last unconfirmed starts, the oldest first.
     pub branches: Box<[Branch]>,
+}
+
+/// What was added to a doubt after it could first be seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Missed {
+    /// A gap, which may still close.
+    Gap,
+    /// An acknowledged run, which only a verdict answers.
+    Run,
 }
 
 /// The changes of a record since a start of its region that may have been on a copy of the disks.
@@ -276,6 +287,7 @@ impl Record {
                 conflicts: None,
                 unchanged: None,
                 needs_verdict: false,
+                release_misses: None,
                 order: None,
                 branches: Box::default(),
             })

@@ -5,7 +5,7 @@
 //! same bytes, and the same digest, in every version.
 
 use super::Record;
-use super::ancestry::{Ancestry, BRANCHES_MAX, Branch, Conflicts, RunDetail};
+use super::ancestry::{Ancestry, BRANCHES_MAX, Branch, Conflicts, Missed, RunDetail};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -32,6 +32,9 @@ const HAS_UNCHANGED: u8 = 4;
 const NEEDS_VERDICT: u8 = 8;
 const HAS_ORDER: u8 = 16;
 const HAS_BRANCHES: u8 = 32;
+/// This field is one of two bits alone.
+const MISSES_GAP: u8 = 64;
+const MISSES_RUN: u8 = 128;
 
 impl Encode for Record {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -141,6 +144,7 @@ impl Encode for Ancestry {
             conflicts,
             unchanged,
             needs_verdict,
+            release_misses,
             order,
             branches,
         } = self;
@@ -152,7 +156,9 @@ impl Encode for Ancestry {
             | (u8::from(unchanged.is_some()) * HAS_UNCHANGED)
             | (u8::from(*needs_verdict) * NEEDS_VERDICT)
             | (u8::from(order.is_some()) * HAS_ORDER)
-            | (u8::from(!branches.is_empty()) * HAS_BRANCHES);
+            | (u8::from(!branches.is_empty()) * HAS_BRANCHES)
+            | (u8::from(*release_misses == Some(Missed::Gap)) * MISSES_GAP)
+            | (u8::from(*release_misses == Some(Missed::Run)) * MISSES_RUN);
         present.encode(encoder)?;
         encode_present(conflicts.as_ref(), encoder)?;
         detailed.iter().flat_map(|it| &it.losers).try_for_each(|run| run.detail.encode(encoder))?;
@@ -172,7 +178,7 @@ impl<C> Decode<C> for Ancestry {
         }
 
         let has_details = conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details());
-        if present >= 2 * HAS_BRANCHES || has_details != (present & HAS_DETAILS != 0) {
+        if present >= MISSES_GAP | MISSES_RUN || has_details != (present & HAS_DETAILS != 0) {
             return Err(DecodeError::Other("unknown field of Ancestry"));
         }
         Ok(Self {
@@ -186,6 +192,11 @@ impl<C> Decode<C> for Ancestry {
             conflicts,
             unchanged: decode_present(present & HAS_UNCHANGED, decoder)?,
             needs_verdict: present & NEEDS_VERDICT != 0,
+            release_misses: match present & (MISSES_GAP | MISSES_RUN) {
+                0 => None,
+                MISSES_GAP => Some(Missed::Gap),
+                _ => Some(Missed::Run),
+            },
             order: decode_present(present & HAS_ORDER, decoder)?,
             branches: if present & HAS_BRANCHES == 0 { Box::default() } else { decode_branches(decoder)? },
         })
@@ -209,6 +220,7 @@ impl Record {
         let is_new = |it: &Ancestry| {
             it.unchanged.is_some()
                 || it.needs_verdict
+                || it.release_misses.is_some()
                 || it.order.is_some()
                 || !it.branches.is_empty()
                 || it.conflicts.as_ref().is_some_and(|conflicts| conflicts.has_details())
@@ -223,6 +235,7 @@ impl Record {
         if let Some(ancestry) = &mut self.routed {
             ancestry.unchanged = None;
             ancestry.needs_verdict = false;
+            ancestry.release_misses = None;
             ancestry.order = None;
             ancestry.branches = Box::default();
             for run in ancestry.conflicts.iter_mut().flat_map(|it| &mut it.losers) {

@@ -7,7 +7,7 @@ use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
 use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{branch, conflict, early, forget, gap, merge, order};
+use super::{branch, conflict, early, forget, gap, merge, order, partial_release};
 use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
@@ -106,6 +106,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         {
             Transition::keep(Reply::Changed)
         }
+        Verb::Resolve(_) => partial_release::note(decided(), &command.address, found, site),
         Verb::Import(_) => conflict::keep_doubt(decided(), found, now),
         Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),
@@ -157,6 +158,7 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
     let is_same_entity = |before: &Record| !is_new_token || before.settle(site.at.time).is_some();
     let is_still_ended = has_ended(record) && before.is_some_and(|it| has_ended(it) && is_same_entity(it));
     ancestry.needs_verdict &= is_still_ended || matches!(record.state, State::InDoubt(_));
+    ancestry.release_misses.take_if(|_| is_new_token || !matches!(record.state, State::Open(_)));
     ancestry.unchanged = None;
     if let Some(before) = before.map(Record::ancestry) {
         ancestry.vector = ancestry.vector.join(before.vector);

@@ -6,6 +6,7 @@
 
 use super::ancestry::{Ancestry, Suspect};
 use super::apply::{Site, held_back, unavailable};
+use super::partial_release;
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
 use crate::command::{Claim, Complete, Verb};
@@ -33,7 +34,7 @@ fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime, for
         return false;
     }
     match gap.is_cleared(claim, found, format) {
-        Some(is_cleared) => !is_cleared,
+        Some(is_cleared) => !is_cleared || found.is_some_and(|it| partial_release::misses_gap(it, gap)),
         None => claim.first_sent.is_some_and(|sent| sent < gap.end || sent > now.after(AHEAD_MAX_MS)),
     }
 }
@@ -95,7 +96,7 @@ pub(super) fn check(
         if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
 
     // The end of a gap does not answer this doubt, so a refusal would never end.
-    if found.is_some_and(Record::doubts_next_revision) {
+    if found.is_some_and(|it| it.doubts_next_revision() || partial_release::misses_run(claim, it)) {
         return match by_lapse {
             OnGap::Grant => take_over(granted, record),
             _ => unless_observed(claim, doubt((claim, record), found, 0, now)),

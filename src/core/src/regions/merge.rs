@@ -293,6 +293,7 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
         State::Completed(_) | State::Spent(_) => doubts_next(winner) || doubts_next(loser),
         State::Claimed(_) | State::Open(_) => false,
     };
+    ancestry.release_misses.take_if(|_| !matches!(record.state, State::Open(_)));
     if loser.ancestry.needs_verdict && !has_yielded && record.state.checkpoint().is_some() {
         record.routed = Some(Box::new(ancestry));
         record = record.needing_verdict(site.at.time);

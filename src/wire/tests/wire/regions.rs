@@ -347,6 +347,7 @@ fn record() -> Record {
         progress: None,
         unchanged: None,
         needs_verdict: false,
+        release_misses: None,
         order: None,
         branches: Box::default(),
     };

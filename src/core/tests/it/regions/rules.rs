@@ -5,6 +5,7 @@ use crate::requests::claim_ask;
 use crate::world::*;
 use hapax_core::command::{FORMAT, ForgetMode, Verb};
 use hapax_core::policy::{FirstSentRule, Mode, OnGap};
+use hapax_core::regions::ancestry::Missed;
 use hapax_core::regions::ancestry::PAYLOAD_BYTES_MAX;
 use hapax_core::regions::verb::{Merge, Store};
 use hapax_core::regions::{Extension, Gap, Prefix, RegionVerb, RouteSettings, RouteTable, Vote};
@@ -279,5 +280,22 @@ fn no_newer_field_or_rule_begins_before_both_regions_support_it() {
             assert_eq!(bincode::decode_from_slice(&bytes, config).unwrap(), (record.clone(), bytes.len()));
             assert!(!record.in_format_3().needs_format_4());
         }
+    }
+}
+
+#[test]
+fn what_a_release_has_missed_is_stored_in_format_4_alone() {
+    let mut pair = Pair::unrouted(RouteSettings::default());
+    pair.add_route();
+    pair[EU].apply(claim_with(1, |_| {}));
+
+    for missed in [Missed::Gap, Missed::Run] {
+        let mut record = pair[EU].record(&address()).unwrap();
+        record.routed.as_mut().unwrap().release_misses = Some(missed);
+        let config = bincode::config::standard();
+        let bytes = bincode::encode_to_vec(&record, config).unwrap();
+
+        assert_eq!(bincode::decode_from_slice(&bytes, config).unwrap(), (record.clone(), bytes.len()));
+        assert!(record.needs_format_4() && !record.in_format_3().needs_format_4());
     }
 }

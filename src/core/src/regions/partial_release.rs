@@ -1,0 +1,63 @@
+//! A release that names only its token, of a doubt that has come to stand for more runs.
+//!
+//! Its caller may have looked before those runs. Nothing in the call tells, and programs written for 0.2.0 cannot say, so a
+//! refusal would stop them for good. The release is taken as if it had come before the doubt grew. The next claim is then put
+//! in doubt under a new token, which nobody can have seen too early.
+
+use super::ancestry::Missed;
+use super::apply::Site;
+use super::table::Gap;
+use crate::address::Address;
+use crate::command::Claim;
+use crate::record::{Record, State};
+use crate::transition::{Change, Transition};
+use std::sync::Arc;
+
+/// Notes in the record that a verdict without a condition has opened what that verdict may have missed.
+pub(super) fn note(
+    mut decided: Transition,
+    address: &Address,
+    found: Option<&Record>,
+    site: Site<'_>,
+) -> Transition {
+    if let Change::Put(record) = &mut decided.change
+        && site.format >= 4
+        && matches!(record.state, State::Open(_))
+        && let Some(missed) = found.and_then(|found| added_to(found, address, site))
+    {
+        let mut ancestry = record.ancestry().into_owned();
+        ancestry.release_misses = Some(missed);
+        Arc::make_mut(record).routed = Some(Box::new(ancestry));
+    }
+    decided
+}
+
+fn added_to(record: &Record, address: &Address, site: Site<'_>) -> Option<Missed> {
+    let State::InDoubt(doubt) = &record.state else { return None };
+    let ancestry = record.ancestry();
+    // A placeholder began after its gap, so a lookup for it covers every run of the other region.
+    if ancestry.needs_verdict && !record.is_placeholder() {
+        return Some(Missed::Run);
+    }
+
+    // So does a claim that the gap has put in doubt, although it is dated by its lapse.
+    let is_made_by =
+        |gap: Gap| record.gap_doubt().is_some() && ancestry.vector.0.iter().any(|at| *at >= gap.floor);
+    let is_later = |gap: Gap| record.token < gap.floor && doubt.since < gap.end && !is_made_by(gap);
+    site.table.gaps(address).any(|(_, gap)| is_later(gap)).then_some(Missed::Gap)
+}
+
+/// Whether the release of an open record does not clear this gap.
+pub(super) fn misses_gap(record: &Record, gap: Gap) -> bool {
+    record.token < gap.floor && missed_by(record) == Some(Missed::Gap)
+}
+
+/// Whether a claim would repeat an acknowledged run that the release of its record does not cover.
+pub(super) fn misses_run(claim: &Claim, record: &Record) -> bool {
+    missed_by(record) == Some(Missed::Run)
+        && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
+}
+
+fn missed_by(record: &Record) -> Option<Missed> {
+    record.routed.as_ref()?.release_misses
+}
