@@ -11,6 +11,7 @@ use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
 use crate::reply::Reply;
 use crate::split::{self, ShardSplit, SplitStep, SplitVerb};
 use crate::time::LogTime;
+use crate::token::Token;
 use crate::transition::{At, Change, Transition, UnknownFormat, decide, known_format};
 use crate::view::StateKind;
 use bincode::{Decode, Encode};
@@ -165,6 +166,7 @@ pub fn apply_entry<R: Records>(
         let at = At { shard: state.shard, epoch: state.epoch, index, position, time };
         let is_owned = split.owns(&command.address);
         let found = records.get(&command.address).map_err(ApplyError::Records)?.filter(|_| is_owned);
+        let lost_below = routes.lost_below(state.epoch);
         let step = match (&command.verb, &routes.table) {
             // P1.
             _ if !is_owned => Transition::keep(Reply::Error(split::moved())),
@@ -173,9 +175,12 @@ pub fn apply_entry<R: Records>(
                 effects.0.add(&(3u8, position, &*routes));
                 Transition::keep(if is_set { Reply::Imported(StateKind::Absent) } else { Reply::Ignored })
             }
-            (_, Some(table)) => regions::apply::apply(found.as_deref(), command, routes.lifted(at), table),
-            (Verb::Region(_), None) => {
-                regions::apply::apply(found.as_deref(), command, routes.lifted(at), &RouteTable::default())
+            (_, Some(table)) => {
+                regions::apply::apply(found.as_deref(), command, routes.lifted(at), table, lost_below)
+            }
+            (_, None) if needs_ancestry(command, found.as_deref(), lost_below) => {
+                let table = RouteTable::default();
+                regions::apply::apply(found.as_deref(), command, routes.lifted(at), &table, lost_below)
             }
             (_, None) => decide(found.as_deref(), command, routes.lifted(at), time),
         };
@@ -200,6 +205,17 @@ pub fn apply_entry<R: Records>(
     }
     *state = ShardState { index, time, digest: effects.finish(split), ..*state };
     Ok(replies)
+}
+
+/// Whether a shard without routes must apply a command as one with routes does: a release of a doubt from before a loss of
+/// records leaves a note in the record's ancestry.
+fn needs_ancestry(command: &Command, found: Option<&Record>, lost_below: Token) -> bool {
+    let is_after_loss = command.format >= 4 && !lost_below.is_none();
+    match command.verb {
+        Verb::Region(_) => true,
+        Verb::Resolve(_) => is_after_loss,
+        _ => is_after_loss && found.is_some_and(|record| record.routed.is_some()),
+    }
 }
 
 /// Applies an entry that is a step of a split, whole or not at all.

@@ -114,7 +114,7 @@ pub struct Ancestry {
 pub enum Missed {
     /// A gap, which may still close.
     Gap,
-    /// An acknowledged run, which only a verdict answers.
+    /// An acknowledged run, or one in records that were lost. Only a verdict answers it.
     Run,
 }
 

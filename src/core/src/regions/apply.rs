@@ -1,4 +1,4 @@
-//! Applies one command in a shard that has a table of routes.
+//! Applies one command in a shard that has a table of routes, or to a record that a restore or a recovery has brought back.
 //!
 //! The verbs know nothing of regions. This module admits a command, lets its verb decide, checks a grant against conflicts and
 //! gaps, and records the change in the record's ancestry.
@@ -18,6 +18,7 @@ use crate::protect;
 use crate::record::{Record, State};
 use crate::reply::Reply;
 use crate::time::LogTime;
+use crate::token::Token;
 use crate::transition::{At, Change, Transition, decide, decide_in};
 use crate::verbs::complete::completed;
 use crate::view::StateKind;
@@ -33,11 +34,20 @@ pub(super) struct Site<'a> {
     pub(super) at: At,
     /// The format whose rules apply: the command's, or the route's if that is older.
     pub(super) format: u8,
+    /// Lower tokens may be from before a restore or a recovery.
+    pub(super) lost_below: Token,
 }
 
 /// Applies any command but [`RegionVerb::SetRoutes`] to the record as stored.
-pub(crate) fn apply(stored: Option<&Record>, command: &Command, at: At, table: &RouteTable) -> Transition {
-    let site = Site { table, route: table.find(&command.address), at, format: table.format_of(command) };
+pub(crate) fn apply(
+    stored: Option<&Record>,
+    command: &Command,
+    at: At,
+    table: &RouteTable,
+    lost_below: Token,
+) -> Transition {
+    let route = table.find(&command.address);
+    let site = Site { table, route, at, format: table.format_of(command), lost_below };
     match &command.verb {
         Verb::Region(RegionVerb::Store(store)) => write_register(stored, store, at),
         Verb::Region(RegionVerb::Merge(merge)) => merge::apply(stored, merge, site),

@@ -27,6 +27,7 @@ use crate::view::{StateKind, View};
 pub(super) const FIELD: &str = "gap";
 const REFUSAL: &str = "the request may have run in a region that has failed: see `hapax region status`";
 pub(super) const DOUBT_REASON: &str = "it may have run in another region";
+const LOST_REASON: &str = "it may have run before a restore or a recovery";
 
 /// Whether a claim that would be granted may have run in this gap. Expiry must have been applied to `found`.
 fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime, format: u8) -> bool {
@@ -99,7 +100,7 @@ pub(super) fn check(
     if found.is_some_and(|it| it.doubts_next_revision() || partial_release::misses_run(claim, it)) {
         return match by_lapse {
             OnGap::Grant => take_over(granted, record),
-            _ => unless_observed(claim, doubt((claim, record), found, 0, now)),
+            _ => unless_observed(claim, doubt((claim, record), found, 0, site)),
         };
     }
 
@@ -111,7 +112,7 @@ pub(super) fn check(
     match claim.on_gap.unwrap_or(by_lapse) {
         OnGap::Grant => take_over(granted, record),
         OnGap::Refuse => unless_observed(claim, held_back(FIELD, REFUSAL)),
-        OnGap::InDoubt => unless_observed(claim, doubt((claim, record), found, route, now)),
+        OnGap::InDoubt => unless_observed(claim, doubt((claim, record), found, route, site)),
     }
 }
 
@@ -149,8 +150,9 @@ fn doubt(
     (claim, granted): (&Claim, &Record),
     found: Option<&Record>,
     route: u64,
-    now: LogTime,
+    site: Site<'_>,
 ) -> Transition {
+    let now = site.at.time;
     let last = found.filter(|found| found.incarnation == granted.incarnation);
     let open = last.and_then(|last| if let State::Open(open) = &last.state { Some(open) } else { None });
     let lapse = open.filter(|open| open.cause == OpenCause::Lapsed).map(|open| open.since);
@@ -183,7 +185,8 @@ fn doubt(
         // The claim has held nothing, so its retry must not hear that its claim has ended.
         record.nonce = Nonce::try_from([u8::MAX; 16]).unwrap_or(record.nonce);
     }
-    record.release_reason = Reason::new(DOUBT_REASON).ok();
+    let is_lost = site.route.is_none() && found.is_some_and(|it| it.token < site.lost_below);
+    record.release_reason = Reason::new(if is_lost { LOST_REASON } else { DOUBT_REASON }).ok();
     let (token, attempt, revision) = (record.token, record.attempt, record.revisions().map(|it| it.last));
     Transition::put(Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision }), record)
 }

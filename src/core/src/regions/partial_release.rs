@@ -34,6 +34,11 @@ pub(super) fn note(
 
 fn added_to(record: &Record, address: &Address, site: Site<'_>) -> Option<Missed> {
     let State::InDoubt(doubt) = &record.state else { return None };
+    // It may have been released and run again in the records that were lost.
+    if record.token < site.lost_below {
+        return Some(Missed::Run);
+    }
+
     let ancestry = record.ancestry();
     // A placeholder began after its gap, so a lookup for it covers every run of the other region.
     if ancestry.needs_verdict && !record.is_placeholder() {
@@ -52,7 +57,7 @@ pub(super) fn misses_gap(record: &Record, gap: Gap) -> bool {
     record.token < gap.floor && missed_by(record) == Some(Missed::Gap)
 }
 
-/// Whether a claim would repeat an acknowledged run that the release of its record does not cover.
+/// Whether a claim would repeat an acknowledged or lost run that the release of its record does not cover.
 pub(super) fn misses_run(claim: &Claim, record: &Record) -> bool {
     missed_by(record) == Some(Missed::Run)
         && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())

@@ -277,6 +277,16 @@ impl ShardRoutes {
         Token::from(token.saturating_add(self.lift))
     }
 
+    /// The tokens below this one may be from before the last restore or recovery of a shard in this epoch.
+    pub(crate) fn lost_below(&self, epoch: u8) -> Token {
+        match &self.table {
+            _ if epoch == 0 => Token::NONE,
+            // Only a route lifts tokens into another epoch.
+            None => Token::of_grant(epoch, 0, 0).unwrap_or_default(),
+            Some(_) => self.token_after(epoch, 0),
+        }
+    }
+
     /// Takes a table if it is newer, and lifts the tokens after `at` to its floor. Returns whether it was taken.
     pub(crate) fn set(&mut self, table: &Arc<RouteTable>, at: At) -> bool {
         if self.table.as_ref().is_some_and(|own| own.version >= table.version) {

@@ -2,8 +2,7 @@
 
 use crate::world::*;
 use hapax_core::regions::{Gap, date_doubt};
-use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
-use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, Token, Verb, read_get, read_lost};
+use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, read_get, read_lost};
 
 const END: u64 = 10 * LEASE;
 
@@ -88,10 +87,48 @@ fn a_doubt_that_was_seen_before_the_loss_has_changed() {
     world.run(1, &mark(token, 1));
 
     let lost = |since| {
-        let Verb::Resolve(resolve) = resolve_release(token).verb else { panic!() };
-        let seen = SeenDoubt { since: LogTime(since), evidence: None };
-        let verdict = command(Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen })));
-        read_lost(world.record(), &verdict, at(END + 1), lost_after(token))
+        read_lost(world.record(), &resolve_release_since(token, since), at(END + 1), lost_after(token))
     };
     assert_eq!((lost(1 + LEASE), lost(END)), (Some(Reply::Changed), None));
+}
+
+/// A doubt, as a restore brings it back.
+fn restored_doubt() -> (World, Token) {
+    let mut world = World::new();
+    let token = world.grant(1, &claim(1));
+    world.run(1, &mark(token, 1));
+    world.state.epoch += 1;
+    (world, token)
+}
+
+#[test]
+fn a_release_by_a_token_from_before_the_loss_needs_a_second_look() {
+    let (mut world, token) = restored_doubt();
+    assert_eq!(world.run(END + 1, &resolve_release(token)), Reply::Resolved);
+
+    let Reply::InDoubt(doubt) = world.run(END + 2, &claim(2)) else { panic!("the key has run again") };
+    let reason = world.record().unwrap().release_reason.clone().unwrap();
+    assert_eq!(reason.as_str(), "it may have run before a restore or a recovery");
+    assert_eq!(world.run(END + 3, &resolve_release(token)), Reply::Fenced);
+
+    assert_eq!(world.run(END + 4, &resolve_release(doubt.token)), Reply::Resolved);
+    assert!(world.grant(END + 5, &claim(2)) > doubt.token);
+}
+
+#[test]
+fn a_release_that_names_its_date_needs_no_second_look() {
+    let (mut world, token) = restored_doubt();
+    world.run(END + 1, &resolve_release_since(token, END));
+
+    assert!(world.grant(END + 2, &claim(2)) > token);
+}
+
+#[test]
+fn the_holder_from_before_the_loss_still_ends_the_second_doubt() {
+    let (mut world, token) = restored_doubt();
+    world.run(END + 1, &resolve_release(token));
+    world.run(END + 2, &claim(2));
+
+    assert!(matches!(world.run(END + 3, &complete(token)), Reply::Completed(_)));
+    assert_eq!(world.kind(END + 3), StateKind::Completed);
 }

@@ -7,6 +7,7 @@ use hapax_core::command::{
 use hapax_core::fingerprint::{FieldDigest, Fields, Fingerprint};
 use hapax_core::policy::{Mode, OnLapse, Terms};
 use hapax_core::reply::Granted;
+use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
 use hapax_core::shard_state::Step;
 use hapax_core::{
     Address, Blob, Change, Key, LogTime, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload,
@@ -236,6 +237,13 @@ pub(crate) fn resolve_complete(token: Token) -> Command {
 pub(crate) fn correct(token: Token, wrong: &Outcome, right: Outcome) -> Command {
     let complete = VerdictComplete { outcome: right, retention_ms: RETENTION };
     resolve_to(token, Verdict::Correct(Correction { replaces: wrong.digest(), complete }))
+}
+
+/// A release of a doubt that is dated no later than `since`.
+pub(crate) fn resolve_release_since(token: Token, since: u64) -> Command {
+    let Verb::Resolve(resolve) = resolve_release(token).verb else { unreachable!() };
+    let seen = SeenDoubt { since: LogTime(since), evidence: None };
+    command(Verb::ResolveSeen(Box::new(IfUnchanged { resolve, seen })))
 }
 
 pub(crate) fn resolve_release(token: Token) -> Command {

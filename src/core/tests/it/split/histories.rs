@@ -218,7 +218,8 @@ impl History {
             ),
             7 => world::release(token),
             8 => world::release_unknown(token),
-            9 => world::resolve_release(token),
+            // One store loses no records, so it would not ask for a second look after a release by token alone.
+            9 => world::resolve_release_since(token, u64::MAX),
             10 => world::forget(token, ForgetMode::Erase, true),
             _ => world::forget(token, ForgetMode::Reset, true),
         };
