@@ -104,6 +104,6 @@ mod tests {
         for one in Peer::ALL {
             assert_eq!(peer(one.name()), Ok(one));
         }
-        assert!(peer("memcached").unwrap_err().contains("redis-everysec, postgres"));
+        assert!(peer("memcached").unwrap_err().contains("redis-everysec, valkey, postgres"));
     }
 }

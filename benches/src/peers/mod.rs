@@ -88,6 +88,8 @@ pub enum Peer {
     Redis,
     /// Redis that syncs each second.
     RedisEverySecond,
+    /// Three nodes of Valkey, which answer a write when two have synced it.
+    Valkey,
     /// PostgreSQL.
     Postgres,
     /// Three nodes of etcd.
@@ -98,12 +100,13 @@ pub enum Peer {
 
 impl Peer {
     /// All, in the order of a round.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Hapax,
         Self::HapaxOne,
         Self::HapaxHttp,
         Self::Redis,
         Self::RedisEverySecond,
+        Self::Valkey,
         Self::Postgres,
         Self::Etcd,
         Self::Nats,
@@ -118,6 +121,7 @@ impl Peer {
             Self::HapaxHttp => "hapax-1-http",
             Self::Redis => "redis",
             Self::RedisEverySecond => "redis-everysec",
+            Self::Valkey => "valkey",
             Self::Postgres => "postgres",
             Self::Etcd => "etcd",
             Self::Nats => "nats",
@@ -129,7 +133,7 @@ impl Peer {
     pub fn nodes(self) -> u16 {
         match self {
             Self::HapaxOne | Self::HapaxHttp | Self::Redis | Self::RedisEverySecond | Self::Postgres => 1,
-            Self::Hapax | Self::Etcd | Self::Nats => 3,
+            Self::Hapax | Self::Valkey | Self::Etcd | Self::Nats => 3,
         }
     }
 
@@ -144,6 +148,7 @@ impl Peer {
         match self {
             Self::Hapax | Self::HapaxOne | Self::HapaxHttp => None,
             Self::Redis | Self::RedisEverySecond => Some((redis_server::PROGRAM, "redis-server")),
+            Self::Valkey => Some((redis_server::VALKEY, "valkey-server")),
             Self::Postgres => Some((postgres_server::PROGRAM, "postgresql")),
             Self::Etcd => Some((etcd_server::PROGRAM, "etcd-server")),
             Self::Nats => Some((nats_server::PROGRAM, "nats-server")),
@@ -261,6 +266,7 @@ async fn start_and_load(peer: Peer, plan: &Plan, dir: &Path, seen: impl FnMut(us
         Peer::RedisEverySecond => {
             load_each(&redis::Redis::start(dir, Sync::EverySecond).await?, plan, seen).await
         }
+        Peer::Valkey => load_each(&redis::Redis::start_replicated(dir).await?, plan, seen).await,
         Peer::Postgres => load_each(&postgres::Postgres::start(dir).await?, plan, seen).await,
         Peer::Etcd => load_each(&etcd::Etcd::start(dir).await?, plan, seen).await,
         Peer::Nats => load_each(&nats::Nats::start(dir).await?, plan, seen).await,

@@ -1,5 +1,5 @@
 //! PostgreSQL, as it is used for this: `INSERT … ON CONFLICT DO NOTHING`, then an `UPDATE` under the caller's name.
-//! An execution has another `UPDATE` between them, for its mark.
+//! The mark of an execution is a column of the `INSERT`, or another `UPDATE` if it is sent apart.
 //!
 //! Statements are prepared, and each is a transaction of its own. One connection works at one statement at a time, so
 //! that many are needed for commits to share a sync: a pool of the size that is usual.
@@ -55,7 +55,7 @@ impl Target for Postgres {
         for _ in 0..workers.min(CONNECTIONS) {
             let client = connect(self.port).await?;
             let claim = client
-                .prepare("INSERT INTO calls (key, caller) VALUES ($1, $2) ON CONFLICT DO NOTHING")
+                .prepare("INSERT INTO calls (key, caller, marked) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING")
                 .await?;
             let mark = client
                 .prepare("UPDATE calls SET marked = true WHERE key = $1 AND caller = $2 AND result IS NULL")
@@ -89,12 +89,24 @@ struct Prepared {
 #[derive(Clone)]
 pub(super) struct Connection(Arc<Prepared>);
 
+impl Connection {
+    async fn insert(&self, key: &str, caller: [u8; 16], is_marked: bool) -> Result<bool, Failure> {
+        let Prepared { client, claim, .. } = &*self.0;
+        Ok(within(client.execute(claim, &[&key, &caller.as_slice(), &is_marked])).await? == 1)
+    }
+}
+
 impl Store for Connection {
     type Token = [u8; 16];
 
     async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
-        let added = within(self.0.client.execute(&self.0.claim, &[&key, &caller.as_slice()])).await?;
-        if added == 1 { Ok(Claimed::Granted(caller)) } else { self.replay(key, caller).await }
+        let is_new = self.insert(key, caller, false).await?;
+        if is_new { Ok(Claimed::Granted(caller)) } else { self.replay(key, caller).await }
+    }
+
+    async fn claim_marking(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
+        let is_new = self.insert(key, caller, true).await?;
+        if is_new { Ok(Claimed::Marked(caller)) } else { self.replay(key, caller).await }
     }
 
     async fn replay(&self, key: &str, _: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {

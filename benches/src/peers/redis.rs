@@ -1,14 +1,16 @@
-//! Redis, as it is used for this: `SET key caller NX GET PX`, then `SET key result XX PX`. An execution has a
-//! third `SET … XX PX` between them, for its mark.
+//! Redis, as it is used for this: `SET key caller NX GET PX`, then `SET key result XX PX`. The mark of an
+//! execution is in the value of the first, or a third `SET … XX PX` if it is sent apart.
+//!
+//! With replicas, `WAITAOF` follows each write in the same packet. It waits for the syncs of a majority, as Hapax does.
 //!
 //! The complete is not fenced: a caller whose claim ran out overwrites what the next one wrote. A script that compares
 //! first would cost more. The claim's own answer (`GET`) tells what was there; a replay is a plain `GET`.
 
 use super::{READY_WITHIN, Target, kept, within};
 use crate::load::store::{Claimed, Failure, Store};
-use crate::servers::redis::{Sync, start};
+use crate::servers::redis::{Sync, start, start_valkey};
 use crate::servers::usage::Servers;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use hapax_nodes::process::NodeProcess;
 use redis::aio::MultiplexedConnection;
@@ -22,10 +24,12 @@ const CALLERS_A_CONNECTION: usize = 16;
 const LEASE_MS: u64 = 30_000;
 /// How long a result is kept, ms; that of Hapax.
 const RETENTION_MS: u64 = 24 * 3600 * 1000;
+const REPLICAS: u32 = 2;
 
 /// A running one.
 pub(super) struct Redis {
-    process: NodeProcess,
+    /// The primary, and then its replicas.
+    processes: Vec<NodeProcess>,
     port: u16,
 }
 
@@ -33,7 +37,26 @@ impl Redis {
     pub(super) async fn start(dir: &Path, sync: Sync) -> Result<Self> {
         let (mut process, port) = start(dir, sync)?;
         process.until("an answer", READY_WITHIN, async || Ok(connect(port).await.map(drop)?)).await?;
-        Ok(Self { process, port })
+        Ok(Self { processes: vec![process], port })
+    }
+
+    /// Starts a primary with its replicas, and waits until all have synced a write.
+    pub(super) async fn start_replicated(dir: &Path) -> Result<Self> {
+        let (primary, port) = start_valkey(&dir.join("primary"), None)?;
+        let mut processes = vec![primary];
+        for number in 0..REPLICAS {
+            processes.push(start_valkey(&dir.join(format!("replica-{number}")), Some(port))?.0);
+        }
+
+        let mut probe = redis::pipe();
+        probe.set("ready", 1).ignore().cmd("WAITAOF").arg(1).arg(REPLICAS).arg(1000);
+        let have_synced = async || {
+            let ((_, replicas),): ((u32, u32),) = probe.query_async(&mut connect(port).await?).await?;
+            ensure!(replicas == REPLICAS, "{replicas} replicas have synced");
+            Ok(())
+        };
+        processes[0].until("its replicas", READY_WITHIN, have_synced).await?;
+        Ok(Self { processes, port })
     }
 }
 
@@ -41,13 +64,18 @@ impl Target for Redis {
     type Store = Connection;
 
     fn servers(&self) -> Servers {
-        Servers::new(vec![self.process.id()])
+        Servers::new(self.processes.iter().map(NodeProcess::id).collect())
     }
 
     async fn connect(&self, workers: usize) -> Result<Vec<Connection>> {
+        let is_replicated = self.processes.len() > 1;
+        // `WAITAOF` holds up all that follows it on its connection.
+        let count = if is_replicated { workers } else { workers.div_ceil(CALLERS_A_CONNECTION) };
+
         let mut all = Vec::new();
-        for _ in 0..workers.div_ceil(CALLERS_A_CONNECTION) {
-            all.push(Connection(connect(self.port).await.context("cannot connect to Redis")?));
+        for _ in 0..count {
+            let connection = connect(self.port).await.context("cannot connect to Redis")?;
+            all.push(Connection { connection, is_replicated });
         }
         Ok(all)
     }
@@ -66,12 +94,36 @@ async fn connect(port: u16) -> redis::RedisResult<MultiplexedConnection> {
 }
 
 #[derive(Clone)]
-pub(super) struct Connection(MultiplexedConnection);
+pub(super) struct Connection {
+    connection: MultiplexedConnection,
+    is_replicated: bool,
+}
 
 impl Connection {
     async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Failure> {
-        let mut connection = self.0.clone();
-        within(command.query_async(&mut connection)).await
+        within(command.query_async(&mut self.connection.clone())).await
+    }
+
+    async fn write<T: FromRedisValue>(&self, command: Cmd) -> Result<T, Failure> {
+        if !self.is_replicated {
+            return self.ask(&command).await;
+        }
+
+        let mut both = redis::pipe();
+        both.add_command(command).cmd("WAITAOF").arg(1).arg(1).arg(0);
+        let (answer, synced): (T, (u32, u32)) =
+            within(both.query_async(&mut self.connection.clone())).await?;
+        match synced {
+            (1, 1..) => Ok(answer),
+            _ => Err(Failure::new("unsynced", format!("primary and replicas that have synced: {synced:?}"))),
+        }
+    }
+
+    /// Returns what the key held, unless it was free.
+    async fn set_if_free(&self, key: &str, value: &[u8], for_ms: u64) -> Result<Option<Bytes>, Failure> {
+        let mut command = redis::cmd("SET");
+        command.arg(key).arg(value).arg("NX").arg("GET").arg("PX").arg(for_ms);
+        Ok(self.write::<Option<Vec<u8>>>(command).await?.map(Bytes::from))
     }
 }
 
@@ -79,10 +131,13 @@ impl Store for Connection {
     type Token = [u8; 16];
 
     async fn claim(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
-        let mut command = redis::cmd("SET");
-        command.arg(key).arg(kept::running(&caller).as_ref()).arg("NX").arg("GET").arg("PX").arg(LEASE_MS);
-        let before: Option<Vec<u8>> = self.ask(&command).await?;
-        Ok(before.map_or(Claimed::Granted(caller), |before| kept::found(Some(before.into()))))
+        let before = self.set_if_free(key, &kept::running(&caller), LEASE_MS).await?;
+        Ok(if before.is_some() { kept::found(before) } else { Claimed::Granted(caller) })
+    }
+
+    async fn claim_marking(&self, key: &str, caller: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
+        let before = self.set_if_free(key, &kept::marked(&caller), RETENTION_MS).await?;
+        Ok(if before.is_some() { kept::found(before) } else { Claimed::Marked(caller) })
     }
 
     async fn replay(&self, key: &str, _: [u8; 16]) -> Result<Claimed<Self::Token>, Failure> {
@@ -94,14 +149,14 @@ impl Store for Connection {
         let mut command = redis::cmd("SET");
         // A marked claim must not vanish with its lease.
         command.arg(key).arg(kept::marked(caller).as_ref()).arg("XX").arg("PX").arg(RETENTION_MS);
-        let set: Option<String> = self.ask(&command).await?;
+        let set: Option<String> = self.write(command).await?;
         Ok(set.is_some())
     }
 
     async fn complete(&self, key: &str, _: Self::Token, result: Bytes) -> Result<bool, Failure> {
         let mut command = redis::cmd("SET");
         command.arg(key).arg(kept::done(&result).as_ref()).arg("XX").arg("PX").arg(RETENTION_MS);
-        let set: Option<String> = self.ask(&command).await?;
+        let set: Option<String> = self.write(command).await?;
         Ok(set.is_some())
     }
 }

@@ -41,8 +41,7 @@ pub fn pids(cluster: &TestCluster) -> Vec<u32> {
     (0..cluster.len()).filter_map(|i| cluster.pid(i).ok()).collect()
 }
 
-/// Where a server's program is, if a package of Debian brought it: what was built here by hand is not looked for, so
-/// that figures are those of the packages.
+/// Where a server's program is. Debian's package comes before the path, so that figures are those of the packages.
 #[must_use]
 pub fn find(program: &str) -> Option<PathBuf> {
     let mut dirs: Vec<_> = ["/usr/bin", "/usr/sbin"].map(PathBuf::from).to_vec();
@@ -53,6 +52,7 @@ pub fn find(program: &str) -> Option<PathBuf> {
         .collect();
     versions.sort();
     dirs.extend(versions.into_iter().rev());
+    dirs.extend(std::env::var_os("PATH").iter().flat_map(std::env::split_paths));
     dirs.into_iter().map(|dir| dir.join(program)).find(|file| file.is_file())
 }
 
