@@ -163,18 +163,19 @@ class Calls {
   /**
    * A call of the middleware protocol. Returns a success, or any answer with a response for the end client. Throws Unavailable
    * if no node takes the call; its `answer.obstacle` is then the last reply that was more than an outage, if there was one.
-   * @internal @param {"claim" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
+   * @internal @param {"claim" | "release" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
    */
-  async _callHttp(verb, { timeout_ms = this._timeout, traceparent = null, wait_ms = 0, _alone, ...members }) {
+  async _callHttp(verb, { timeout_ms = this._timeout, traceparent = null, wait_ms = 0, _alone, _sends: sends, ...members }) {
     /** @type {Answer | undefined} */
     let obstacle;
     /** @type {import("./failover.cjs").Exchange} */
     const send = async (node, holdLeft, signal) => {
       const body = JSON.stringify({ ...members, wait_ms: holdLeft || undefined });
-      const reply = fromNode(await this.#request(node, `/v1/http/${verb}`, body, signal, traceparent));
+      const request = () => this.#request(node, `/v1/http/${verb}`, body, signal, traceparent);
+      const reply = fromNode(await (sends ? sends.count(request) : request()));
       if (!["unavailable", "deadline"].includes(reply.answer.reply)) obstacle = reply.answer;
       if (reply.answer.reply === "not_found") throw new Error(`${this._nodes[node]} is too old for middleware: upgrade it`);
-      return reply;
+      return sends && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
     };
     const { status, answer } = await this.#failover.ask(send, timeout_ms, wait_ms).catch((error) => {
       throw new Unavailable({ ...error.answer, obstacle });

@@ -57,7 +57,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Runs work once per key. */
 class Client extends Calls {
-  #marks = new Marks();
+  /** @internal */
+  _marks = new Marks();
   /** The work that runs, until its outcome is recorded, with its address. @type {Map<Promise<unknown>, string>} */
   #running = new Map();
 
@@ -104,7 +105,7 @@ class Client extends Calls {
     const others = [...this.#running].filter(([, address]) => !isHeldByCaller(address)).map(([running]) => running);
     let timer;
     const late = new Promise((resolve) => (timer = setTimeout(resolve, Math.min(this._timeout, TIMER_MS_MAX))));
-    await Promise.all([Promise.race([Promise.allSettled(others), late]), this.#marks.giveUps.drain(this._timeout)]);
+    await Promise.all([Promise.race([Promise.allSettled(others), late]), this._marks.giveUps.drain(this._timeout)]);
     clearTimeout(timer);
   }
 
@@ -136,7 +137,7 @@ class Client extends Calls {
   /** @param {Answer} claim @param {number} until @param {boolean} mark @returns {Promise<any>} */
   async #acquire(claim, until, mark) {
     for (;;) {
-      const [claimant, mayWait] = [new Claimant(this, this.#marks, claim), now() < until];
+      const [claimant, mayWait] = [new Claimant(this, this._marks, claim), now() < until];
       let run;
       try {
         const answer = await claimant.claim(until, mark);

@@ -19,6 +19,7 @@ function warnOnce(text) {
 
 /** A record, with what `hapax get` needs to find it. @param {import("./errors.cjs").Answer} address @returns {string} */
 function nameOf({ tenant, operation, key, key_encoding }) {
+  if (key === undefined) return `${operation} of ${tenant}`; // A node has yet to find it in a request.
   const isText = typeof key === "string" && key_encoding !== "base64";
   return `${operation} ${isText ? JSON.stringify(key) : `0x${Buffer.from(key, "base64").toString("hex")}`} of ${tenant}`;
 }

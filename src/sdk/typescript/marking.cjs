@@ -21,6 +21,8 @@ const RESEND_MAX_MS = 600_000;
 /** Whether the claims of one client ask for the mark, and those that it has given up. */
 class Marks {
   giveUps = new GiveUps();
+  /** Whether the node of the last grant to a middleware takes the mark in such a claim. */
+  areTakenFromMiddleware = false;
   #refusedUntil = -Infinity;
 
   get areUsable() {
@@ -122,4 +124,4 @@ class Claimant {
 /** @param {any} error @returns {boolean} */
 const refusesMark = (error) => ["version", "too_late"].includes(error?.reply) || (error?.reply === "invalid" && error.answer.field === "mark");
 
-module.exports = { Claimant, Marks };
+module.exports = { Claimant, Marks, refusesMark };

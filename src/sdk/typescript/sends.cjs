@@ -20,7 +20,7 @@ class Sends {
     this.#unrefuted += 1;
     try {
       const reply = await send();
-      if (!reply || reply.answer.definite === true || reply.answer.reply === "replayed") this.#unrefuted -= 1;
+      if (!reply || reply.answer.definite === true || ["replayed", "without_key"].includes(reply.answer.reply)) this.#unrefuted -= 1;
       return reply;
     } catch (/** @type {any} */ error) {
       if (isNotConnected(error?.cause ?? error)) this.#unrefuted -= 1;

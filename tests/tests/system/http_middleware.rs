@@ -52,6 +52,7 @@ async fn any_node_takes_any_step_of_a_middleware_again() -> Result<()> {
     ensure!(replay.get("result").is_none(), "the body is sent once: {replay}");
     values(&nodes).await?;
     doubts(&nodes).await?;
+    marks(&nodes).await?;
     refusals(&nodes).await?;
     nodes.0.finish()
 }
@@ -85,6 +86,39 @@ async fn doubts(nodes: &Nodes) -> Result<()> {
             nodes.call("resolve", &call, reply).await?;
         }
         ensure!(nodes.call("claim", &claim(key), "replayed").await?["http"]["status"] == 402);
+    }
+    Ok(())
+}
+
+/// A claim may carry the mark, and its body gives it up.
+async fn marks(nodes: &Nodes) -> Result<()> {
+    let marking = |nonce: u8, not_after_ms: u64| {
+        let mut call = claim("marked");
+        call["nonce"] = format!("00000000-0000-4000-8000-0000000000{nonce:02x}").into();
+        call["mark"] = true.into();
+        call["not_after_ms"] = not_after_ms.into();
+        call
+    };
+    let in_time = 1 << 50;
+    nodes.call("claim", &marking(1, 1), "too_late").await?;
+    for _copy in 0..2 {
+        ensure!(nodes.call("claim", &marking(2, in_time), "granted").await?["marked"] == true);
+    }
+
+    nodes.call("release", &marking(3, in_time), "fenced").await?;
+    // That time is the claim's, and does not stop its release.
+    ensure!(nodes.call("release", &marking(2, 1), "released").await?["witness"]["time_ms"].is_u64());
+    nodes.call("claim", &marking(2, in_time), "ended").await?;
+    let takeover = nodes.call("claim", &marking(4, in_time), "granted").await?;
+    ensure!(takeover["marked"] != true && takeover["takes_mark"] == true, "{takeover}");
+
+    let mut without_key = marking(5, in_time);
+    without_key["http"]["headers"] = json!([]);
+    nodes.call("release", &without_key, "ignored").await?;
+    for (absent, field) in [("nonce", "nonce"), ("not_after_ms", "not_after_ms"), ("mark", "not_after_ms")] {
+        let mut call = marking(6, in_time);
+        call[absent].take();
+        ensure!(nodes.call("claim", &call, "invalid").await?["field"] == field, "{absent}");
     }
     Ok(())
 }

@@ -25,6 +25,7 @@ use hapax_core::{
 };
 use http::request::Parts;
 use http::{Response, StatusCode};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// A request that is protected.
@@ -142,10 +143,11 @@ impl Route {
         }))
     }
 
-    /// Claims the key of a request.
+    /// Claims the key of a request. If it asks for the mark, `calls` must give that claim its `not_after`.
     pub async fn claim(&self, calls: &impl Calls, ask: &ClaimAsk, context: &Context) -> Step {
         let (address, redirect) = (&ask.address, &context.redirect(&ask.address));
-        let deciding = Deciding { calls, claimant: &Remote { calls, ask }, route: self, address, redirect };
+        let claimant = Remote { calls, ask, has_claimed: AtomicBool::new(false) };
+        let deciding = Deciding { calls, claimant: &claimant, route: self, address, redirect };
         let refusal = |error| Some(self.not_claimed(error).into_bytes());
         let mut warnings = Vec::new();
         let decided = deciding.decide(&mut warnings).await;
@@ -272,6 +274,7 @@ async fn record(calls: &impl Calls, mut ask: Ask) -> Answer {
 struct Remote<'a, C> {
     calls: &'a C,
     ask: &'a ClaimAsk,
+    has_claimed: AtomicBool,
 }
 
 impl<C: Calls> Claimant for Remote<'_, C> {
@@ -283,6 +286,8 @@ impl<C: Calls> Claimant for Remote<'_, C> {
 
     async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
         let mut ask = self.ask.clone();
+        // The middleware does not hear that a later claim was unanswered, so it would not give up its mark.
+        ask.mark &= !self.has_claimed.swap(true, Ordering::Relaxed);
         if compared == Compared::Fingerprint {
             ask.fields = Fields::default();
         }

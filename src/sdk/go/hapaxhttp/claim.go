@@ -15,6 +15,8 @@ const (
 	callTimeout = 2 * time.Second
 	maxLapses   = 2 // grants that may end before their reply arrives
 	maxLabel    = 256
+	// A claim that is given up stays in memory until its release is confirmed, so a larger request is marked apart.
+	maxMarkingBody = 16 << 10
 )
 
 // protect claims the key and runs the handler, or returns the refusal or replay to send instead.
@@ -42,6 +44,10 @@ func (e *exchange) protect() *wire.Response {
 		return e.refuse(ctx, wire.NewError(reply.Name, "this is not a reply to a claim"))
 	}
 	held, err := lease.Begin(ctx, e.client, grant, e.route.OnFailure != RetryOnFailure)
+	if e.granted != nil {
+		e.granted.End(ctx)
+		e.granted = nil // It holds a copy of the request.
+	}
 	if err != nil {
 		return e.refuse(ctx, wire.NewError("unavailable", "the claim could not be marked or renewed: "+err.Error()))
 	}
@@ -74,8 +80,7 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 	var inFlight *wire.Reply
 	mayRecover, lapses := e.lookup != nil, 0
 	for first := true; ; first = false {
-		body["nonce"], grant.Sent = wire.Nonce(), time.Now()
-		if grant.Reply, err = e.client.Call(ctx, "http/claim", body, callTimeout); grant.Reply != nil {
+		if grant.Reply, grant.Sent, err = e.claimOnce(ctx, body); grant.Reply != nil {
 			grant.Address.Key = grant.Reply.Key
 		}
 		switch {
@@ -96,6 +101,24 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 			return grant, first && wire.IsOutage(err), err
 		}
 	}
+}
+
+// claimOnce claims with a new nonce. Unless it waits, it may ask for the mark.
+func (e *exchange) claimOnce(ctx context.Context, body wire.Body) (reply *wire.Reply, sent time.Time, err error) {
+	if body["wait_ms"] != nil {
+		body["nonce"], sent = wire.Nonce(), time.Now()
+		reply, err = e.client.Call(ctx, "http/claim", body, callTimeout)
+		return reply, sent, err
+	}
+
+	claim := e.client.NewHTTPClaim(e.address, body, callTimeout)
+	reply, err = claim.Send(ctx, e.route.OnFailure != RetryOnFailure && len(e.body) <= maxMarkingBody, time.Time{})
+	if err == nil && reply.Name == "granted" {
+		e.granted = claim
+	} else {
+		claim.End(ctx)
+	}
+	return reply, claim.Sent, err
 }
 
 func (e *exchange) findFirstSent() time.Time {

@@ -93,6 +93,7 @@ type exchange struct {
 	r       *http.Request
 	body    []byte
 	address wire.Address // its key is empty until the middleware or a node has found it
+	granted *wire.Claim  // from a grant until its lease has begun
 }
 
 // serve runs the handler and returns nil, or returns the refusal or replay to send instead.

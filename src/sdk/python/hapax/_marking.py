@@ -28,7 +28,7 @@ class Sends:
 
     def answered(self, answer: Answer) -> None:
         """Discounts a send if this answer shows that it has no effect."""
-        if answer.get("definite") is True or answer.get("reply") == "replayed":
+        if answer.get("definite") is True or answer.get("reply") in ("replayed", "without_key"):
             self.unrefuted -= 1
 
 
@@ -38,6 +38,8 @@ class Marks:
     def __init__(self, timeout: float) -> None:
         self._refused_until = float("-inf")
         self._give_ups = GiveUps(timeout)
+        #: Whether the node of the last grant to a middleware takes the mark in such a claim.
+        self.are_taken_from_middleware = False
 
     @property
     def give_ups(self) -> GiveUps:
@@ -92,7 +94,7 @@ class Claimant:
                 if until <= now():
                     raise
             except HapaxError as error:
-                if not _refuses_mark(error.answer):
+                if not refuses_mark(error.answer):
                     raise
                 self._marks.refused()
                 claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
@@ -118,6 +120,7 @@ class Claimant:
         return partial(self._call, "release", **members, _sends=Sends())
 
 
-def _refuses_mark(answer: Answer) -> bool:
+def refuses_mark(answer: Answer) -> bool:
+    """Whether a plain claim may succeed instead: a node is older, or this machine's clock is behind."""
     reply = answer.get("reply")
     return reply in ("version", "too_late") or (reply == "invalid" and answer.get("field") == "mark")

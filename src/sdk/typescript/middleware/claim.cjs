@@ -5,14 +5,13 @@
  * unprotected, whatever `unavailable` says.
  */
 "use strict";
-const { randomUUID } = require("../builtins.cjs").crypto;
 const { HOLD_MS, now } = require("../calls.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { Moment } = require("../moment.cjs");
 const { isDue, recover } = require("../recover.cjs");
 const { Run } = require("../run.cjs");
 const { Attempt, CALL_TIMEOUT_MS } = require("./attempt.cjs");
-const { callNode } = require("./node-calls.cjs");
+const { claimOnce } = require("./marking.cjs");
 const { notClaimed, unavailable } = require("./refusals.cjs");
 const { fromWire, responseStore } = require("./responses.cjs");
 
@@ -28,12 +27,13 @@ const LEASE_MS = 10_000;
 const ENDED_MAX = 3;
 
 /**
- * @param {Calls} calls @param {Settings} settings @param {Answer} members
+ * @param {import("../client.cjs").Client} calls @param {Settings} settings @param {Answer} members
  * @param {() => Answer} http Makes the request anew for each call, so that no copy of the body outlives it.
  * @param {(doubt: import("../recover.cjs").Doubt) => unknown} lookUp @returns {Promise<Admission>}
  */
 async function claim(calls, settings, members, http, lookUp) {
   const common = { ...members, lease_ms: LEASE_MS, timeout_ms: CALL_TIMEOUT_MS };
+  const mark = settings.route.on_failure !== "retry";
   let [recovery, mayPass, ended] = [settings.recovery, settings.unavailable === "pass", 0];
   /** @type {{ until: number, refusal: Answer } | undefined} */
   let waiting;
@@ -43,7 +43,7 @@ async function claim(calls, settings, members, http, lookUp) {
     /** @type {Answer} */
     let answer;
     try {
-      answer = await callNode(calls, "claim", { ...common, http: http(), nonce: randomUUID(), wait_ms: Math.min(leftMs, HOLD_MS) });
+      answer = await claimOnce(calls, { ...common, http: http(), wait_ms: Math.min(leftMs, HOLD_MS) }, mark && !waiting);
     } catch (/** @type {any} */ error) {
       if (error.reply !== "ended") return waiting ? { answer: fromWire(waiting.refusal) } : withoutClaim(members, error, mayPass);
       answer = error.answer;

@@ -63,9 +63,9 @@ export class Calls {
     /**
      * A call of the middleware protocol. Returns a success, or any answer with a response for the end client. Throws Unavailable
      * if no node takes the call; its `answer.obstacle` is then the last reply that was more than an outage, if there was one.
-     * @internal @param {"claim" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
+     * @internal @param {"claim" | "release" | "end" | "resolve"} verb @param {Answer} members @returns {Promise<Answer>}
      */
-    _callHttp(verb: "claim" | "end" | "resolve", { timeout_ms, traceparent, wait_ms, _alone, ...members }: Answer): Promise<Answer>;
+    _callHttp(verb: "claim" | "release" | "end" | "resolve", { timeout_ms, traceparent, wait_ms, _alone, _sends: sends, ...members }: Answer): Promise<Answer>;
     #private;
 }
 import type { Sends } from "./sends.cjs";

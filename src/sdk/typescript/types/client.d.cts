@@ -35,6 +35,8 @@ export type Retryable = (abstract new (...args: any[]) => unknown) | ((error: an
 export type PerCall<A extends any[]> = ((this: any, ...args: A) => unknown) | {} | null | undefined;
 /** Runs work once per key. */
 export class Client extends Calls {
+    /** @internal */
+    _marks: Marks;
     /**
      * Runs `work`, or returns what it returned before. `request` counts by its content: another one with the same key is a
      * Mismatch. A request without a faithful form, or a wrong option, throws a TypeError before the claim.
@@ -89,6 +91,7 @@ import type { Doubt } from "./recover.cjs";
 import type { Revision } from "./revisions.cjs";
 import type { Time } from "./first-sent.cjs";
 import { Calls } from "./calls.cjs";
+import { Marks } from "./marking.cjs";
 import type { Key } from "./calls.cjs";
 import { Run } from "./run.cjs";
 import type { Executed } from "./run.cjs";

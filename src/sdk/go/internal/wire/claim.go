@@ -9,6 +9,8 @@ import (
 )
 
 const (
+	httpClaim = "http/claim"
+
 	maxWaitPerCall = 5 * time.Second // so that a node that has died is noticed
 	markBackoff    = time.Minute     // for how long claims ask for no mark after a cluster has refused one
 )
@@ -23,9 +25,12 @@ type Claim struct {
 
 	client  *Client
 	address Address
+	verb    string
 	body    Body
 	nonce   string
+	timeout time.Duration
 
+	resend     request // for a middleware: the send that asked for the mark, from which a node finds the key again
 	notAfterMS int64
 	unanswered bool // a send that asked for the mark may have had an effect, or may still have one
 	granted    bool
@@ -36,6 +41,7 @@ type Claim struct {
 // marks is what the claims of a client share.
 type marks struct {
 	refusedAt  atomic.Pointer[time.Time]
+	inHTTP     atomic.Bool  // the last grant to a middleware said that its node takes the mark
 	givingUp   atomic.Int32 // nonces whose release is not final
 	unreleased pending      // claims that may need a release, until a node has answered one
 }
@@ -47,9 +53,18 @@ func (m *marks) mayAsk() bool {
 
 // NewClaim draws a nonce for a claim with these members. Call Send once, and then End.
 func (c *Client) NewClaim(a Address, body Body) *Claim {
+	return c.newClaim("claim", a, a.Body(body), c.Timeout())
+}
+
+// NewHTTPClaim is NewClaim for a middleware. The body has all members, and the key only if it is known.
+func (c *Client) NewHTTPClaim(a Address, body Body, timeout time.Duration) *Claim {
+	return c.newClaim(httpClaim, a, maps.Clone(body), timeout)
+}
+
+func (c *Client) newClaim(verb string, a Address, body Body, timeout time.Duration) *Claim {
 	nonce := Nonce()
 	return &Claim{
-		client: c, address: a, body: a.Body(body).Add(Body{"nonce": nonce}), nonce: nonce,
+		client: c, address: a, verb: verb, body: body.Add(Body{"nonce": nonce}), nonce: nonce, timeout: timeout,
 		untrack: func() {}, released: func() {},
 	}
 }
@@ -62,12 +77,15 @@ func (cl *Claim) Send(ctx context.Context, mark bool, waitUntil time.Time) (*Rep
 		return ended.Reply, ended
 	}
 	cl.granted = err == nil && reply.Name == "granted"
+	if cl.granted && cl.verb == httpClaim {
+		cl.client.marks.inHTTP.Store(reply.TakesMark)
+	}
 	return reply, err
 }
 
 func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
-	timeout := cl.client.Timeout()
-	if mark && cl.client.marks.mayAsk() {
+	timeout := cl.timeout
+	if mark && cl.client.marks.mayAsk() && (cl.verb != httpClaim || cl.client.marks.inHTTP.Load()) {
 		reply, err := cl.sendMarking(ctx)
 		switch {
 		case isMarkRefused(err):
@@ -79,11 +97,11 @@ func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Rep
 		}
 		cl.untrack() // Shutdown does not wait for a caller that waits.
 	}
-	for ; ; timeout = cl.client.Timeout() {
+	for ; ; timeout = cl.timeout {
 		cl.Sent = time.Now()
 		wait := max(waitUntil.Sub(cl.Sent), 0)
 		cl.body["wait_ms"] = min(wait, maxWaitPerCall).Milliseconds()
-		reply, err := cl.client.Call(ctx, "claim", cl.body, timeout)
+		reply, err := cl.client.Call(ctx, cl.verb, cl.body, timeout)
 		if !Is(err, "in_flight") || wait <= maxWaitPerCall {
 			return reply, err
 		}
@@ -93,14 +111,19 @@ func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Rep
 func (cl *Claim) sendMarking(ctx context.Context) (*Reply, error) {
 	c := cl.client
 	cl.Sent = time.Now()
-	cl.notAfterMS = cl.Sent.Add(c.Timeout()).UnixMilli()
-	req, err := newRequest("claim", maps.Clone(cl.body).Add(Body{"mark": true, "not_after_ms": cl.notAfterMS, "wait_ms": int64(0)}))
+	cl.notAfterMS = cl.Sent.Add(cl.timeout).UnixMilli()
+	req, err := newRequest(cl.verb, maps.Clone(cl.body).Add(Body{"mark": true, "not_after_ms": cl.notAfterMS, "wait_ms": int64(0)}))
 	if err != nil {
 		return nil, err
 	}
+	if cl.verb == httpClaim {
+		cl.resend = request{path: "/v1/http/release", body: req.body}
+	}
 	req.needsMarks, req.unanswered = true, &cl.unanswered
 	cl.untrack, cl.released = c.Track(), c.marks.unreleased.add()
-	return c.send(ctx, c.lifetime, req, c.Timeout())
+	reply, err := c.send(ctx, c.lifetime, req, cl.timeout)
+	c.logWarnings(cl.address.Operation, reply)
+	return reply, err
 }
 
 // End must follow once a grant has a holder, or there is none. It does not block.
@@ -117,10 +140,10 @@ func (cl *Claim) End(ctx context.Context) {
 func isMarkRefused(err error) bool {
 	var refusal *Error
 	return errors.As(err, &refusal) && refusal.Definite &&
-		(Is(err, "version", "too_late") || refusal.Name == "invalid" && refusal.Field == "mark")
+		(Is(err, "version", "too_late") || refusal.Name == "invalid" && (refusal.Field == "mark" || refusal.Field == "not_after_ms"))
 }
 
 // isClaimAnswered reports whether the result of one try shows all that this try did and will do.
 func isClaimAnswered(reply *Reply, err error) bool {
-	return isDefinite(err) || err == nil && (reply.Name == "granted" || reply.Name == "replayed")
+	return isDefinite(err) || err == nil && (reply.Name == "granted" || reply.Name == "replayed" || reply.Name == "without_key")
 }

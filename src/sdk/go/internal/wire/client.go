@@ -95,12 +95,8 @@ func (c *Client) Call(ctx context.Context, verb string, body Body, timeout time.
 		return nil, err
 	}
 	reply, err := c.send(ctx, c.lifetime, req, timeout)
-	if reply != nil {
-		operation, _ := body["operation"].(string)
-		for _, text := range reply.Warnings {
-			c.WarnOnce(operation, text)
-		}
-	}
+	operation, _ := body["operation"].(string)
+	c.logWarnings(operation, reply)
 	return reply, err
 }
 

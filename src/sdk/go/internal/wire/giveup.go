@@ -12,8 +12,10 @@ const (
 	maxReleaseInterval = 10 * time.Second
 )
 
-func (cl *Claim) releaseRequest() (request, error) {
-	req, err := newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
+func (cl *Claim) releaseRequest() (req request, err error) {
+	if req = cl.resend; cl.verb != httpClaim {
+		req, err = newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
+	}
 	req.needsMarks = true
 	return req, err
 }
@@ -27,7 +29,7 @@ func (cl *Claim) freesOwnGrant(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	reply, err := cl.client.send(ctx, cl.client.lifetime, req, cl.client.Timeout())
+	reply, err := cl.client.send(ctx, cl.client.lifetime, req, cl.timeout)
 	return err == nil && reply.Name == "released"
 }
 
@@ -65,6 +67,8 @@ func (cl *Claim) release(ctx context.Context) error {
 			}
 			cl.released()
 			sleep(ctx, min(max(Millis(cl.notAfterMS+1-reply.Witness.TimeMS), minReleaseInterval), maxReleaseInterval))
+		case err == nil && reply.Name == "ignored": // The request has no key.
+			return nil
 		case isDefinite(err) && !Is(err, "quota", "version"): // During an upgrade, another node may have granted the mark.
 			return err
 		default:

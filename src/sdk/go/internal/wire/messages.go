@@ -81,6 +81,7 @@ func (b Body) result() []byte {
 // Reply has the members of every kind of reply, and of a row in a listing.
 type Reply struct {
 	Name         string   `json:"reply"`
+	Status       int      `json:"status"`
 	Title        string   `json:"title"`
 	Detail       string   `json:"detail"`
 	Advice       string   `json:"advice"`
@@ -98,6 +99,7 @@ type Reply struct {
 	Attempt            int    `json:"attempt"`
 	LeaseLeftMS        int64  `json:"lease_left_ms"`
 	Marked             bool   `json:"marked"`
+	TakesMark          bool   `json:"takes_mark"`
 	PriorMark          bool   `json:"prior_mark"`
 	Recovered          bool   `json:"recovered"`
 	Checkpoint         string `json:"checkpoint"`

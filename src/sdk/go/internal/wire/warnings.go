@@ -34,6 +34,15 @@ func (c *Client) WarnOnce(operation, text string) {
 	}
 }
 
+// logWarnings logs those of a reply, which may be nil.
+func (c *Client) logWarnings(operation string, reply *Reply) {
+	if reply != nil {
+		for _, text := range reply.Warnings {
+			c.WarnOnce(operation, text)
+		}
+	}
+}
+
 // NotePlace notes whether a request has a place that an option names. It warns if the operation's first request lacks it.
 func (c *Client) NotePlace(operation, place string, isPresent bool) {
 	text := "no request has had " + place + " yet: check its spelling"

@@ -2,17 +2,14 @@
 
 import base64
 import hashlib
-import json
 import re
-import uuid
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from .._clock import now
 from .._warnings import warn_once
-from ..errors import Answer, HapaxError
-from .execution import CALL_TIMEOUT_S
+from ..errors import Answer
 from .head import Head
+from .marking import MARKING_BYTES_MAX, Claimant
 from .older_nodes import needs_newer_node
 from .refusals import BODY_BYTES_MAX
 from .route import Route
@@ -37,6 +34,7 @@ class Claim:
         if route.key_source == "list" and (names := route.key_names("path")):
             http["parameters"] = {name: str(parameters[name]) for name in names if parameters.get(name) is not None}
         self._wait_ms = route.wait_ms
+        self._may_mark = route.rules.get("on_failure") != "retry" and len(body) <= MARKING_BYTES_MAX
         self._members = {**members, "route": route.rules, "http": http}
         self._client, self._traceparent = route.client, traceparent
         #: When the last call began, from which its lease counts.
@@ -66,12 +64,9 @@ class Claim:
         return answer
 
     def _send(self, wait_ms: int) -> Answer:
-        body = json.dumps({**self._members, "nonce": str(uuid.uuid4()), "wait_ms": wait_ms}).encode()
-        self.sent = now()
-        try:
-            answer = self._client._ask("/v1/http/claim", body, CALL_TIMEOUT_S, wait_ms / 1000, self._traceparent)
-        except HapaxError as error:
-            answer = error.answer
+        claimant = Claimant(self._client, self._members, self._traceparent)
+        answer = claimant.claim(wait_ms, self._may_mark)
+        self.sent = claimant.sent
 
         for text in answer.get("warnings", ()):
             warn_once(text)

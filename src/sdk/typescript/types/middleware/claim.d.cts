@@ -6,12 +6,11 @@ export type Admission = {
     attempt?: Attempt;
 };
 /**
- * @param {Calls} calls @param {Settings} settings @param {Answer} members
+ * @param {import("../client.cjs").Client} calls @param {Settings} settings @param {Answer} members
  * @param {() => Answer} http Makes the request anew for each call, so that no copy of the body outlives it.
  * @param {(doubt: import("../recover.cjs").Doubt) => unknown} lookUp @returns {Promise<Admission>}
  */
-export function claim(calls: Calls, settings: Settings, members: Answer, http: () => Answer, lookUp: (doubt: import("../recover.cjs").Doubt) => unknown): Promise<Admission>;
+export function claim(calls: import("../client.cjs").Client, settings: Settings, members: Answer, http: () => Answer, lookUp: (doubt: import("../recover.cjs").Doubt) => unknown): Promise<Admission>;
 import { Attempt } from "./attempt.cjs";
-import type { Calls } from "../calls.cjs";
 import type { Settings } from "./options.cjs";
 import type { Answer } from "../calls.cjs";

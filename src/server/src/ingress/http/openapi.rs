@@ -80,6 +80,7 @@ fn about(verb: Verb) -> (String, &'static str) {
 fn of_middleware(call: Call) -> OperationBuilder {
     let (id, schema, summary) = match call {
         Call::Claim => ("http_claim", HttpClaim::name(), "Claims the key of an HTTP request."),
+        Call::Release => ("http_release", HttpClaim::name(), "Gives up a claim whose grant was never seen."),
         Call::End => ("http_end", HttpEnd::name(), "Ends a claim as an HTTP response demands."),
         Call::Resolve => ("http_resolve", HttpResolve::name(), "Stores the response of a request in doubt."),
     };

@@ -9,7 +9,7 @@ use crate::ingress::http::shared_fields::ClaimTerms;
 use crate::ingress::http::strict_json::{Given, Member, Members, invalid};
 use crate::text::values;
 use hapax_client::http_rules::{KeyPlaces, Options, Route};
-use hapax_core::Refusal;
+use hapax_core::{LogTime, Refusal};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 #[cfg(test)]
@@ -80,6 +80,10 @@ objects! {
         trace: Option<String>,
         /// As in a claim, in any letter case. One that is malformed is logged and left out.
         value: Option<String>,
+        /// As in a claim. A middleware that may have lost the grant must send this body to `/v1/http/release`.
+        mark: Option<bool>,
+        /// With `mark`: the claim has no effect after this log time, ms since 1970.
+        not_after_ms: Option<u64>,
     }
     /// Ends a claim as the handler's response demands.
     HttpEnd {
@@ -210,6 +214,16 @@ impl Member for KeyPlaces {
 }
 
 impl HttpClaim {
+    /// The time after which it has no effect, if it asks for the mark.
+    pub(super) fn marks_until(&self) -> Result<Option<LogTime>, Refusal> {
+        match (self.mark.unwrap_or_default(), &self.nonce, self.not_after_ms) {
+            (true, None, _) => Err(invalid("nonce", "is missing: a claim with mark needs it")),
+            (true, _, None) => Err(invalid("not_after_ms", "is missing: a claim with mark needs it")),
+            (false, _, Some(_)) => Err(invalid("not_after_ms", "is only for a claim with mark")),
+            (_, _, not_after_ms) => Ok(not_after_ms.map(LogTime)),
+        }
+    }
+
     pub(super) fn take_terms(&mut self) -> ClaimTerms {
         // It comes from the end client's request, which the handler has yet to check. A statistic must not stop that.
         let mut value = self.value.take().map(|text| text.to_ascii_uppercase());

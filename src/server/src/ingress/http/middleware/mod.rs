@@ -4,6 +4,7 @@
 //! request comes with the response for that client; a fault of the call itself does not.
 
 pub(super) mod bodies;
+mod identify;
 pub(super) mod messages;
 
 use super::answers::Body;
@@ -23,8 +24,10 @@ use bodies::{HttpClaim, HttpEnd, HttpResolve};
 use hapax_client::first_sent;
 use hapax_client::http_rules::remote::{Context, Ended, Handled, Keyed, Step};
 use hapax_client::http_rules::{Calls, KeyPresence, Place, Problem, SeenPlaces};
-use hapax_core::{Address, Answer, Ask, Key, Nonce, Operation, Reason, Refusal, Reply, Tenant};
+use hapax_core::request::GiveUpAsk;
+use hapax_core::{Address, Answer, Ask, Key, LogTime, Nonce, Operation, Reason, Refusal, Reply, Tenant};
 use hapax_host::env::Env;
+use identify::identify;
 use messages::ReadyResponse;
 use serde::Serialize;
 use std::sync::Arc;
@@ -35,21 +38,24 @@ use utoipa::ToSchema;
 
 /// The maximum size of a call, bytes: room for a request of 1 MiB in base64.
 const CALL_BYTES_MAX: usize = 2 << 20;
-/// A larger request, and any that is compressed, is identified on another thread: parsing it takes milliseconds.
-const INLINE_BYTES_MAX: usize = 16 << 10;
 
 /// The calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Call {
     Claim,
+    Release,
     End,
     Resolve,
 }
 
 impl Call {
     /// Every call, with its path.
-    pub(super) const ALL: [(Self, &str); 3] =
-        [(Self::Claim, "/v1/http/claim"), (Self::End, "/v1/http/end"), (Self::Resolve, "/v1/http/resolve")];
+    pub(super) const ALL: [(Self, &str); 4] = [
+        (Self::Claim, "/v1/http/claim"),
+        (Self::Release, "/v1/http/release"),
+        (Self::End, "/v1/http/end"),
+        (Self::Resolve, "/v1/http/resolve"),
+    ];
 }
 
 /// A reply or a problem, with what a middleware needs beside it.
@@ -66,6 +72,9 @@ pub(super) struct HttpReply {
     /// With a grant: an opaque string for `/v1/http/end`.
     #[serde(skip_serializing_if = "Option::is_none")]
     context: Option<String>,
+    /// With a grant: true, since this node takes `mark` in a middleware's claim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    takes_mark: Option<bool>,
     /// `success`, `rejected` or `error`; from `/v1/http/end` also `release` or `in_doubt`.
     #[serde(skip_serializing_if = "Option::is_none")]
     outcome: Option<&'static str>,
@@ -90,6 +99,8 @@ struct Cluster<'a> {
     env: &'a Env,
     backend: &'a dyn Backend,
     places: &'a SeenPlaces,
+    /// The `not_after` of a claim that asks for the mark.
+    marks_until: Option<LogTime>,
 }
 
 impl Cluster<'_> {
@@ -132,7 +143,8 @@ impl Cluster<'_> {
 impl Calls for Cluster<'_> {
     async fn ask(&self, ask: Ask) -> Result<Answer, hapax_client::Error> {
         let wait_ms = if let Ask::Claim(claim) = &ask { claim.wait_ms } else { 0 };
-        match calls::answer(&self.line, hapax_core::Request { not_after: None, ask }, wait_ms).await {
+        let not_after = self.marks_until.filter(|_| matches!(&ask, Ask::Claim(claim) if claim.mark));
+        match calls::answer(&self.line, hapax_core::Request { not_after, ask }, wait_ms).await {
             Answer { reply: Reply::Error(refusal), .. } => Err(refusal.into()),
             answer => Ok(answer),
         }
@@ -158,20 +170,24 @@ pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request
         let body = api.room.read_up_to(request, CALL_BYTES_MAX).await?;
         let sender = Sender { api: &api, caller: &caller, trace: &trace };
         let service = api.service()?;
-        let cluster = Cluster {
+        let mut cluster = Cluster {
             line: api.as_caller(&*service, caller.clone(), trace.clone()),
             sender,
             env: &api.env,
             backend: &*api.backend,
             places: &api.places,
+            marks_until: None,
         };
         match call {
             Call::Claim => {
                 let call = sender.read("claim", body.text()?, HttpClaim::read)?;
                 let tenant = call.tenant.clone();
                 let operation = call.operation.clone();
-                let claimed = claim(&cluster, call, body).await;
+                let claimed = claim(&mut cluster, call, body).await;
                 claimed.inspect_err(|it| cluster.count_refused("claim", tenant.as_deref(), &operation, it))
+            }
+            Call::Release => {
+                release(&cluster, sender.read("release", body.text()?, HttpClaim::read)?, body).await
             }
             Call::End => {
                 let text = body.text()?;
@@ -191,10 +207,12 @@ pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request
 
 /// `reserved` is the memory of the call, which is returned before the claim waits.
 async fn claim(
-    cluster: &Cluster<'_>,
+    cluster: &mut Cluster<'_>,
     mut call: HttpClaim,
     reserved: super::body::Text,
 ) -> Result<Rendered, Refusal> {
+    cluster.marks_until = call.marks_until()?;
+    let cluster = &*cluster;
     let tenant = Tenant::new(call.tenant.as_deref().unwrap_or(shared_fields::TENANT))?;
     let operation = Operation::new(&*call.operation)?;
     let refused = |problem| {
@@ -202,22 +220,12 @@ async fn claim(
             cluster.count_refused("claim", Some(tenant.as_str()), operation.as_str(), it)
         })
     };
-    let route = bodies::route(call.route.take(), &call.operation)?;
-    let found =
-        call.key.as_ref().map(|key| shared_fields::key_bytes(&key.0, call.key_encoding)).transpose()?;
     let mut terms = call.take_terms();
-    let (request, body) = match call.http.into_parts() {
-        Ok(parts) => parts,
+    let stated_first_sent = call.first_sent.take();
+    let identified = match identify(call, reserved).await? {
+        Ok(identified) => identified,
         Err(problem) => return Ok(refused(problem)),
     };
-    let is_slow = body.len() > INLINE_BYTES_MAX || request.headers.contains_key("content-encoding");
-    let identify = move || {
-        let _until_identified = reserved;
-        (route.keyed(&request, &body, found), route, request)
-    };
-    let identified = if is_slow { aside(identify).await } else { Some(identify()) };
-    let stopping = || Refusal::definite(hapax_core::ErrorCode::Unavailable, "the node is stopping");
-    let identified = identified.ok_or_else(stopping)?;
     let presence = match &identified.0 {
         // A claim that waits is the second call for its request.
         Ok(Some(_)) => terms.wait_ms.is_none_or(|ms| ms == 0).then_some(KeyPresence::Present),
@@ -241,7 +249,7 @@ async fn claim(
         }
         (Err(problem), ..) => return Ok(refused(problem)),
     };
-    let first_sent = match &call.first_sent {
+    let first_sent = match &stated_first_sent {
         Some(text) => first_sent::parse(text, cluster.wall_ms())
             .map(Some)
             .map_err(|invalid| Problem::invalid(invalid.field, invalid.why)),
@@ -257,25 +265,37 @@ async fn claim(
         let operation = operation.as_str();
         tracing::warn!(operation, why, "`only` or `ignore` cannot be applied: comparing the whole body");
     }
-    let ask = terms.ask(Address::new(&tenant, &operation, &key), Some(print), &|| cluster.env.nonce())?;
+    let mut ask = terms.ask(Address::new(&tenant, &operation, &key), Some(print), &|| cluster.env.nonce())?;
+    ask.mark = cluster.marks_until.is_some();
     let unseen = cluster.warn_of_unseen(&tenant, &operation, places);
     let step = route.claim(cluster, &ask, &context).await;
     log_warnings(&step, operation.as_str());
     let context = matches!(step.answer.reply, Reply::Granted(_)).then(|| context.encode());
     let (key, key_encoding) = Some(encoding::text(key.as_bytes())).unzip();
-    Ok(render(step, HttpReply { key, key_encoding, context, ..HttpReply::warning(unseen) }))
+    let takes_mark = context.is_some().then_some(true);
+    Ok(render(step, HttpReply { key, key_encoding, context, takes_mark, ..HttpReply::warning(unseen) }))
 }
 
-/// Runs slow work on another thread. Few at a time: the replicas need those threads and the processor too, and a parsed
-/// body takes many times its size.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-    static SLOTS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
-    let slot = SLOTS.acquire().await.ok()?;
-    hapax_host::env::aside(move || {
-        let _until_done = slot;
-        work()
-    })
-    .await
+/// Gives up the claim that was sent with this body.
+async fn release(
+    cluster: &Cluster<'_>,
+    call: HttpClaim,
+    reserved: super::body::Text,
+) -> Result<Rendered, Refusal> {
+    let tenant = Tenant::new(call.tenant.as_deref().unwrap_or(shared_fields::TENANT))?;
+    let operation = Operation::new(&*call.operation)?;
+    let nonce = shared_fields::nonce(call.nonce.as_deref().ok_or_else(|| invalid("nonce", "is missing"))?)?;
+
+    let answer = match identify(call, reserved).await? {
+        Ok((Ok(Some(keyed)), ..)) => {
+            let ask =
+                Ask::GiveUp(GiveUpAsk { address: Address::new(&tenant, &operation, &keyed.key), nonce });
+            calls::answer(&cluster.line, hapax_core::Request { not_after: None, ask }, 0).await
+        }
+        // No copy of its claim can reach a record.
+        _ => Answer { reply: Reply::Ignored, witness: None },
+    };
+    Ok(status_codes::render(&answer, false))
 }
 
 async fn end(cluster: &Cluster<'_>, call: HttpEnd) -> Result<Rendered, Refusal> {

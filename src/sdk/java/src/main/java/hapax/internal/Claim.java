@@ -4,6 +4,7 @@ import hapax.HapaxException;
 import hapax.Reply;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 
 /**
@@ -13,8 +14,11 @@ import java.util.UUID;
  * without a grant, closing it gives the nonce up. Close it once a grant has a holder, or there is none.
  */
 public final class Claim implements AutoCloseable {
+    private static final String OF_MIDDLEWARE = "http/claim";
+
     private final Core core;
     private final Address address;
+    private final String verb;
     private final Map<String, Object> members;
     private final String nonce = UUID.randomUUID().toString();
     private final Sends markingSends = new Sends();
@@ -23,19 +27,34 @@ public final class Claim implements AutoCloseable {
     private boolean isGranted;
 
     public Claim(Core core, Address address, Map<String, Object> members) {
+        this(core, address, "claim", members);
+    }
+
+    /** The claim of a filter, whose node may have to find the key. */
+    public static Claim ofRequest(Core core, Address address, Map<String, Object> members) {
+        return new Claim(core, address, OF_MIDDLEWARE, members);
+    }
+
+    private Claim(Core core, Address address, String verb, Map<String, Object> members) {
         this.core = core;
         this.address = address;
+        this.verb = verb;
         this.members = new HashMap<>(members);
         this.members.put("nonce", nonce);
     }
 
     /** Claims the key, and waits for another caller until {@code waitUntil}. With the mark, a grant need not be marked. */
     public Reply send(boolean withMark, long waitUntil) {
-        Reply reply = withMark && core.marks().mayAsk() ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
+        boolean isOfMiddleware = verb.equals(OF_MIDDLEWARE);
+        boolean mayAsk = core.marks().mayAsk() && (!isOfMiddleware || core.marks().areTakenFromMiddleware());
+        Reply reply = withMark && mayAsk ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
         if (reply.is("in_doubt") && freesOwnGrant()) {
             return Replies.local("ended", "the lease ended before its grant arrived, and the key is free again");
         }
         isGranted = reply.is("granted");
+        if (isGranted && isOfMiddleware) {
+            core.marks().noteMiddlewareGrant(reply);
+        }
         return reply;
     }
 
@@ -49,6 +68,9 @@ public final class Claim implements AutoCloseable {
     }
 
     private Call release() {
+        if (verb.equals(OF_MIDDLEWARE)) {
+            return address.call("http/release", members).needingMarks(); // The node finds the key again.
+        }
         return address.call("release", Map.of("nonce", nonce)).needingMarks();
     }
 
@@ -63,7 +85,7 @@ public final class Claim implements AutoCloseable {
         var marking = new HashMap<>(members);
         marking.putAll(Map.of("mark", true, "not_after_ms", notAfterMs, "wait_ms", 0));
         core.marks().unreleased().add(this, address);
-        Reply reply = core.cluster().send(address.call("claim", marking).needingMarks(), core.timeoutMs(), markingSends);
+        Reply reply = core.cluster().send(address.call(verb, marking).needingMarks(), core.timeoutMs(), markingSends);
 
         long timeoutMs = core.timeoutMs();
         if (isMarkRefused(reply)) {
@@ -80,7 +102,7 @@ public final class Claim implements AutoCloseable {
 
     /** Whether a plain claim may succeed instead: the cluster is older, or this machine's clock is behind. */
     private static boolean isMarkRefused(Reply reply) {
-        boolean isUnknown = reply.is("invalid") && reply.text("field").orElse("").equals("mark");
+        boolean isUnknown = reply.is("invalid") && Set.of("mark", "not_after_ms").contains(reply.text("field").orElse(""));
         return reply.flag("definite") && (isUnknown || reply.is("version") || reply.is("too_late"));
     }
 
@@ -89,7 +111,7 @@ public final class Claim implements AutoCloseable {
             sentAt = Clock.now();
             long left = Math.max(waitUntil - sentAt, 0);
             members.put("wait_ms", Math.min(left, Cluster.HOLD_MAX_MS));
-            Reply reply = core.cluster().send(address.call("claim", members), timeoutMs);
+            Reply reply = core.cluster().send(address.call(verb, members), timeoutMs);
             if (!reply.is("in_flight") || left <= Cluster.HOLD_MAX_MS) {
                 return reply;
             }

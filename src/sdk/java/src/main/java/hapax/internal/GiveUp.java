@@ -14,8 +14,8 @@ final class GiveUp {
     private static final long CALL_TIMEOUT_MIN_MS = 10_000; // The client's timeout may be what was too short for the claim.
     private static final long INTERVAL_MIN_MS = 100;
     private static final long INTERVAL_MAX_MS = 10_000;
-    /** During an upgrade, one node may answer {@code version} although another has granted the mark. */
-    private static final Set<String> TRANSIENT = Set.of("quota", "version");
+    /** During an upgrade, one node may not know the call although another has granted the mark. */
+    private static final Set<String> TRANSIENT = Set.of("quota", "version", "not_found");
 
     private final Core core;
     private final Address address;
@@ -61,6 +61,8 @@ final class GiveUp {
                 stopAwaiting();
                 repeatAfter(notAfterMs + 1 - logTimeMs);
             }
+        } else if (reply.is("ignored")) { // The request has no key.
+            finish();
         } else if (reply.flag("definite") && !TRANSIENT.contains(reply.name())) {
             fail(reply.toString());
         } else {

@@ -15,7 +15,7 @@ final class Sends {
     }
 
     void got(Reply reply) {
-        if (reply.flag("definite") || reply.is("granted") || reply.is("replayed")) {
+        if (reply.flag("definite") || reply.is("granted") || reply.is("replayed") || reply.is("without_key")) {
             unanswered--;
         }
     }

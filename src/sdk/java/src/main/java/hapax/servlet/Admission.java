@@ -7,6 +7,7 @@ import hapax.Recovery;
 import hapax.Reply;
 import hapax.UnavailableException;
 import hapax.internal.Address;
+import hapax.internal.Claim;
 import hapax.internal.Clock;
 import hapax.internal.Cluster;
 import hapax.internal.Core;
@@ -26,7 +27,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.UUID;
 
 /** Decides whether one request runs: steps 2 to 6 of the middleware protocol. Its copy of the body ends with it. */
 final class Admission {
@@ -34,6 +34,8 @@ final class Admission {
     private static final long LEASE_MS = 10_000;
     private static final int LAPSED_GRANTS_MAX = 3;
     private static final int LABEL_BYTES_MAX = 256;
+    /** A claim that is given up stays in memory until its release is confirmed, so a larger request is marked apart. */
+    private static final int MARKING_BYTES_MAX = 16 << 10;
 
     sealed interface Decision {}
 
@@ -153,18 +155,21 @@ final class Admission {
         while (true) {
             long sentAt = Clock.now();
             boolean waits = reply != null && reply.is("in_flight");
-            members.put("nonce", UUID.randomUUID().toString());
-            members.put("wait_ms", waits ? Math.max(0, Math.min(until - sentAt, Cluster.HOLD_MAX_MS)) : 0);
-            try {
-                reply = core.send(address.call("http/claim", members));
-            } catch (UnavailableException e) {
-                return waits ? respond(address, reply) : unavailable(address, e, reply == null && e.isOutage());
+            boolean withMark = !waits && route.onFailure != OnFailure.RETRY && body.bytes().length <= MARKING_BYTES_MAX;
+            try (var claim = Claim.ofRequest(core, address, members)) {
+                try {
+                    reply = claim.send(withMark, waits ? Math.min(until, sentAt + Cluster.HOLD_MAX_MS) : sentAt);
+                } catch (UnavailableException e) {
+                    return waits ? respond(address, reply) : unavailable(address, e, reply == null && e.isOutage());
+                }
+                HttpForm.logWarnings(reply);
+                if (reply.is("granted")) {
+                    return begin(new Lease(core, address.withKey(Replies.key(reply)), members, reply, claim.sentAt()), reply);
+                }
             }
-            HttpForm.logWarnings(reply);
+
             if (OlderNodes.hasRefused(reply, members)) {
                 return new Respond(Refusals.notClaimed("version"));
-            } else if (reply.is("granted")) {
-                return begin(new Lease(core, address.withKey(Replies.key(reply)), members, reply, sentAt), reply);
             } else if (reply.is("without_key")) {
                 return new Pass(view());
             }

@@ -1,0 +1,93 @@
+package hapaxhttp
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"hapax"
+	"hapax/internal/testkit"
+	"hapax/internal/wire"
+)
+
+// marking returns a handler whose client has had a grant, and the verbs since then. Its response is the state of the mark.
+func marking(t *testing.T, handle func(*testkit.Call) *testkit.Answer, opts ...Option) (http.Handler, *hapax.Client, func() []string) {
+	relay := testkit.NewRelay(t, func(call *testkit.Call) *testkit.Answer {
+		if call.Verb == "release" { // This time ends the repetition, which would outlive the test.
+			return call.Forward().With("witness", map[string]any{"time_ms": 1 << 50})
+		}
+		return handle(call)
+	})
+	tenant := wire.Nonce()
+	c := testkit.Client(t, hapax.Config{Tenant: tenant, Nodes: []string{relay.URL}})
+	direct := testkit.Client(t, hapax.Config{Tenant: tenant})
+	handler := protect(c, func(w http.ResponseWriter, r *http.Request) {
+		run, _ := RunFrom(r.Context())
+		if record, _ := direct.Get(bg, run.Address(), hapax.GetParams{}); record.Marked {
+			w.Write([]byte("marked"))
+		}
+	}, opts...)
+
+	post(handler, "/", "", "Idempotency-Key", "first")
+	before := len(relay.Calls())
+	return handler, c, func() []string { return relay.Verbs()[before:] }
+}
+
+func TestARequestIsTwoCalls(t *testing.T) {
+	handler, _, verbs := marking(t, (*testkit.Call).Forward)
+	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
+	testkit.Equal(t, verbs(), []string{"claim+mark", "end"})
+}
+
+func TestALargeRequestIsMarkedApart(t *testing.T) {
+	handler, _, verbs := marking(t, (*testkit.Call).Forward)
+	testkit.Equal(t, post(handler, "/", strings.Repeat("x", maxMarkingBody+1)).Body.String(), "marked")
+	testkit.Equal(t, verbs(), []string{"claim", "renew+mark", "end"})
+}
+
+func TestADeliveryThatMayRunAgainIsNotMarked(t *testing.T) {
+	handler, _, verbs := marking(t, (*testkit.Call).Forward, Operation("hooks"), Webhook(GitHub, RetryOnFailure), KeyFrom("header:Idempotency-Key"))
+	testkit.Equal(t, post(handler, "/", "").Body.String(), "")
+	testkit.Equal(t, verbs(), []string{"claim", "end"})
+}
+
+func TestOlderNodesMarkApart(t *testing.T) {
+	handler, _, verbs := marking(t, func(call *testkit.Call) *testkit.Answer { return call.Forward().With("takes_mark", nil) })
+	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
+	testkit.Equal(t, verbs(), []string{"claim", "renew+mark", "end"})
+
+	handler, _, verbs = marking(t, func(call *testkit.Call) *testkit.Answer {
+		if call.Verb == "claim" && call.Marks() {
+			return testkit.Problem(http.StatusBadRequest, "invalid", true).With("field", "mark")
+		}
+		return call.Forward()
+	})
+	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
+	testkit.Equal(t, verbs(), []string{"claim+mark", "claim", "renew+mark", "end"})
+}
+
+// losing loses the answer to the first claim with the mark, and answers its copy with this reply.
+func losing(status int, reply string) func(*testkit.Call) *testkit.Answer {
+	return func(call *testkit.Call) *testkit.Answer {
+		if call.Verb == "claim" && call.Number == 3 {
+			return testkit.Problem(status, reply, true)
+		}
+		if answer := call.Forward(); call.Verb != "claim" || call.Number != 2 {
+			return answer
+		}
+		return nil
+	}
+}
+
+func TestALostGrantIsGivenUp(t *testing.T) {
+	handler, c, verbs := marking(t, losing(http.StatusForbidden, "forbidden"))
+	testkit.Equal(t, post(handler, "/", "").Code, http.StatusServiceUnavailable)
+	testkit.Is(t, c.Shutdown(bg), nil)
+	testkit.Equal(t, verbs(), []string{"claim+mark", "claim+mark", "release+mark"})
+	testkit.Equal(t, state(t, testkit.Client(t, hapax.Config{Tenant: (*wire.Client)(c).Tenant()})), hapax.StateOpen)
+}
+
+func TestTheDoubtOfALostGrantIsFreed(t *testing.T) {
+	handler, _, _ := marking(t, losing(http.StatusConflict, "in_doubt"))
+	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
+}

@@ -1,0 +1,101 @@
+package hapax.servlet;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import hapax.HapaxClient;
+import hapax.Verb;
+import hapax.harness.Environment;
+import hapax.harness.Relay;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** The claim of a filter carries the mark, once a node has said that it takes that. */
+class MarkingTest extends InTomcat {
+    private Relay relay;
+    private HapaxClient relayed;
+    private int callsBefore;
+
+    /** The handler responds with the state of the mark. */
+    private void serveAfterAGrant(Relay.Handler handler) throws Exception {
+        // This time ends the repetition, which would outlive the test.
+        relay = new Relay(call -> call.is("http/release") ? call.forward().atLogTime(1L << 50) : handler.handle(call));
+        relayed = Environment.client().tenant(client.tenant()).nodes(relay.url()).build();
+        options.client(relayed).strict(true);
+        serve((request, response) -> {
+            var key = IdempotencyFilter.execution(request).orElseThrow().key();
+            response.getWriter().print(client.call(Verb.GET, "http", key, Map.of()).flag("marked"));
+        });
+        post("/first");
+        callsBefore = relay.verbs().size();
+    }
+
+    private void assertVerbs(String... verbs) {
+        assertEquals(List.of(verbs), relay.verbs().stream().skip(callsBefore).toList());
+    }
+
+    /** Loses the answer to the first claim with the mark, and answers its copy with this reply. */
+    private static Relay.Handler losing(int status, String reply) {
+        return call -> {
+            if (call.is("http/claim") && call.number() == 3) {
+                return Relay.Answer.problem(status, reply, true);
+            }
+            Relay.Answer answer = call.forward();
+            return call.is("http/claim") && call.number() == 2 ? null : answer;
+        };
+    }
+
+    @AfterEach
+    void stop() {
+        relay.close();
+    }
+
+    @Test
+    void aRequestIsTwoCallsUnlessItIsLarge() throws Exception {
+        serveAfterAGrant(Relay.Request::forward);
+        assertEquals("true", post("/small").body());
+        assertEquals("true", post("/large", "text/plain", "x".repeat(20_000)).body());
+        assertVerbs("http/claim+mark", "http/end", "http/claim", "renew+mark", "http/end");
+    }
+
+    @Test
+    void aDeliveryThatMayRunAgainIsNotMarked() throws Exception {
+        options.webhook(Webhook.GITHUB, OnFailure.RETRY).keyFrom("header:Idempotency-Key").operation("hooks");
+        serveAfterAGrant(Relay.Request::forward);
+        post("/k");
+        assertEquals(List.of(), relay.verbs().stream().filter(it -> it.endsWith("+mark")).toList());
+    }
+
+    @Test
+    void olderNodesAreNotAskedForTheMark() throws Exception {
+        serveAfterAGrant(call -> call.forward().with("takes_mark", null));
+        assertEquals("true", post("/k").body());
+        assertVerbs("http/claim", "renew+mark", "http/end");
+    }
+
+    @Test
+    void aRefusedMarkIsSetApart() throws Exception {
+        serveAfterAGrant(call -> call.is("http/claim") && call.marks()
+                ? Relay.Answer.problem(400, "invalid", true).with("field", "not_after_ms") : call.forward());
+        assertEquals("true", post("/k").body());
+        assertVerbs("http/claim+mark", "http/claim", "renew+mark", "http/end");
+    }
+
+    @Test
+    void aLostGrantIsGivenUp() throws Exception {
+        serveAfterAGrant(losing(403, "forbidden"));
+        assertEquals(503, post("/k").statusCode());
+        assertTrue(relayed.close(Duration.ofSeconds(30)));
+        assertVerbs("http/claim+mark", "http/claim+mark", "http/release");
+        assertEquals("open", state("/k"));
+    }
+
+    @Test
+    void theDoubtOfALostGrantIsFreed() throws Exception {
+        serveAfterAGrant(losing(409, "in_doubt"));
+        assertEquals("true", post("/k").body());
+    }
+}

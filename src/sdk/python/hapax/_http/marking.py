@@ -1,0 +1,74 @@
+"""A middleware's claim with one nonce, which carries the mark if the nodes take that.
+
+The rules are those of `execute`. The node finds the key, so the nonce is given up by sending the same request again."""
+
+import json
+import time
+import uuid
+from functools import partial
+from typing import Final
+
+from .._client import Client
+from .._clock import now
+from .._marking import Sends, refuses_mark
+from ..errors import Answer, HapaxError
+from .execution import CALL_TIMEOUT_S
+
+#: A claim that is given up stays in memory until its release is confirmed, so a larger request is marked apart.
+MARKING_BYTES_MAX: Final = 16 << 10
+
+
+class Claimant:
+    """`claim` is called once. A grant that it returns must get a holder."""
+
+    def __init__(self, client: Client, members: Answer, traceparent: str | None) -> None:
+        self._client, self._traceparent = client, traceparent
+        self._members = {**members, "nonce": str(uuid.uuid4())}
+        self._sends = Sends()
+        self._not_after_ms = 0
+        #: When the last call began, from which its lease counts.
+        self.sent = now()
+
+    def claim(self, wait_ms: int, mark: bool) -> Answer:
+        """The answer, which may be an error's."""
+        answer: Answer = {}
+        try:
+            answer = self._claim(wait_ms, mark)
+            if answer["reply"] == "in_doubt" and self._frees_own_grant():
+                return {"reply": "ended", "detail": "the lease ended before its grant arrived, and the key is free again"}
+            return answer
+        finally:
+            if answer.get("reply") == "granted":
+                self._client._marks.are_taken_from_middleware = answer.get("takes_mark") is True
+            elif self._sends.unrefuted:
+                self._give_up()
+
+    def _claim(self, wait_ms: int, mark: bool) -> Answer:
+        marks, timeout = self._client._marks, CALL_TIMEOUT_S
+        if mark and not wait_ms and marks.are_taken_from_middleware and marks.are_usable:
+            self._not_after_ms = int((time.time() + timeout) * 1000)
+            answer = self._ask("claim", {"mark": True, "not_after_ms": self._not_after_ms}, timeout, self._sends)
+            if not refuses_mark(answer):
+                return answer
+            marks.refused()
+            timeout = max(self.sent + timeout - now(), 0.001)
+        self.sent = now()
+        return self._ask("claim", {"wait_ms": wait_ms}, timeout)
+
+    def _frees_own_grant(self) -> bool:
+        """Whether a doubt came from a lost grant to this nonce, which is now released."""
+        return self._sends.unrefuted > 0 and self._release(CALL_TIMEOUT_S)["reply"] == "released"
+
+    def _give_up(self) -> None:
+        subject = f"{self._members['operation']} in {self._members['tenant']}"
+        self._client._marks.give_ups.add(subject, partial(self._release, self._client._timeout), self._not_after_ms)
+
+    def _release(self, timeout: float) -> Answer:
+        return self._ask("release", {}, timeout, Sends())
+
+    def _ask(self, verb: str, more: Answer, timeout: float, sends: Sends | None = None) -> Answer:
+        body = json.dumps({**self._members, **more}).encode()
+        try:
+            return self._client._ask(f"/v1/http/{verb}", body, timeout, more.get("wait_ms", 0) / 1000, self._traceparent, sends)
+        except HapaxError as error:
+            return error.answer

@@ -1,0 +1,59 @@
+/**
+ * A middleware's claim with one nonce, which carries the mark if the nodes take that.
+ *
+ * Contract: the rules are those of `execute`. The node finds the key, so the nonce is given up by sending the same request again.
+ */
+"use strict";
+const { randomUUID } = require("../builtins.cjs").crypto;
+const { now } = require("../calls.cjs");
+const { refusesMark } = require("../marking.cjs");
+const { Sends } = require("../sends.cjs");
+const { callNode } = require("./node-calls.cjs");
+
+/** @import { Answer } from "../calls.cjs" */
+/** @import { Client } from "../client.cjs" */
+
+/** A claim that is given up stays in memory until its release is confirmed, so a larger request is marked apart. */
+const MARKING_BYTES_MAX = 16 << 10;
+
+/**
+ * As `callNode`, with a new nonce. A grant that it returns must get a holder.
+ * @param {Client} client @param {Answer} members @param {boolean} mark @returns {Promise<Answer>}
+ */
+async function claimOnce(client, members, mark) {
+  const claim = { ...members, nonce: randomUUID() };
+  const marks = client._marks;
+  const asksForMark = mark && !members.wait_ms && Buffer.byteLength(members.http.body, "base64") <= MARKING_BYTES_MAX;
+  const isTaken = marks.areTakenFromMiddleware && marks.areUsable;
+  const answer = await (asksForMark && isTaken ? claimMarking(client, claim) : callNode(client, "claim", claim));
+  if (answer.reply === "granted") marks.areTakenFromMiddleware = answer.takes_mark === true;
+  return answer;
+}
+
+/** @param {Client} client @param {Answer} claim @returns {Promise<Answer>} */
+async function claimMarking(client, claim) {
+  const sends = new Sends();
+  const until = now() + claim.timeout_ms;
+  const notAfterMs = Math.ceil(Date.now() + claim.timeout_ms);
+  /** @param {number} [timeout_ms] */
+  const release = (timeout_ms) => client._callHttp("release", { ...claim, timeout_ms, _sends: new Sends() });
+
+  let isGranted = false;
+  try {
+    const answer = await callNode(client, "claim", { ...claim, mark: true, not_after_ms: notAfterMs, _sends: sends }).catch((error) => {
+      if (!refusesMark(error)) throw error;
+      client._marks.refused();
+      return callNode(client, "claim", { ...claim, timeout_ms: Math.max(until - now(), 0) });
+    });
+    isGranted = answer.reply === "granted";
+    if (answer.reply !== "in_doubt" || !sends.mayHaveEffect) return answer;
+
+    // The doubt may come from a lost grant to this nonce.
+    const freed = await release(claim.timeout_ms).catch(() => undefined);
+    return freed?.reply === "released" ? { reply: "ended" } : answer;
+  } finally {
+    if (!isGranted && sends.mayHaveEffect) client._marks.giveUps.add(claim, release, notAfterMs);
+  }
+}
+
+module.exports = { claimOnce };

@@ -1,0 +1,73 @@
+/** The claim of a middleware carries the mark, once a node has said that it takes that. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Client } from "hapax";
+import { withIdempotency } from "hapax/fetch";
+import { HOOK, Order, STRICT, warningsOf } from "../test-support/http.js";
+import { forward, problem, startProxy } from "../test-support/proxy.js";
+
+const changed = async (request, members) => {
+  const { status, answer } = await forward(request);
+  return { status, answer: { ...answer, ...members } };
+};
+
+/** The handler responds with the state of the mark. */
+async function afterAGrant(t, treat = forward, options = STRICT) {
+  // This time ends the repetition, which would outlive the test.
+  const { url, requests } = await startProxy(t, (it) => (it.verb === "http/release" ? changed(it, { witness: { time_ms: 2 ** 50 } }) : treat(it)));
+  const client = new Client({ nodes: url });
+  const handle = async (request) => {
+    const record = await new Client().call("get", options.operation ?? "http", request.headers.get("idempotency-key"));
+    return new Response(String(record.marked));
+  };
+  const route = withIdempotency({ ...options, client }, handle);
+  await route(new Order().request());
+  requests.length = 0;
+
+  const post = async (init) => (await route(new Order().request(init))).text();
+  return { client, route, post, verbs: () => requests.map(({ verb, body }) => verb + (body.mark ? "+mark" : "")) };
+}
+
+/** Loses the answer to the first claim with the mark, and answers its copy with this refusal. */
+function losing(refusal) {
+  const script = [(request) => forward(request).then(() => undefined), () => refusal];
+  return (request) => ((request.body.not_after_ms && script.shift()) || forward)(request);
+}
+
+test("a request is two calls unless it is large", async (t) => {
+  const { post, verbs } = await afterAGrant(t);
+  assert.deepEqual([await post(), await post({ body: "x".repeat(20_000) })], ["true", "true"]);
+  assert.deepEqual(verbs(), ["http/claim+mark", "http/end", "http/claim", "renew+mark", "http/end"]);
+});
+
+test("a delivery that may run again is not marked", async (t) => {
+  const { post, verbs } = await afterAGrant(t, forward, { ...HOOK, on_failure: "retry" });
+  assert.deepEqual([await post(), verbs()], ["false", ["http/claim", "http/end"]]);
+});
+
+test("older nodes are not asked for the mark", async (t) => {
+  const { post, verbs } = await afterAGrant(t, (request) => changed(request, { takes_mark: undefined }));
+  assert.deepEqual([await post(), verbs()], ["true", ["http/claim", "renew+mark", "http/end"]]);
+});
+
+test("a refused mark is set apart", async (t) => {
+  for (const refusal of [problem(400, "invalid", { field: "mark" }), problem(503, "version")]) {
+    const { post, verbs } = await afterAGrant(t, (request) => (request.body.not_after_ms ? refusal : forward(request)));
+    assert.deepEqual([await post(), verbs()], ["true", ["http/claim+mark", "http/claim", "renew+mark", "http/end"]]);
+  }
+});
+
+test("a lost grant is given up", async (t) => {
+  warningsOf(t);
+  const { client, route, verbs } = await afterAGrant(t, losing(problem(403, "forbidden")));
+  const order = new Order();
+  assert.equal((await route(order.request())).status, 503);
+  await client.close();
+  assert.deepEqual([verbs(), await order.state()], [["http/claim+mark", "http/claim+mark", "http/release"], "open"]);
+});
+
+test("the doubt of a lost grant is freed", async (t) => {
+  const { client, post } = await afterAGrant(t, losing(problem(409, "in_doubt", { http: { status: 409, headers: [], body: "" } })));
+  assert.equal(await post(), "true");
+  await client.close();
+});

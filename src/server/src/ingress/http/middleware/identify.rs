@@ -1,0 +1,49 @@
+//! Finds the key and the fingerprint of the request in a middleware's claim.
+
+use super::bodies::{self, HttpClaim};
+use crate::ingress::http::body::Text;
+use crate::ingress::http::shared_fields;
+use axum::http::request::Parts;
+use hapax_client::http_rules::remote::Keyed;
+use hapax_client::http_rules::{Problem, Route};
+use hapax_core::{ErrorCode, Refusal};
+
+/// A larger request, and any that is compressed, is identified on another thread: parsing it takes milliseconds.
+const INLINE_BYTES_MAX: usize = 16 << 10;
+
+/// What the route has made of a request, that route, and the request's head.
+pub(super) type Identified = (Result<Option<Keyed>, Problem>, Route, Parts);
+
+/// The outer error is a fault of the call, and the inner one a malformed request. `reserved` is the memory of the call.
+pub(super) async fn identify(
+    call: HttpClaim,
+    reserved: Text,
+) -> Result<Result<Identified, Problem>, Refusal> {
+    let route = bodies::route(call.route, &call.operation)?;
+    let found =
+        call.key.as_ref().map(|key| shared_fields::key_bytes(&key.0, call.key_encoding)).transpose()?;
+    let (request, body) = match call.http.into_parts() {
+        Ok(parts) => parts,
+        Err(problem) => return Ok(Err(problem)),
+    };
+
+    let is_slow = body.len() > INLINE_BYTES_MAX || request.headers.contains_key("content-encoding");
+    let identify = move || {
+        let _until_identified = reserved;
+        (route.keyed(&request, &body, found), route, request)
+    };
+    let identified = if is_slow { aside(identify).await } else { Some(identify()) };
+    identified.map(Ok).ok_or_else(|| Refusal::definite(ErrorCode::Unavailable, "the node is stopping"))
+}
+
+/// Runs slow work on another thread. Few at a time: the replicas need those threads and the processor too, and a parsed
+/// body takes many times its size.
+async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    static SLOTS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
+    let slot = SLOTS.acquire().await.ok()?;
+    hapax_host::env::aside(move || {
+        let _until_done = slot;
+        work()
+    })
+    .await
+}
