@@ -40,13 +40,18 @@ func (c *Client) send(caller, lifetime context.Context, req request, timeout tim
 	outage, allOutdated := true, true
 	var backoff time.Duration
 	var why string
+	try := (*node).try
+	if timeout > maxAloneTimeout {
+		try = (*node).tryFirst
+	}
 	for lifetime.Err() == nil {
 		patience := tryTimeout
 		if tries.first { // Each node gets its share, so that a silent one cannot use up all the time.
 			patience = min(patience, timeout/time.Duration(len(c.nodes)))
 		}
 		n, left := c.nodes[tries.node], time.Until(deadline)
-		reply, failed, err := n.try(ctx, req, min(left, req.wait+patience))
+		reply, failed, err := try(n, ctx, req, min(left, req.wait+patience))
+		try = (*node).try
 		if failed == none {
 			tries.answered()
 			c.followHint(tries.node, reply.leader)

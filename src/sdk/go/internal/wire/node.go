@@ -22,6 +22,8 @@ const (
 	idleTimeout    = time.Minute // A node closes a connection after 75 s.
 	maxIdle        = 64
 	maxReply       = 16 << 20
+
+	statusInBody = -1 // of an answer in a batch
 )
 
 type request struct {
@@ -31,6 +33,12 @@ type request struct {
 	traceparent string
 	needsMarks  bool  // The error "version" is an answer, since the call has no use for a later upgrade.
 	unanswered  *bool // for a claim: if not nil, it is set when a try has an unknown effect
+}
+
+func (r request) noteUnanswered() {
+	if r.unanswered != nil {
+		*r.unanswered = true
+	}
 }
 
 func (r request) fromMiddleware() bool {
@@ -51,6 +59,7 @@ type node struct {
 	security   securityDir
 	transport  *http.Transport
 	lent       http.RoundTripper // the application's, which replaces transport; its connections are left alone
+	batches    batches
 }
 
 func newNode(address string, security securityDir, open bool) (*node, error) {
@@ -72,40 +81,59 @@ func newNode(address string, security securityDir, open bool) (*node, error) {
 }
 
 // try sends req once. With the failure none, reply and error are the node's answer.
-func (n *node) try(ctx context.Context, req request, timeout time.Duration) (reply *Reply, failed failure, err error) {
-	var conn net.Conn
-	defer func() {
-		mayBeSent := conn != nil || n.lent != nil
-		if req.unanswered != nil && mayBeSent && !isClaimAnswered(reply, err) {
-			*req.unanswered = true
-		}
-	}()
+func (n *node) try(ctx context.Context, req request, timeout time.Duration) (*Reply, failure, error) {
 	tryCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if n.lent == nil {
-		tryCtx = httptrace.WithClientTrace(tryCtx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn }})
-	}
+	result := n.exchange(tryCtx, req)
+	reply, failed, err := result.judge(req)
 
-	response, data, err := n.exchange(tryCtx, req)
-	if err != nil {
-		if ctx.Err() == nil {
-			n.transport.CloseIdleConnections() // They are probably as dead as this one.
-		}
-		failed, err = judgeError(err)
-		return nil, failed, err
-	}
-	reply, failed, err = judgeResponse(req, response.StatusCode, data)
-	if failed == none {
-		reply.leader = response.Header.Get(leaderHeader)
-	} else if failed != shedding && conn != nil {
+	switch {
+	case result.err != nil && ctx.Err() == nil:
+		n.transport.CloseIdleConnections() // They are probably as dead as this one.
+	case result.err == nil && failed != none && failed != shedding && result.conn != nil:
 		// Through a load balancer, only a new connection can reach another node.
 		n.transport.CloseIdleConnections()
-		conn.Close()
+		result.conn.Close()
 	}
 	return reply, failed, err
 }
 
-func (n *node) exchange(ctx context.Context, req request) (*http.Response, []byte, error) {
+// exchanged is the result of one HTTP request.
+type exchanged struct {
+	conn      net.Conn
+	mayBeSent bool
+	status    int // 0 with an error
+	leader    string
+	data      []byte
+	err       error
+}
+
+func (n *node) exchange(ctx context.Context, req request) (result exchanged) {
+	if n.lent == nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { result.conn = info.Conn }})
+	}
+	response, data, err := n.roundTrip(ctx, req)
+	result.mayBeSent, result.err = result.conn != nil || n.lent != nil, err
+	if err == nil {
+		result.status, result.leader, result.data = response.StatusCode, response.Header.Get(leaderHeader), data
+	}
+	return result
+}
+
+// judge returns what the result means for a call.
+func (e exchanged) judge(req request) (reply *Reply, failed failure, err error) {
+	if e.err != nil {
+		failed, err = judgeError(e.err)
+	} else if reply, failed, err = judgeResponse(req, e.status, e.data); failed == none {
+		reply.leader = e.leader
+	}
+	if e.mayBeSent && !isClaimAnswered(reply, err) {
+		req.noteUnanswered()
+	}
+	return reply, failed, err
+}
+
+func (n *node) roundTrip(ctx context.Context, req request) (*http.Response, []byte, error) {
 	method := http.MethodPost
 	if req.body == nil {
 		method = http.MethodGet
@@ -159,6 +187,11 @@ func judgeResponse(req request, status int, data []byte) (*Reply, failure, error
 			return nil, broken, err
 		}
 		return nil, unusable, fmt.Errorf("%w: %s", err, wrongPortHint)
+	}
+	if status == statusInBody {
+		if status = reply.Status; status == 0 {
+			return nil, broken, errNotABatch
+		}
 	}
 	refusal := &Error{Reply: reply}
 	switch {

@@ -6,12 +6,10 @@ import java.io.IOException;
 import java.net.ProtocolException;
 import java.net.URI;
 import java.net.http.HttpClient;
-import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -30,13 +28,13 @@ public final class Cluster {
     private static final int BODY_BYTES_MAX = 1 << 20;
     private static final String TLS_ALERT = "\u0015\u0003";
     private static final String SPEAKS_TLS = "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
-    private static final String WRONG_PORT = "is this the port of the HTTP API (7431 by default)?";
     /** How the HTTP client quotes an unfinished first line that cannot become a status line. */
     private static final Pattern NOT_HTTP = Pattern.compile("status line, receiving \\[(?!HTTP/|(H|HT|HTT|HTTP)?])");
     private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]{1,3}){3}|\\[::1]");
 
     private final List<URI> nodes;
     private final Transport transport;
+    private final List<Batches> batches;
     private final AtomicInteger preferred = new AtomicInteger();
     private final Hints hints;
 
@@ -46,6 +44,7 @@ public final class Cluster {
         nodes = addresses.stream().map(address -> node(address.strip(), security != null, isOpen)).toList();
         hints = new Hints(nodes, preferred, Clock::now);
         transport = new Transport(security, lent);
+        batches = nodes.stream().map(node -> new Batches(transport, node)).toList();
     }
 
     private static URI node(String address, boolean hasCredentials, boolean isOpen) {
@@ -122,6 +121,7 @@ public final class Cluster {
         long until = Clock.now() + timeoutMs + call.holdMs();
         long backoff = 0; // What fails first may be a connection that the node had closed.
         boolean isOutage = true;
+        boolean mayShare = timeoutMs > Batches.ALONE_TIMEOUT_MAX_MS;
         String why = "there was no time";
         for (long left = until - Clock.now(); left > 0; left = until - Clock.now()) {
             if (Thread.interrupted()) {
@@ -133,13 +133,14 @@ public final class Cluster {
             long patience = Math.min(ANSWER_TIMEOUT_MS, rounds.isFirst() ? timeoutMs / nodes.size() + 1 : timeoutMs);
             try {
                 sends.began();
-                HttpResponse<String> response = transport.send(node, call, Math.min(left, call.holdMs() + patience));
-                Reply reply = parse(response);
+                long tryMs = Math.min(left, call.holdMs() + patience);
+                Answered answered = mayShare ? batches.get(index).send(call, tryMs) : batches.get(index).sendAlone(call, tryMs);
+                Reply reply = answered.reply();
                 sends.got(reply);
                 boolean isOutdated = call.isOfMiddleware() && reply.is("not_found");
-                if (isOutdated ? rounds.areOthersOutdated() : !isTransient(call, response.statusCode(), reply)) {
+                if (isOutdated ? rounds.areOthersOutdated() : !isTransient(call, answered.status(), reply)) {
                     rounds.answered();
-                    hints.answered(index, response.headers().firstValue(Hints.HEADER).orElse(""));
+                    hints.answered(index, answered.leader());
                     return reply;
                 }
                 isOutage &= reply.is("unavailable") || reply.is("deadline");
@@ -161,6 +162,7 @@ public final class Cluster {
                 isOutage &= !isMistake;
                 rounds.failed(Rounds.Failure.BROKEN);
             }
+            mayShare = false;
             hints.failed(index);
             long pause = ThreadLocalRandom.current().nextLong(backoff / 2, backoff + 1);
             TimeUnit.MILLISECONDS.sleep(Math.min(pause, until - Clock.now()));
@@ -182,7 +184,7 @@ public final class Cluster {
         }
         String text = error.toString();
         if (NOT_HTTP.matcher(text).find() || text.contains("Invalid status line")) {
-            return "it does not speak HTTP: " + WRONG_PORT;
+            return "it does not speak HTTP: " + Answered.WRONG_PORT;
         }
         if (text.contains("PKIX path")) {
             return text + ": HAPAX_SECURITY_DIR must have this cluster's ca.crt";
@@ -198,18 +200,5 @@ public final class Cluster {
     private static boolean isTransient(Call call, int status, Reply reply) {
         boolean hasFallback = call.needsMarks() || call.path().equals("/v1/resolve");
         return (status == 503 || status == 504) && !(hasFallback && reply.is("version") && reply.flag("definite"));
-    }
-
-    private static Reply parse(HttpResponse<String> response) throws IOException {
-        try {
-            Map<String, Object> members = Json.object(Json.parse(response.body()));
-            Check.that(members.get("reply") instanceof String, "it has no reply");
-            return new Reply(members);
-        } catch (IllegalArgumentException e) {
-            int status = response.statusCode();
-            String text = "status " + status + ", and not from a node";
-            boolean isProxyWithoutNodes = status >= 502 && status <= 504;
-            throw isProxyWithoutNodes ? new IOException(text, e) : new ProtocolException(text + ": " + WRONG_PORT);
-        }
     }
 }

@@ -35,6 +35,10 @@ final class Transport {
         }
     }
 
+    boolean isLent() {
+        return lent != null;
+    }
+
     HttpResponse<String> send(URI node, Call call, long timeoutMs) throws IOException, InterruptedException {
         reloadIfDue();
         Connections connections = current;
