@@ -67,12 +67,13 @@ async fn a_result_leaves_the_log_of_every_node_in_time_although_nobody_calls() {
     const RESULT: &str = "<what a caller may ask to erase>";
     let setup = Setup::of(3);
     let timing = Timing { rest_ms: 100, tick_ms: 200, erasure_hour_ms: 300, ..setup.timing };
-    let cluster = Cluster::form_with(Setup { shards: 1, timing, ..setup }).await;
+    // A simulated disk fills each new file with zeros. With long ones, these renewals would leave a busy writer no time for votes.
+    let cluster = Cluster::form_with(Setup { shards: 1, timing, segment_bytes: 512 << 10, ..setup }).await;
     let in_log = |cluster: &Cluster, i: usize| {
         let Storage::Simulated(disk, _) = &cluster.homes[i].storage else { panic!("a simulated disk") };
         let dir = Path::new("/node/log");
         let mut files = disk.list(dir).unwrap().into_iter().filter_map(|name| disk.contents(&dir.join(name)));
-        files.any(|bytes| String::from_utf8_lossy(&bytes[..bytes.len().min(1 << 20)]).contains(RESULT))
+        files.any(|bytes| String::from_utf8_lossy(&bytes).contains(RESULT))
     };
 
     let token = token_of(&cluster.ask(0, claim("key", 1, 0)).await);

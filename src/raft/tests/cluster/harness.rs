@@ -25,6 +25,8 @@ pub(crate) struct Setup {
     pub(crate) policies: PolicyTable,
     pub(crate) limits: NodeLimits,
     pub(crate) timing: Timing,
+    /// The length of a log's files.
+    pub(crate) segment_bytes: u32,
     /// Most tests want a leader on each node.
     pub(crate) spread_leaders: bool,
     /// What each node says that its policies are, where they are not alike.
@@ -61,6 +63,7 @@ impl Setup {
                 snapshot_reply_ms: 600_000,
                 ..Timing::default()
             },
+            segment_bytes: 8 << 20,
             spread_leaders: true,
             policy_digests: Vec::new(),
             digested: "policies",
@@ -147,6 +150,7 @@ impl Cluster {
             limits: self.setup.limits,
             timing: self.setup.timing,
             shards: self.setup.shards,
+            segment_bytes: self.setup.segment_bytes,
             spread_leaders: self.setup.spread_leaders,
         }
     }

@@ -88,6 +88,7 @@ pub(crate) struct Plan {
     pub(crate) limits: NodeLimits,
     pub(crate) timing: Timing,
     pub(crate) shards: u32,
+    pub(crate) segment_bytes: u32,
     pub(crate) spread_leaders: bool,
 }
 
@@ -189,9 +190,10 @@ async fn open(
     let env = clock.env();
     let log_config = LogConfig {
         clock: Arc::new(move || Duration::from_millis(clock.sync_clock_ms.load(Ordering::Relaxed))),
-        segment_bytes: 8 << 20,
-        entry_bytes_max: 1 << 20,
-        write_bytes_max: 2 << 20,
+        segment_bytes: plan.segment_bytes.into(),
+        entry_bytes_max: plan.segment_bytes as usize / 8,
+        write_bytes_max: plan.segment_bytes as usize / 4,
+        rewrite_bytes_max: plan.segment_bytes as usize / 8,
         ..LogConfig::default()
     };
     // As a server has it: without a reserve the store writes until a write fails, and is over then.

@@ -282,8 +282,9 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
 }
 
 fn largest_table(keyspaces: &Path) -> std::path::PathBuf {
-    let tables =
-        std::fs::read_dir(keyspaces).unwrap().flatten().map(|keyspace| keyspace.path().join("tables"));
+    // The first one has the names of the others.
+    let keyspaces = std::fs::read_dir(keyspaces).unwrap().flatten().filter(|it| it.file_name() != "0");
+    let tables = keyspaces.map(|keyspace| keyspace.path().join("tables"));
     let tables = tables.filter_map(|tables| std::fs::read_dir(tables).ok()).flatten().flatten();
     tables.map(|table| table.path()).max_by_key(|table| table.metadata().map_or(0, |it| it.len())).unwrap()
 }
