@@ -59,6 +59,15 @@ pub(crate) fn fork(
     }
 }
 
+/// The index up to which a feed needs neither log nor leftovers.
+///
+/// A pull is sent while the batch before it commits. If that fails, a feed that has reached the seal comes back from before it. So
+/// only a pull for the new slice shows that it has forked.
+pub(crate) fn passed_index(asked: Slice, cursor: &Cursor, split: Option<&Split>) -> u64 {
+    let before_seal = split.filter(|it| it.slice != asked).and_then(|it| it.since.checked_sub(1));
+    cursor.index.min(before_seal.unwrap_or(u64::MAX))
+}
+
 /// Whether these records may be sent from a parent whose child may have changed them since.
 ///
 /// A standby takes one version after the other. But a new home merges each with its own, and would list a conflict for a claim

@@ -91,7 +91,8 @@ pub(in crate::regions) async fn batch(
     let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
 
     // With the entry at the cursor, which shows its history.
-    state.retained_log.feed(ask.route, cursor.index.saturating_sub(1));
+    let passed = fork::passed_index(asked, &cursor, source.meta.split.get());
+    state.retained_log.feed(ask.route, passed.saturating_sub(1));
     let part = leaders::read(move || source.part_after(cursor, fork, is_scan)).await?;
 
     match part {

@@ -1,6 +1,6 @@
 //! Feeds of shards that split (P13 of splits).
 
-use crate::regions::rules::fork::{Fork, fork, scans};
+use crate::regions::rules::fork::{Fork, fork, passed_index, scans};
 use crate::regions::rules::{FeedCursors, WantedFeeds};
 use hapax_core::split::{DropCursor, Phase, Scan, Slice, Split};
 use hapax_core::{LogTime, Token};
@@ -17,10 +17,21 @@ fn at(index: u64) -> Cursor {
     Cursor { seeded: SEEDED, index, position: Token::from(50), ..Cursor::default() }
 }
 
-/// The answer of shard 1 of 2, after it has split.
+/// Shard 1 of 2, after it has split.
+fn parent(phase: Phase) -> Split {
+    Split { slice: slice(1, 4), attempt: 1, phase, since: SEAL, lost_until: Default::default() }
+}
+
 fn after_seal(cursor: &Cursor, phase: Phase) -> Fork {
-    let split = Split { slice: slice(1, 4), attempt: 1, phase, since: SEAL, lost_until: Default::default() };
-    fork(slice(1, 2), cursor, split.slice, Some(&split), SEEDED)
+    fork(slice(1, 2), cursor, slice(1, 4), Some(&parent(phase)), SEEDED)
+}
+
+#[test]
+fn a_feed_has_passed_the_seal_only_when_it_pulls_the_new_slice() {
+    let passed = |asked, index| passed_index(asked, &at(index), Some(&parent(Phase::Sealed)));
+    assert_eq!([40, SEAL, SEAL + 9].map(|index| passed(slice(1, 2), index)), [40, SEAL - 1, SEAL - 1]);
+    assert_eq!(passed(slice(1, 4), SEAL), SEAL);
+    assert_eq!(passed_index(slice(1, 2), &at(SEAL), None), SEAL);
 }
 
 #[test]
