@@ -136,6 +136,7 @@ finish() {
     [ "$status" = 0 ] || echo 'the run FAILED'
     # Again at the very end, which is all that some readers of a long output keep.
     print_failed_tests "${failed_logs[@]}"
+    print_reasons <(cat /dev/null "${failed_logs[@]}") | grep -m 3 -A 2 -E '^Error: |panicked at '
     print_count "${logs[@]}"
     rm -rf --one-file-system "$CI_WORK"
     exit "$status"

@@ -112,6 +112,11 @@ class Runner(unittest.TestCase):
         self.ran(first=f"{prints}; false", second="echo 'FAILED as it must'", status=1)
         self.assertEqual(self.output.splitlines()[-5:-1], ["the run FAILED", *failures])
 
+    def test_the_last_lines_say_why_a_test_failed(self):
+        log = ["test a ... FAILED", "---- a stdout ----", "the log of a node", "Error: 3 is not 4", "failures:"]
+        self.ran(first="printf '%s\\n' " + " ".join(map(repr, log)) + "; false", status=1)
+        self.assertEqual(self.output.splitlines()[-4:-1], ["the run FAILED", "test a ... FAILED", "Error: 3 is not 4"])
+
     def test_a_hung_phase_ends_with_its_children(self):
         tests = "printf 'test %s has been running for over 60 seconds\\n' a::slow b::hung; echo 'test a::slow ... ok'"
         self.ran("full", "last", last=f"{tests}; {HANGS}", PHASE_TIMEOUT="2s", status=1)
