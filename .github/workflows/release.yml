@@ -32,7 +32,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: rustup toolchain install
+      - run: rustup toolchain install && rustup component add llvm-tools
       - uses: azure/setup-helm@v4
       - uses: actions/setup-go@v5
         with:
