@@ -3,6 +3,7 @@ package hapaxhttp
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"hapax"
@@ -90,4 +91,35 @@ func TestALostGrantIsGivenUp(t *testing.T) {
 func TestTheDoubtOfALostGrantIsFreed(t *testing.T) {
 	handler, _, _ := marking(t, losing(http.StatusConflict, "in_doubt"))
 	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
+}
+
+// The claim takes effect, but no answer arrives. Giving it up would vouch that nothing has happened.
+func TestTheKeyOfAnUnprotectedRunIsNotReleased(t *testing.T) {
+	for name, body := range map[string]string{"marked apart": strings.Repeat("x", maxMarkingBody+1), "marked within": ""} {
+		t.Run(name, func(t *testing.T) {
+			var isMute atomic.Bool
+			relay := testkit.NewRelay(t, func(call *testkit.Call) *testkit.Answer {
+				answer := call.Forward()
+				if call.Verb == "release" {
+					return answer.With("witness", map[string]any{"time_ms": 1 << 50})
+				} else if isMute.Load() {
+					return nil
+				}
+				return answer
+			})
+			tenant, runs := wire.Nonce(), 0
+			c := testkit.Client(t, hapax.Config{Tenant: tenant, Nodes: []string{relay.URL}})
+			count := func(http.ResponseWriter, *http.Request) { runs++ }
+			handler := protect(c, count, PassWhenUnavailable(true))
+			post(handler, "/", "", "Idempotency-Key", "first")
+
+			runs = 0
+			isMute.Store(true)
+			testkit.Equal(t, post(handler, "/", body).Code, http.StatusOK)
+			testkit.Is(t, c.Shutdown(bg), nil)
+
+			post(protect(testkit.Client(t, hapax.Config{Tenant: tenant}), count, Wait(0)), "/", body)
+			testkit.Equal(t, runs, 1)
+		})
+	}
 }
