@@ -207,13 +207,13 @@ pub fn apply_entry<R: Records>(
     Ok(replies)
 }
 
-/// Whether a shard without routes must apply a command as one with routes does: a release of a doubt from before a loss of
+/// Whether a shard without routes must apply a command as one with routes does: a release of a claim from before a loss of
 /// records leaves a note in the record's ancestry.
 fn needs_ancestry(command: &Command, found: Option<&Record>, lost_below: Token) -> bool {
     let is_after_loss = command.format >= 4 && !lost_below.is_none();
     match command.verb {
         Verb::Region(_) => true,
-        Verb::Resolve(_) => is_after_loss,
+        Verb::Resolve(_) | Verb::Release(_) | Verb::GiveUp(_) => is_after_loss,
         _ => is_after_loss && found.is_some_and(|record| record.routed.is_some()),
     }
 }

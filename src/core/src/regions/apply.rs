@@ -117,6 +117,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             Transition::keep(Reply::Changed)
         }
         Verb::Resolve(_) => partial_release::note(decided(), &command.address, found, site),
+        Verb::Release(_) | Verb::GiveUp(_) => partial_release::note_holder(decided(), found, site),
         Verb::Import(_) => conflict::keep_doubt(decided(), found, now),
         Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),

@@ -15,15 +15,27 @@ use std::sync::Arc;
 
 /// Notes in the record that a verdict without a condition has opened what that verdict may have missed.
 pub(super) fn note(
-    mut decided: Transition,
+    decided: Transition,
     address: &Address,
     found: Option<&Record>,
     site: Site<'_>,
 ) -> Transition {
+    with_note(decided, found.and_then(|found| added_to(found, address, site)), site)
+}
+
+/// The same for a holder's release. It vouches for its own run, and may be repeated after a later one was lost. A gap needs no
+/// note: only a verdict clears that.
+pub(super) fn note_holder(decided: Transition, found: Option<&Record>, site: Site<'_>) -> Transition {
+    let is_held = |record: &&Record| matches!(record.state, State::Claimed(_) | State::InDoubt(_));
+    let missed = found.filter(is_held).filter(|it| it.token < site.lost_below).map(|_| Missed::Run);
+    with_note(decided, missed, site)
+}
+
+fn with_note(mut decided: Transition, missed: Option<Missed>, site: Site<'_>) -> Transition {
     if let Change::Put(record) = &mut decided.change
         && site.format >= 4
         && matches!(record.state, State::Open(_))
-        && let Some(missed) = found.and_then(|found| added_to(found, address, site))
+        && let Some(missed) = missed
     {
         let mut ancestry = record.ancestry().into_owned();
         ancestry.release_misses = Some(missed);
@@ -33,23 +45,19 @@ pub(super) fn note(
 }
 
 fn added_to(record: &Record, address: &Address, site: Site<'_>) -> Option<Missed> {
-    let State::InDoubt(doubt) = &record.state else { return None };
+    let State::InDoubt(_) = record.state else { return None };
     // It may have been released and run again in the records that were lost.
     if record.token < site.lost_below {
         return Some(Missed::Run);
     }
 
-    let ancestry = record.ancestry();
     // A placeholder began after its gap, so a lookup for it covers every run of the other region.
-    if ancestry.needs_verdict && !record.is_placeholder() {
+    if record.ancestry().needs_verdict && !record.is_placeholder() {
         return Some(Missed::Run);
     }
 
-    // So does a claim that the gap has put in doubt, although it is dated by its lapse.
-    let is_made_by =
-        |gap: Gap| record.gap_doubt().is_some() && ancestry.vector.0.iter().any(|at| *at >= gap.floor);
-    let is_later = |gap: Gap| record.token < gap.floor && doubt.since < gap.end && !is_made_by(gap);
-    site.table.gaps(address).any(|(_, gap)| is_later(gap)).then_some(Missed::Gap)
+    // However late this doubt began, the other region may have had one under the same token.
+    site.table.gaps(address).any(|(_, gap)| record.token < gap.floor).then_some(Missed::Gap)
 }
 
 /// Whether the release of an open record does not clear this gap.

@@ -2,7 +2,7 @@
 
 use crate::world::*;
 use hapax_core::regions::{Gap, date_doubt};
-use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, read_get, read_lost};
+use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, Verb, read_get, read_lost};
 
 const END: u64 = 10 * LEASE;
 
@@ -113,6 +113,27 @@ fn a_release_by_a_token_from_before_the_loss_needs_a_second_look() {
 
     assert_eq!(world.run(END + 4, &resolve_release(doubt.token)), Reply::Resolved);
     assert!(world.grant(END + 5, &claim(2)) > doubt.token);
+}
+
+#[test]
+fn a_holder_from_before_the_loss_does_not_free_its_key() {
+    let marking = claim_with(1, |claim| claim.mark = true);
+    for (now, gives_up) in [(2, false), (2, true), (END, false), (END, true)] {
+        let mut world = World::new();
+        let token = world.grant(1, &marking);
+        world.state.epoch += 1;
+
+        let end = if gives_up { command(Verb::GiveUp(nonce(1))) } else { release(token) };
+        assert_eq!(world.run(now, &end), Reply::Released);
+        let _repeated = world.run(now, &end);
+        let Reply::InDoubt(doubt) = world.run(now, &claim(2)) else { panic!("the key has run again") };
+        assert_eq!(world.run(now, &end), Reply::Fenced);
+
+        world.run(now, &resolve_release(doubt.token));
+        let later = world.grant(now, &claim(3));
+        world.run(now, &release(later));
+        assert!(world.grant(now, &claim(4)) > later);
+    }
 }
 
 #[test]

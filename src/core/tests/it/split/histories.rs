@@ -216,9 +216,9 @@ impl History {
                 token,
                 Outcome { result: "x".repeat(140_000).as_str().into(), ..world::success() },
             ),
-            7 => world::release(token),
-            8 => world::release_unknown(token),
             // One store loses no records, so it would not ask for a second look after a release by token alone.
+            7 if self.family.parent.state.epoch + self.family.child.state.epoch == 0 => world::release(token),
+            7 | 8 => world::release_unknown(token),
             9 => world::resolve_release_since(token, u64::MAX),
             10 => world::forget(token, ForgetMode::Erase, true),
             _ => world::forget(token, ForgetMode::Reset, true),
