@@ -216,6 +216,30 @@ async fn five_troubles_are_named_with_tenant_cause_and_next_step() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_few_invalid_calls_are_no_alarm_at_a_node_that_forwards_the_others() -> Result<()> {
+    let spec =
+        Spec::nodes(3).shards(1).extra(POLICIES).extra("[anomaly]\nminute_ms = 500\ncalm_minutes = 1000");
+    let cluster = TestCluster::start(program!(), spec).await?;
+    let (good, typo) = (Shop::new(&cluster, "good"), Shop::new(&cluster, "typo"));
+    let invalid = json!({"value": "25,00 EUR"});
+    for round in 0..8 {
+        try_join_all((0..30).map(|key| good.run(30 * round + key, "success"))).await?;
+        try_join_all((0..3).map(|node| good.call("claim", node, invalid.clone()))).await?;
+    }
+
+    // Once each node has judged these, it has judged the others too.
+    try_join_all((0..36).map(|key| typo.call("claim", key, invalid.clone()))).await?;
+    let alarms = until("an alarm of each node", WITHIN, async || {
+        let mut alarms = state(&cluster, 0).await.map_err(|error| error.to_string())?.alarms;
+        alarms.retain(|it| it.summary.contains("invalid"));
+        if alarms.iter().any(|it| it.nodes.len() == 3) { Ok(alarms) } else { Err(format!("{alarms:?}")) }
+    })
+    .await?;
+    ensure!(alarms.iter().all(|it| it.pair.as_ref().is_some_and(|pair| pair.tenant == "typo")), "{alarms:?}");
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_is_usual_survives_a_restart() -> Result<()> {
     let spec = Spec::nodes(1).shards(1).extra(POLICIES).extra("[anomaly]\nminute_ms = 200");
     let cluster = TestCluster::start(program!(), spec).await?;

@@ -5,13 +5,21 @@
 
 use super::book::Symptom;
 use crate::config::AnomalySection;
-use crate::telemetry::balance::{Entry, Reading, WINDOWS};
+use crate::telemetry::balance::{Entry, Reading, Tally, WINDOWS};
 use crate::telemetry::report::Group::{Ended, HolderRefused, Late, Refused, Stopped, Unprotected};
 use crate::telemetry::report::{AlarmKind, Group};
 
 /// Without a usual time, a claim is stuck after this many minutes, or after one if `anomaly.min_keys` are running
 /// in the cluster.
 const FIRST_RUN_MINUTES_MAX: u64 = 60;
+
+/// An example of each sort of entry that the node of a call's arrival can count.
+const ON_ARRIVAL: [Entry; 4] = [
+    Entry(Refused, "unavailable"),
+    Entry(Refused, "invalid"),
+    Entry(HolderRefused, "invalid"),
+    Entry::WITHOUT_KEY,
+];
 
 /// A share that a pair should stay below.
 pub(super) struct Limit {
@@ -107,8 +115,19 @@ impl Limit {
         windows.iter().position(|(cases, base)| goes_on && *cases as f64 >= allowed(*base))
     }
 
+    /// Errors and requests without a key also count at a node that does not lead. They are a share of all calls that it took.
+    fn base(&self, tally: &Tally) -> u64 {
+        let is_counted_on_arrival = ON_ARRIVAL.into_iter().any(self.is_case);
+        let forwarded = match (is_counted_on_arrival, (self.is_base)(Entry::GRANTED)) {
+            (false, _) => 0,
+            (true, true) => tally.forwarded.claims,
+            (true, false) => tally.forwarded.ends,
+        };
+        tally.sum(self.is_base) + forwarded
+    }
+
     fn symptom(&self, reading: &Reading, section: &AnomalySection) -> Option<Symptom> {
-        let windows = reading.windows.each_ref().map(|it| (it.sum(self.is_case), it.sum(self.is_base)));
+        let windows = reading.windows.each_ref().map(|it| (it.sum(self.is_case), self.base(it)));
         let window = self.exceeded(windows, section)?;
         let (cases, base) = windows[window];
         let of_limit = reading.windows[window].iter().filter(|(entry, _)| (self.is_case)(*entry));

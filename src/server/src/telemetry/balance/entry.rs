@@ -66,20 +66,49 @@ pub(super) fn is_trouble(group: Group, name: &str) -> bool {
 
 /// Counts by entry. A pair has few, so a list is the fastest.
 #[derive(Clone, Debug, Default)]
-pub struct Tally(Vec<(Entry, u64)>);
+pub struct Tally {
+    entries: Vec<(Entry, u64)>,
+    /// It is no part of the balance: the leader has the entries of these calls.
+    pub forwarded: Forwarded,
+}
+
+/// The calls that a node has forwarded, and that got no error.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Forwarded {
+    /// Claims.
+    pub claims: u64,
+    /// Completes and releases.
+    pub ends: u64,
+}
+
+impl Forwarded {
+    pub(super) fn of_answer(served: &Served<'_>) -> Option<Self> {
+        match (served.verb, &served.answer.reply) {
+            (_, Reply::Error(_)) => None,
+            ("claim", _) => Some(Self { claims: 1, ends: 0 }),
+            ("complete" | "release", _) => Some(Self { claims: 0, ends: 1 }),
+            _ => None,
+        }
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.claims += other.claims;
+        self.ends += other.ends;
+    }
+}
 
 impl Tally {
     /// Adds to one entry.
     pub fn add(&mut self, entry: Entry, count: u64) {
-        match self.0.iter_mut().find(|it| it.0 == entry) {
+        match self.entries.iter_mut().find(|it| it.0 == entry) {
             Some((_, sum)) => *sum += count,
-            None => self.0.push((entry, count)),
+            None => self.entries.push((entry, count)),
         }
     }
 
     /// The entries that have a count.
     pub fn iter(&self) -> impl Iterator<Item = (Entry, u64)> {
-        self.0.iter().copied()
+        self.entries.iter().copied()
     }
 
     /// The sum of some entries.
@@ -88,11 +117,12 @@ impl Tally {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.entries.is_empty()
     }
 
     pub(super) fn add_all(&mut self, other: &Self) {
         other.iter().for_each(|(entry, count)| self.add(entry, count));
+        self.forwarded.add(other.forwarded);
     }
 
     pub(super) fn counts(&self) -> Counts {

@@ -10,7 +10,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use entry::{Entry, Tally};
+pub use entry::{Entry, Forwarded, Tally};
 pub use merging::{OLDEST_MAX, keep_first, merge, merge_tenant};
 
 use crate::telemetry::moment::Moment;
@@ -93,6 +93,17 @@ impl Balance {
                     row.last_field = refusal.field.clone().map(|field| (entry, field));
                 }
             });
+        }
+    }
+
+    /// Counts answers that another node has given to this one's clients.
+    pub fn take_forwarded(&self, served: &[Served<'_>]) {
+        let mut table = self.table.lock();
+        for served in served {
+            let address = served.address.filter(|address| !address.is_reserved());
+            if let Some((address, forwarded)) = address.zip(Forwarded::of_answer(served)) {
+                table.count_forwarded(address.pair_bytes(), forwarded);
+            }
         }
     }
 

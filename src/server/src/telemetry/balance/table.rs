@@ -3,7 +3,7 @@
 //! Contract: every count is in exactly one row. A pair without room counts in the row [`REST`]. Some room is kept for pairs in
 //! trouble, and a crowded table makes room each minute, so a small tenant's trouble is named among many busy ones.
 
-use super::entry::{Entry, Tally, is_trouble};
+use super::entry::{Entry, Forwarded, Tally, is_trouble};
 use super::run_times::RunTimes;
 use foldhash::HashMap;
 use std::cmp::Reverse;
@@ -56,7 +56,7 @@ impl Row {
     /// Orders the rows by how much they deserve their room: first those with a tenth of trouble, then the busiest.
     fn rank(&self) -> Reverse<(u64, u64)> {
         let recent = self.sum(15);
-        let all = recent.sum(|_| true);
+        let all = recent.sum(|_| true) + recent.forwarded.claims + recent.forwarded.ends;
         let trouble = recent.sum(|Entry(group, name)| is_trouble(group, name));
         Reverse((trouble.saturating_sub(all / 10), all))
     }
@@ -80,6 +80,14 @@ impl Table {
         row.open.add(entry, 1);
         row.unscraped.add(entry, 1);
         note(row);
+    }
+
+    pub(super) fn count_forwarded(&mut self, pair: &[u8], forwarded: Forwarded) {
+        let row = match self.rows.get_mut(pair) {
+            Some(row) => row,
+            None => self.admit(pair, Entry::GRANTED),
+        };
+        row.open.forwarded.add(forwarded);
     }
 
     /// A row for a pair that has none.

@@ -266,6 +266,10 @@ impl Observer for Hub {
         self.changes.fetch_add(1, Ordering::Release);
     }
 
+    fn forwarded(&self, served: &[Served<'_>]) {
+        self.balance.take_forwarded(served);
+    }
+
     fn protected(&self, address: &Address, value: Money) {
         self.traffic.protected(address, value, self.now());
         self.changes.fetch_add(1, Ordering::Release);
