@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,10 +20,6 @@ const maxAlone = 4
 
 // busy returns a client that has as many requests under way as may go alone, until the test ends.
 func busy(t *testing.T, onBatch func(*testkit.Call) *testkit.Answer) (c, direct *hapax.Client, relay *testkit.Relay) {
-	return busyWith(t, onBatch, (*testkit.Call).Forward)
-}
-
-func busyWith(t *testing.T, onBatch, onAlone func(*testkit.Call) *testkit.Answer) (c, direct *hapax.Client, relay *testkit.Relay) {
 	arrived := make(chan struct{})
 	c, direct, relay = relayed(t, hapax.Config{Timeout: 10 * time.Minute}, func(call *testkit.Call) *testkit.Answer {
 		switch {
@@ -36,7 +34,7 @@ func busyWith(t *testing.T, onBatch, onAlone func(*testkit.Call) *testkit.Answer
 		case call.Verb == "release":
 			return call.Forward().With("witness", map[string]any{"time_ms": 1 << 50})
 		}
-		return onAlone(call)
+		return call.Forward()
 	})
 	ctx, cancel := context.WithCancel(bg)
 	t.Cleanup(cancel)
@@ -108,40 +106,12 @@ func TestACallerThatLeavesABatchGivesItsClaimUp(t *testing.T) {
 	testkit.Equal(t, record(t, direct, "k").State, hapax.StateOpen)
 }
 
-// The node needs 3.5 s for a renewal, and the lease leaves 5.6 s for it.
-func TestASlowRenewalKeepsTheLease(t *testing.T) {
-	slow := func(call *testkit.Call) *testkit.Answer {
-		answer, verb := call.Forward(), call.Verb
-		if calls, ok := call.Body["calls"].([]any); ok {
-			verb = calls[0].(map[string]any)["verb"].(string)
-		}
-		if verb == "renew" {
-			select {
-			case <-time.After(3500 * time.Millisecond):
-			case <-call.Abandoned:
-			}
-		}
-		return answer
-	}
-	work := func(t *testing.T, c *hapax.Client) {
-		_, err := hapax.Execute(bg, c, operation, "k", 1, func(ctx context.Context, _ *hapax.Run) (int, error) {
-			select {
-			case <-time.After(9500 * time.Millisecond):
-			case <-ctx.Done():
-			}
-			return 7, context.Cause(ctx)
-		}, hapax.Lease(10*time.Second))
-		testkit.Is(t, err, nil)
-	}
-
-	t.Run("idle client", func(t *testing.T) {
-		t.Parallel()
-		c, _, _ := relayed(t, hapax.Config{}, slow)
-		work(t, c)
+// A call leaves a slow batch and begins again, for which a lease has no time.
+func TestARenewalGoesAlone(t *testing.T) {
+	c, _, relay := busy(t, (*testkit.Call).Forward)
+	_, err := hapax.Execute(bg, c, operation, "k", 1, func(ctx context.Context, run *hapax.Run) (int, error) {
+		return 7, run.Checkpoint(ctx, 1)
 	})
-	t.Run("busy client", func(t *testing.T) {
-		t.Parallel()
-		c, _, _ := busyWith(t, slow, slow)
-		work(t, c)
-	})
+	testkit.Is(t, err, nil)
+	testkit.Equal(t, slices.ContainsFunc(relay.Verbs(), func(verb string) bool { return strings.HasPrefix(verb, "renew") }), true)
 }

@@ -50,9 +50,10 @@ type batch struct {
 }
 
 // mayShare reports whether a call needs no request of its own. A trace, like the application's transport, belongs to one caller.
+// A renewal has no time for a second try.
 func (n *node) mayShare(req request) bool {
 	return req.body != nil && len(req.body) <= maxCallBytes && req.wait == 0 && req.traceparent == "" && n.lent == nil &&
-		!req.fromMiddleware()
+		!req.fromMiddleware() && req.path != "/v1/renew"
 }
 
 // tryFirst is try for the first try of a call. A batch is as slow as its slowest call, so half of the time is kept for a try alone.

@@ -84,10 +84,10 @@ final class Batches {
         return isLeftOut ? sendAlone(call, Math.max(begun + timeoutMs - Clock.now(), 1)) : answers.get(index);
     }
 
-    /** A trace, like the application's HTTP client, belongs to one caller. */
+    /** A trace, like the application's HTTP client, belongs to one caller. A renewal has no time for a second try. */
     private boolean mayShare(Call call) {
         return call.body() != null && call.body().length <= CALL_BYTES_MAX && call.holdMs() == 0 && call.traceparent() == null
-                && !call.isOfMiddleware() && !transport.isLent();
+                && !call.isOfMiddleware() && !transport.isLent() && !call.path().equals("/v1/renew");
     }
 
     /** Adds a call to the next batch. Returns null if it goes alone, and then counts it as under way. */

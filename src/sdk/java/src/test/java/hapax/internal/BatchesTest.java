@@ -72,6 +72,16 @@ class BatchesTest extends BehindRelay {
     }
 
     @Test
+    void aRenewalGoesAlone() throws Exception {
+        startBusy(Relay.Request::forward);
+        client.once("op", "k", 1, Long.class).execute(it -> {
+            it.checkpoint(1);
+            return 7L;
+        });
+        assertTrue(relay.verbs().stream().anyMatch(verb -> verb.startsWith("renew")));
+    }
+
+    @Test
     void whatABatchDoesNotTakeGoesAlone() throws Exception {
         var next = new AtomicReference<Answer>();
         startBusy(request -> next.get());
