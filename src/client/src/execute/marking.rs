@@ -48,6 +48,7 @@ pub(super) async fn claim(
     client: &Client,
     claim: &ClaimRequest,
     slot: &Arc<Slot>,
+    runs_in_outage: bool,
 ) -> Result<Option<Replied<Reply>>, Error> {
     let (env, marking) = (client.env(), &client.inner().marking);
     if !marking.is_on(env.now()) {
@@ -64,12 +65,14 @@ pub(super) async fn claim(
     let marked = ClaimRequest { mark: true, wait: Duration::ZERO, ..claim.clone().nonce(nonce) };
     let mut is_unanswered = false;
     let replied = client.not_after(not_after).claim_noting(marked, &mut is_unanswered).await;
-    let may_be_granted_unseen = match &replied {
+    let must_give_up = match &replied {
         Ok(Replied { reply: Reply::Granted(granted), .. }) if !granted.token.is_none() => false,
         Ok(_) => is_unanswered,
+        // A release would vouch that nothing has run.
+        Err(error) if runs_in_outage && is_outage(client, error) => false,
         Err(error) => !error.is_definite(),
     };
-    if !may_be_granted_unseen {
+    if !must_give_up {
         pending.0 = None;
     }
     // The doubt may be that of its own grant, whose lease was shorter than the call.
@@ -90,6 +93,14 @@ pub(super) async fn claim(
         }
         replied => replied.map(Some),
     }
+}
+
+/// Whether the cluster is unavailable. A process that shuts down refuses claims itself, which does not mean that. Nor does a key
+/// that is held back.
+pub(crate) fn is_outage(client: &Client, error: &Error) -> bool {
+    matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Deadline)
+        && !error.is_held_back()
+        && !client.inner().executions.is_draining()
 }
 
 async fn release(client: &Client, ask: &GiveUpAsk) -> Result<Answer, Error> {

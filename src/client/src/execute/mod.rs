@@ -47,6 +47,8 @@ pub(crate) use doubt::resolve;
 pub use doubt::{Doubt, Finding};
 pub use ending::{Ending, ExecuteError, Executed, Fresh, HoldError, Replay};
 pub(crate) use marking::Marking;
+#[cfg(feature = "tower")]
+pub(crate) use marking::is_outage;
 pub use payload::Raw;
 #[cfg(feature = "tower")]
 pub(crate) use payload::{Stored, omit_result, stored};
@@ -88,6 +90,7 @@ pub struct Execute {
     claim: ClaimRequest,
     retention: Option<Duration>,
     marks_first: bool,
+    runs_in_outage: bool,
 }
 
 impl Client {
@@ -118,7 +121,7 @@ impl Client {
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
         let claim = ClaimRequest::new(address).fingerprint(print).wait(DEFAULT_WAIT_TIMEOUT);
-        Execute { client: self.clone(), claim, retention: None, marks_first: false }
+        Execute { client: self.clone(), claim, retention: None, marks_first: false, runs_in_outage: false }
     }
 }
 
@@ -181,6 +184,13 @@ impl Execute {
     /// its claim is under way.
     pub fn mark_with_claim(mut self) -> Self {
         self.marks_first = true;
+        self
+    }
+
+    /// Whether the caller runs its work unprotected after an [outage](is_outage). A lost grant is then not given up.
+    #[cfg(feature = "tower")]
+    pub(crate) fn runs_in_outage(mut self, runs: bool) -> Self {
+        self.runs_in_outage = runs;
         self
     }
 
@@ -321,7 +331,7 @@ impl Execute {
         slot: &Arc<Slot>,
     ) -> Result<Replied<hapax_core::Reply>, Error> {
         if self.marks_first
-            && let Some(replied) = marking::claim(claimant, &self.claim, slot).await?
+            && let Some(replied) = marking::claim(claimant, &self.claim, slot, self.runs_in_outage).await?
         {
             return Ok(replied);
         }

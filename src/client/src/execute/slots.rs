@@ -72,7 +72,6 @@ impl Slots {
     }
 
     /// Whether the client is draining and refuses new executions.
-    #[cfg(feature = "tower")]
     pub(crate) fn is_draining(&self) -> bool {
         self.state.borrow().draining
     }

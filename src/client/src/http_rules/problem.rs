@@ -156,6 +156,6 @@ impl Problem {
 }
 
 /// Whether the cluster did not answer.
-pub(crate) fn is_away(error: &Error) -> bool {
+fn is_away(error: &Error) -> bool {
     matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Deadline)
 }

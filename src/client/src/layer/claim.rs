@@ -122,7 +122,8 @@ impl Claimant for Local<'_> {
     /// that is known to run.
     async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
         let wait = self.settings.wait;
-        let acquired = match self.execute(compared).wait(Duration::ZERO).acquire().await? {
+        let first = self.execute(compared).runs_in_outage(self.settings.pass_when_unavailable);
+        let acquired = match first.wait(Duration::ZERO).acquire().await? {
             Acquired::Not(running) if matches!(running.reply, ClaimReply::InFlight(_)) && !wait.is_zero() => {
                 // Even if the cluster stops answering now, this request must not run.
                 self.execute(compared).wait(wait).acquire().await.unwrap_or(Acquired::Not(running))

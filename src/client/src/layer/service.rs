@@ -8,12 +8,11 @@ use super::run::{Pending, Ran, Replies, run};
 use super::{CallerOf, Settings, Watch, reformat};
 use crate::client::Client;
 use crate::env::{self, Instant};
-use crate::error::Error;
-use crate::execute::{Executed, Fresh, OwnClaim, stored};
+use crate::execute::{Executed, Fresh, OwnClaim, is_outage, stored};
 use crate::http_rules::calls::look_up;
 use crate::http_rules::decide::Decision;
 use crate::http_rules::fingerprint::Target;
-use crate::http_rules::problem::{Problem, is_away};
+use crate::http_rules::problem::Problem;
 use crate::http_rules::redirect::Redirect;
 use crate::http_rules::{Place, first_sent_from, grpc, method, outcome, replay};
 use bytes::Bytes;
@@ -315,7 +314,7 @@ impl Shared {
                 report.handled(Handled::by_reply(&reply));
                 Ok(replay::answer(reply, &self.settings.route).map(|body| share.bind(body).into()))
             }
-            Err(error) if self.may_pass(&error) => {
+            Err(error) if self.settings.pass_when_unavailable && is_outage(&client, &error) => {
                 tracing::warn!(%error, "running a request unprotected");
                 report.handled(Handled::Unprotected);
                 pass(inner, request).await
@@ -328,16 +327,6 @@ impl Shared {
                 Ok(route.not_claimed(&error).into_response())
             }
         }
-    }
-
-    /// Whether a request may run although its claim failed. A process that shuts down refuses claims itself, which does
-    /// not mean that the cluster is unavailable. Nor does a key that is held back.
-    fn may_pass(&self, error: &Error) -> bool {
-        let settings = &self.settings;
-        settings.pass_when_unavailable
-            && is_away(error)
-            && !error.is_held_back()
-            && !settings.client.inner().executions.is_draining()
     }
 
     /// Runs the request under its claim. The client gets the response only after the claim has ended, unless it is a stream.

@@ -234,6 +234,25 @@ async fn a_cluster_that_does_not_answer_refuses_in_two_seconds_or_is_passed_by()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lost_grant_is_given_up_unless_its_request_runs_unprotected() {
+    for pass in [false, true] {
+        let is_mute = Arc::new(Mutex::new(true));
+        let (mut model, mutes) = (Model::new(), Arc::clone(&is_mute));
+        let script = move |seen: &Seen| {
+            let reply = model.apply(&seen.request);
+            if *mutes.lock() { Act::Silence } else { Act::Reply(reply) }
+        };
+        let set_up = |layer: IdempotencyLayer| if pass { layer.pass_when_unavailable() } else { layer };
+        let shop = Shop::over(script, set_up, |_| ready(().into_response())).await;
+        shop.send_order("k").await;
+
+        *is_mute.lock() = false;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!((shop.send_order("k").await.status, shop.runs()), (if pass { 409 } else { 200 }, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_request_is_reported_once_by_what_became_of_it() {
     let told = Arc::<Mutex<Vec<(&str, bool)>>>::default();
     let tell = Arc::clone(&told);

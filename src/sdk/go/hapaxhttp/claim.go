@@ -80,7 +80,7 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 	var inFlight *wire.Reply
 	mayRecover, lapses := e.lookup != nil, 0
 	for first := true; ; first = false {
-		if grant.Reply, grant.Sent, err = e.claimOnce(ctx, body); grant.Reply != nil {
+		if grant.Reply, grant.Sent, err = e.claimOnce(ctx, body, first && e.passUnavailable); grant.Reply != nil {
 			grant.Address.Key = grant.Reply.Key
 		}
 		switch {
@@ -104,7 +104,7 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 }
 
 // claimOnce claims with a new nonce. Unless it waits, it may ask for the mark.
-func (e *exchange) claimOnce(ctx context.Context, body wire.Body) (reply *wire.Reply, sent time.Time, err error) {
+func (e *exchange) claimOnce(ctx context.Context, body wire.Body, mayPass bool) (reply *wire.Reply, sent time.Time, err error) {
 	if body["wait_ms"] != nil {
 		body["nonce"], sent = wire.Nonce(), time.Now()
 		reply, err = e.client.Call(ctx, "http/claim", body, callTimeout)
@@ -113,6 +113,9 @@ func (e *exchange) claimOnce(ctx context.Context, body wire.Body) (reply *wire.R
 
 	claim := e.client.NewHTTPClaim(e.address, body, callTimeout)
 	reply, err = claim.Send(ctx, e.route.OnFailure != RetryOnFailure && len(e.body) <= maxMarkingBody, time.Time{})
+	if mayPass && wire.IsOutage(err) {
+		claim.RunsUnprotected()
+	}
 	if err == nil && reply.Name == "granted" {
 		e.granted = claim
 	} else {

@@ -83,6 +83,17 @@ class Marking(unittest.TestCase):
         self.client.close()
         self.assertEqual((self.verbs, self.record()["state"]), (["http/claim+mark", "http/claim+mark", "http/release"], "open"))
 
+    def test_the_key_of_an_unprotected_run_is_not_released(self):
+        def mute(request):
+            answer = request.forward()
+            return None if "not_after_ms" in request.body else answer
+
+        self.serve_after_a_grant(mute, unavailable="pass")
+        with self.assertLogs("hapax"):
+            self.assertEqual((self.post(), self.marks), (200, [True]))
+        self.client.close()
+        self.assertEqual(set(self.verbs), {"http/claim+mark"})
+
     def test_the_doubt_of_a_lost_grant_is_freed(self):
         self.serve_after_a_grant(losing(409, "in_doubt"))
         self.assertEqual((self.post(), self.marks), (200, [True]))

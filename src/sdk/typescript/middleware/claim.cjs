@@ -37,15 +37,16 @@ async function claim(calls, settings, members, http, lookUp) {
   let [recovery, mayPass, ended] = [settings.recovery, settings.unavailable === "pass", 0];
   /** @type {{ until: number, refusal: Answer } | undefined} */
   let waiting;
+  const passes = (/** @type {any} */ error) => mayPass && isOutage(error.answer ?? {});
   for (; ended < ENDED_MAX; mayPass = false) {
     const sent = new Moment();
     const leftMs = waiting ? Math.max(Math.floor(waiting.until - now()), 0) : 0;
     /** @type {Answer} */
     let answer;
     try {
-      answer = await claimOnce(calls, { ...common, http: http(), wait_ms: Math.min(leftMs, HOLD_MS) }, mark && !waiting);
+      answer = await claimOnce(calls, { ...common, http: http(), wait_ms: Math.min(leftMs, HOLD_MS) }, mark && !waiting, passes);
     } catch (/** @type {any} */ error) {
-      if (error.reply !== "ended") return waiting ? { answer: fromWire(waiting.refusal) } : withoutClaim(members, error, mayPass);
+      if (error.reply !== "ended") return waiting ? { answer: fromWire(waiting.refusal) } : withoutClaim(members, error, passes(error));
       answer = error.answer;
     }
     const named = { ...common, key: answer.key, key_encoding: answer.key_encoding, _alone: true };
@@ -65,10 +66,12 @@ async function claim(calls, settings, members, http, lookUp) {
   return { answer: unavailable() };
 }
 
-/** @param {Answer} members @param {import("../errors.cjs").HapaxError} error @param {boolean} mayPass @returns {Admission} */
-function withoutClaim({ tenant, operation }, error, mayPass) {
+/** @param {Answer} failure @returns {boolean} */
+const isOutage = (failure) => (failure.obstacle ?? failure).reply === "unavailable" && failure.outage !== false;
+
+/** @param {Answer} members @param {import("../errors.cjs").HapaxError} error @param {boolean} passes @returns {Admission} */
+function withoutClaim({ tenant, operation }, error, passes) {
   const { reply, http } = error.answer.obstacle ?? error.answer;
-  const passes = mayPass && reply === "unavailable" && error.answer.outage !== false;
   warn(`a request for ${operation} of ${tenant} ${passes ? "runs unprotected" : "is refused"}`, error);
   if (passes) return {};
   if (http) return { answer: fromWire(http) };

@@ -17,42 +17,46 @@ const { callNode } = require("./node-calls.cjs");
 const MARKING_BYTES_MAX = 16 << 10;
 
 /**
- * As `callNode`, with a new nonce. A grant that it returns must get a holder.
- * @param {Client} client @param {Answer} members @param {boolean} mark @returns {Promise<Answer>}
+ * As `callNode`, with a new nonce. A grant that it returns must get a holder. After an error that `passes`, the request runs
+ * unprotected, so its claim is not given up.
+ * @param {Client} client @param {Answer} members @param {boolean} mark @param {(error: any) => boolean} passes @returns {Promise<Answer>}
  */
-async function claimOnce(client, members, mark) {
+async function claimOnce(client, members, mark, passes) {
   const claim = { ...members, nonce: randomUUID() };
   const marks = client._marks;
   const asksForMark = mark && !members.wait_ms && Buffer.byteLength(members.http.body, "base64") <= MARKING_BYTES_MAX;
   const isTaken = marks.areTakenFromMiddleware && marks.areUsable;
-  const answer = await (asksForMark && isTaken ? claimMarking(client, claim) : callNode(client, "claim", claim));
+  const answer = await (asksForMark && isTaken ? claimMarking(client, claim, passes) : callNode(client, "claim", claim));
   if (answer.reply === "granted") marks.areTakenFromMiddleware = answer.takes_mark === true;
   return answer;
 }
 
-/** @param {Client} client @param {Answer} claim @returns {Promise<Answer>} */
-async function claimMarking(client, claim) {
+/** @param {Client} client @param {Answer} claim @param {(error: any) => boolean} passes @returns {Promise<Answer>} */
+async function claimMarking(client, claim, passes) {
   const sends = new Sends();
   const until = now() + claim.timeout_ms;
   const notAfterMs = Math.ceil(Date.now() + claim.timeout_ms);
   /** @param {number} [timeout_ms] */
   const release = (timeout_ms) => client._callHttp("release", { ...claim, timeout_ms, _sends: new Sends() });
 
-  let isGranted = false;
+  let willRun = false;
   try {
     const answer = await callNode(client, "claim", { ...claim, mark: true, not_after_ms: notAfterMs, _sends: sends }).catch((error) => {
       if (!refusesMark(error)) throw error;
       client._marks.refused();
       return callNode(client, "claim", { ...claim, timeout_ms: Math.max(until - now(), 0) });
     });
-    isGranted = answer.reply === "granted";
+    willRun = answer.reply === "granted";
     if (answer.reply !== "in_doubt" || !sends.mayHaveEffect) return answer;
 
     // The doubt may come from a lost grant to this nonce.
     const freed = await release(claim.timeout_ms).catch(() => undefined);
     return freed?.reply === "released" ? { reply: "ended" } : answer;
+  } catch (error) {
+    willRun = passes(error);
+    throw error;
   } finally {
-    if (!isGranted && sends.mayHaveEffect) client._marks.giveUps.add(claim, release, notAfterMs);
+    if (!willRun && sends.mayHaveEffect) client._marks.giveUps.add(claim, release, notAfterMs);
   }
 }
 

@@ -66,6 +66,15 @@ test("a lost grant is given up", async (t) => {
   assert.deepEqual([verbs(), await order.state()], [["http/claim+mark", "http/claim+mark", "http/release"], "open"]);
 });
 
+test("the key of an unprotected run is not released", async (t) => {
+  warningsOf(t);
+  const mute = (request) => (request.body.not_after_ms ? forward(request).then(() => undefined) : forward(request));
+  const { client, post, verbs } = await afterAGrant(t, mute, { ...STRICT, unavailable: "pass" });
+  assert.equal(await post(), "true");
+  await client.close();
+  assert.deepEqual(new Set(verbs()), new Set(["http/claim+mark"]));
+});
+
 test("the doubt of a lost grant is freed", async (t) => {
   const { client, post } = await afterAGrant(t, losing(problem(409, "in_doubt", { http: { status: 409, headers: [], body: "" } })));
   assert.equal(await post(), "true");

@@ -126,6 +126,11 @@ func (cl *Claim) sendMarking(ctx context.Context) (*Reply, error) {
 	return reply, err
 }
 
+// RunsUnprotected keeps End from giving the nonce up, which would vouch that nothing has run.
+func (cl *Claim) RunsUnprotected() {
+	cl.unanswered = false
+}
+
 // End must follow once a grant has a holder, or there is none. It does not block.
 func (cl *Claim) End(ctx context.Context) {
 	if cl.unanswered && !cl.granted {

@@ -35,6 +35,7 @@ class Claim:
             http["parameters"] = {name: str(parameters[name]) for name in names if parameters.get(name) is not None}
         self._wait_ms = route.wait_ms
         self._may_mark = route.rules.get("on_failure") != "retry" and len(body) <= MARKING_BYTES_MAX
+        self._may_pass = route.unavailable == "pass"
         self._members = {**members, "route": route.rules, "http": http}
         self._client, self._traceparent = route.client, traceparent
         #: When the last call began, from which its lease counts.
@@ -65,7 +66,8 @@ class Claim:
 
     def _send(self, wait_ms: int) -> Answer:
         claimant = Claimant(self._client, self._members, self._traceparent)
-        answer = claimant.claim(wait_ms, self._may_mark)
+        answer = claimant.claim(wait_ms, self._may_mark, self._may_pass)
+        self._may_pass = False
         self.sent = claimant.sent
 
         for text in answer.get("warnings", ()):

@@ -29,8 +29,8 @@ class Claimant:
         #: When the last call began, from which its lease counts.
         self.sent = now()
 
-    def claim(self, wait_ms: int, mark: bool) -> Answer:
-        """The answer, which may be an error's."""
+    def claim(self, wait_ms: int, mark: bool, runs_in_outage: bool) -> Answer:
+        """The answer, which may be an error's. The claim of a request that then runs unprotected is not given up."""
         answer: Answer = {}
         try:
             answer = self._claim(wait_ms, mark)
@@ -40,7 +40,7 @@ class Claimant:
         finally:
             if answer.get("reply") == "granted":
                 self._client._marks.are_taken_from_middleware = answer.get("takes_mark") is True
-            elif self._sends.unrefuted:
+            elif self._sends.unrefuted and not (runs_in_outage and answer.get("outage")):
                 self._give_up()
 
     def _claim(self, wait_ms: int, mark: bool) -> Answer:

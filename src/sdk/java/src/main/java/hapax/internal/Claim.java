@@ -25,6 +25,7 @@ public final class Claim implements AutoCloseable {
     private long notAfterMs;
     private long sentAt;
     private boolean isGranted;
+    private boolean runsUnprotected;
 
     public Claim(Core core, Address address, Map<String, Object> members) {
         this(core, address, "claim", members);
@@ -118,10 +119,15 @@ public final class Claim implements AutoCloseable {
         }
     }
 
+    /** Keeps {@link #close} from giving the nonce up, which would vouch that nothing has run. */
+    public void runsUnprotected() {
+        runsUnprotected = true;
+    }
+
     /** It does not block. */
     @Override
     public void close() {
-        if (markingSends.isAnyUnanswered() && !isGranted) {
+        if (markingSends.isAnyUnanswered() && !isGranted && !runsUnprotected) {
             new GiveUp(core, address, release(), notAfterMs).start();
         }
         core.marks().unreleased().remove(this);

@@ -160,7 +160,7 @@ final class Admission {
                 try {
                     reply = claim.send(withMark, waits ? Math.min(until, sentAt + Cluster.HOLD_MAX_MS) : sentAt);
                 } catch (UnavailableException e) {
-                    return waits ? respond(address, reply) : unavailable(address, e, reply == null && e.isOutage());
+                    return waits ? respond(address, reply) : unavailable(claim, address, e, reply == null && e.isOutage());
                 }
                 HttpForm.logWarnings(reply);
                 if (reply.is("granted")) {
@@ -201,8 +201,11 @@ final class Admission {
         }
     }
 
-    private Decision unavailable(Address address, UnavailableException failure, boolean mayPass) {
+    private Decision unavailable(Claim claim, Address address, UnavailableException failure, boolean mayPass) {
         boolean passes = mayPass && route.unavailable == WhenUnavailable.PASS;
+        if (passes) {
+            claim.runsUnprotected();
+        }
         Log.warning("a request for " + address + (passes ? " runs unprotected: " : " is refused: ") + failure.getMessage());
         return passes ? new Pass(view()) : new Respond(Refusals.UNAVAILABLE);
     }

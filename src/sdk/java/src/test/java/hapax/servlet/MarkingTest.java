@@ -26,8 +26,8 @@ class MarkingTest extends InTomcat {
         relayed = Environment.client().tenant(client.tenant()).nodes(relay.url()).build();
         options.client(relayed).strict(true);
         serve((request, response) -> {
-            var key = IdempotencyFilter.execution(request).orElseThrow().key();
-            response.getWriter().print(client.call(Verb.GET, "http", key, Map.of()).flag("marked"));
+            var record = IdempotencyFilter.execution(request).map(it -> client.call(Verb.GET, "http", it.key(), Map.of()));
+            response.getWriter().print(record.map(it -> String.valueOf(it.flag("marked"))).orElse("unprotected"));
         });
         post("/first");
         callsBefore = relay.verbs().size();
@@ -91,6 +91,18 @@ class MarkingTest extends InTomcat {
         assertTrue(relayed.close(Duration.ofSeconds(30)));
         assertVerbs("http/claim+mark", "http/claim+mark", "http/release");
         assertEquals("open", state("/k"));
+    }
+
+    @Test
+    void theKeyOfAnUnprotectedRunIsNotReleased() throws Exception {
+        options.unavailable(WhenUnavailable.PASS);
+        serveAfterAGrant(call -> {
+            Relay.Answer answer = call.forward();
+            return call.is("http/claim") && call.marks() ? null : answer;
+        });
+        assertEquals("unprotected", post("/k").body());
+        assertTrue(relayed.close(Duration.ofSeconds(30)));
+        assertEquals(List.of("http/claim+mark"), relay.verbs().stream().skip(callsBefore).distinct().toList());
     }
 
     @Test
