@@ -110,6 +110,7 @@ class BatchesTest extends BehindRelay {
         });
         assertEquals("unavailable", executeNothing());
         assertTrue(Thread.interrupted());
+        assertTrue(client.close(Duration.ofSeconds(30)));
         assertEquals("open", direct.call(Verb.GET, "op", Key.of("k"), Map.of("wait_ms", 20_000)).text("state").orElseThrow());
     }
 }
