@@ -5,7 +5,6 @@ use crate::asks::{
     release, token_of,
 };
 use crate::harness::{Cluster, Setup};
-use crate::node::CLUSTER;
 use bytes::BytesMut;
 use hapax_core::{Ask, ErrorCode, Payload, Principal, Reply, Request, StateKind};
 use hapax_raft::base::security::Security;
@@ -106,7 +105,7 @@ async fn of_five_nodes_two_dead_ones_stop_only_the_shards_whose_majority_they_we
 /// Sends forwarded calls to a node as a peer would, and reads the first answer.
 async fn forward(cluster: &Cluster, to: usize, hops: u32, ask: hapax_core::Ask) -> Reply {
     let me = Introduction {
-        cluster: CLUSTER,
+        cluster: cluster.id,
         node: cluster.homes[(to + 1) % cluster.homes.len()].id,
         name: "peer".to_owned(),
         versions: hapax_wire::version::Versions::SPOKEN,

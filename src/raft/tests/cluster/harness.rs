@@ -10,10 +10,12 @@ use hapax_raft::base::config::{NodeLimits, PeerConfig, Timing};
 use hapax_raft::node::Readiness;
 use hapax_store::disk::SimDisk;
 use hapax_store::records::MemoryEngine;
+use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::Setting;
 use hapax_wire::status::{ShardRole, ShardStatus};
 use std::collections::HashMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -78,6 +80,8 @@ impl Setup {
 
 /// All nodes of a cluster; a stopped one is `None`.
 pub(crate) struct Cluster {
+    /// Its own, so that a node of another test that meets one of these is refused.
+    pub(crate) id: ClusterId,
     _dir: tempfile::TempDir,
     setup: Setup,
     addrs: Vec<String>,
@@ -101,8 +105,13 @@ impl Cluster {
     /// Starts the nodes, and does not wait for leaders.
     pub(crate) async fn start_with(setup: Setup) -> Self {
         let dir = tempfile::tempdir().unwrap();
+        let mut id = ClusterId([0; 16]);
+        Env::real().entropy.fill(&mut id.0);
+
+        // On an address of its own, no other test takes the port of a stopped node.
+        let host = Ipv4Addr::new(127, id.0[0] | 1, id.0[1], 1);
         let listeners: Vec<_> =
-            (0..setup.nodes).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+            (0..setup.nodes).map(|_| std::net::TcpListener::bind((host, 0)).unwrap()).collect();
         let addrs: Vec<String> =
             listeners.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect();
         let mut wires = HashMap::new();
@@ -125,7 +134,7 @@ impl Cluster {
         });
         let homes = homes.collect();
         let nodes = (0..setup.nodes).map(|_| None).collect();
-        let mut cluster = Self { _dir: dir, setup, addrs, wires, homes, nodes };
+        let mut cluster = Self { id, _dir: dir, setup, addrs, wires, homes, nodes };
         let starts = listeners.into_iter().enumerate();
         let starts =
             starts.map(|(i, listener)| TestNode::start(&cluster.homes[i], cluster.plan(i), listener));
@@ -143,6 +152,7 @@ impl Cluster {
         };
         let digest = self.setup.policy_digests.get(i).copied().unwrap_or_default();
         Plan {
+            cluster: self.id,
             name: format!("node-{i}"),
             settings: vec![Setting { name: self.setup.digested.to_owned(), digest: [digest; 16] }],
             peers: (0..self.setup.nodes).map(peer).collect(),

@@ -2,7 +2,6 @@
 
 use crate::asks::{claim, token_of};
 use crate::harness::{Cluster, Setup};
-use crate::node::CLUSTER;
 use bytes::BytesMut;
 use hapax_core::ErrorCode;
 use hapax_host::env::Env;
@@ -22,9 +21,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-fn stranger() -> Introduction {
+fn stranger(cluster: ClusterId) -> Introduction {
     Introduction {
-        cluster: CLUSTER,
+        cluster,
         node: NodeId::from_u64(99 << 20),
         name: "stranger".to_owned(),
         versions: Versions::SPOKEN,
@@ -71,8 +70,11 @@ struct Inside {
 }
 
 impl Inside {
-    async fn new(addr: &str, channel: Channel) -> Self {
-        let (stream, decoder, _) = dial(addr, &stranger(), channel, Duration::from_secs(5)).await.unwrap();
+    async fn new(cluster: &Cluster, node: usize, channel: Channel) -> Self {
+        let (stream, decoder, _) =
+            dial(cluster.peer_addr(node), &stranger(cluster.id), channel, Duration::from_secs(5))
+                .await
+                .unwrap();
         Self { stream, decoder }
     }
 
@@ -92,11 +94,10 @@ impl Inside {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn garbage_after_the_handshake_ends_the_connection_and_nothing_else() {
     let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
-    let addr = cluster.peer_addr(0);
     let random = Env::real();
     for channel in [Channel::Control, Channel::Snapshot] {
         for length in [12, 100, 70_000] {
-            let mut inside = Inside::new(addr, channel).await;
+            let mut inside = Inside::new(&cluster, 0, channel).await;
             let mut bytes = vec![0; length];
             random.entropy.fill(&mut bytes);
             // A length over every bound, so that it is no frame whatever follows.
@@ -108,7 +109,7 @@ async fn garbage_after_the_handshake_ends_the_connection_and_nothing_else() {
         }
     }
     // Whole frames that nobody asked for, or that are of no known kind.
-    let mut inside = Inside::new(addr, Channel::Control).await;
+    let mut inside = Inside::new(&cluster, 0, Channel::Control).await;
     let chunk = SnapshotChunk { seq: 0, crc: 0, bytes: "x".into() };
     assert!(matches!(inside.ask(chunk.clone()).await, PeerBody::Refused(_)));
     assert!(matches!(inside.ask(VoteReply::Gone).await, PeerBody::Refused(_)));
@@ -118,7 +119,7 @@ async fn garbage_after_the_handshake_ends_the_connection_and_nothing_else() {
     inside.stream.write_all(&unknown).await.unwrap();
     let heard = timeout(Duration::from_secs(5), next_frame(&mut inside.stream, &mut inside.decoder)).await;
     assert!(heard.is_ok(), "a frame of an unknown kind is answered, or ends the connection");
-    let mut inside = Inside::new(addr, Channel::Snapshot).await;
+    let mut inside = Inside::new(&cluster, 0, Channel::Snapshot).await;
     let mut out = BytesMut::new();
     PeerFrame { rpc: 7, body: chunk.into() }.put(&mut out).unwrap();
     inside.stream.write_all(&out).await.unwrap();
@@ -134,7 +135,7 @@ async fn messages_that_make_no_sense_to_a_group_are_refused_and_its_consensus_li
     let follower = (leader + 1) % 3;
     let replica = |i: usize| cluster.homes[i].id.replica(0).as_u64();
     let status = cluster.replica(follower, 0).unwrap();
-    let mut inside = Inside::new(cluster.peer_addr(follower), Channel::Control).await;
+    let mut inside = Inside::new(&cluster, follower, Channel::Control).await;
     let to = replica(follower);
     let old = Ballot { term: 0, replica: replica(leader), committed: true };
     let now = Ballot { term: status.term, replica: replica(leader), committed: true };
@@ -196,7 +197,7 @@ mod slow {
             random.entropy.fill(&mut bytes);
             spit(addr, &bytes).await;
         }
-        let good = hello(Some(CLUSTER), Versions::SPOKEN);
+        let good = hello(Some(cluster.id), Versions::SPOKEN);
         let started = Instant::now();
         for cut in [0, 1, good.len() / 2, good.len() - 1] {
             // It says no more; the node waits for as long as a handshake may take.
@@ -213,8 +214,8 @@ mod slow {
         let none = spit(addr, &hello(None, Versions::SPOKEN)).await;
         assert_eq!(refusal(&none), ErrorCode::WrongCluster, "a peer must say to which cluster it belongs");
         let newer = Versions { min: 900, max: 901 };
-        assert_eq!(refusal(&spit(addr, &hello(Some(CLUSTER), newer)).await), ErrorCode::Version);
-        let wrong = Introduction { cluster: ClusterId([1; 16]), ..stranger() };
+        assert_eq!(refusal(&spit(addr, &hello(Some(cluster.id), newer)).await), ErrorCode::Version);
+        let wrong = stranger(ClusterId([1; 16]));
         let refused = dial(addr, &wrong, Channel::Snapshot, Duration::from_secs(5)).await;
         assert!(matches!(refused, Err(HandshakeError::Refused(_))), "{refused:?}");
         still_serves(&cluster, "after").await;

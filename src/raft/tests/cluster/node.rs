@@ -23,8 +23,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-pub(crate) const CLUSTER: ClusterId = ClusterId([7; 16]);
-
 /// Counts what a node reports.
 #[derive(Default)]
 pub(crate) struct Counting {
@@ -81,6 +79,7 @@ pub(crate) struct Home {
 /// What a node is started with.
 #[derive(Clone)]
 pub(crate) struct Plan {
+    pub(crate) cluster: ClusterId,
     pub(crate) name: String,
     pub(crate) peers: Vec<PeerConfig>,
     pub(crate) policies: PolicyTable,
@@ -170,7 +169,7 @@ async fn open(
     disk.create_dir(&dir).unwrap();
     disk.sync_dir(dir.parent().unwrap()).unwrap();
     let config = NodeConfig {
-        cluster: CLUSTER,
+        cluster: plan.cluster,
         node: id,
         name: plan.name,
         peers: plan.peers,
