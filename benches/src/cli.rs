@@ -10,6 +10,7 @@ mod steady;
 
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, Parser};
+use hapax_bench::curves::plot;
 use hapax_bench::curves::report::Measured;
 use hapax_bench::load::Marking;
 use std::io::Write as _;
@@ -164,6 +165,16 @@ impl Command {
 fn write(file: Option<&Path>, text: &str) -> Result<()> {
     let Some(file) = file else { return Ok(()) };
     std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// Draws each curve as NAME.svg, if a directory was named.
+fn draw(plots: Option<&Path>, measured: &Measured) -> Result<()> {
+    let Some(plots) = plots else { return Ok(()) };
+    std::fs::create_dir_all(plots).with_context(|| format!("cannot make {}", plots.display()))?;
+    for curve in &measured.curves {
+        write(Some(&plots.join(format!("{}.svg", curve.shape.name))), &plot::svg(curve)?)?;
+    }
+    Ok(())
 }
 
 /// Tells a line on standard error.

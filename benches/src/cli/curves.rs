@@ -1,10 +1,10 @@
 //! `hapax-bench curves`.
 
-use super::{beside, not_negative, positive, show, tell, write};
-use anyhow::{Context as _, Result};
+use super::{beside, draw, not_negative, positive, show, tell, write};
+use anyhow::Result;
 use clap::Args;
 use hapax_bench::curves::report::Measured;
-use hapax_bench::curves::{self, Plan, Topic, plot};
+use hapax_bench::curves::{self, Plan, Topic};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -65,13 +65,7 @@ impl CurvesArgs {
     fn keep(&self, measured: &Measured) -> Result<()> {
         write(self.json.as_deref(), &(serde_json::to_string_pretty(&measured.json())? + "\n"))?;
         write(self.markdown.as_deref(), &measured.markdown())?;
-        if let Some(plots) = &self.plots {
-            std::fs::create_dir_all(plots).with_context(|| format!("cannot make {}", plots.display()))?;
-            for curve in &measured.curves {
-                write(Some(&plots.join(format!("{}.svg", curve.shape.name))), &plot::svg(curve)?)?;
-            }
-        }
-        Ok(())
+        draw(self.plots.as_deref(), measured)
     }
 
     fn plan(&self) -> Plan {

@@ -1,8 +1,9 @@
 //! `hapax-bench peers`.
 
-use super::{ExecuteArgs, beside, not_negative, positive, show, sizes, tell, write};
+use super::{ExecuteArgs, beside, draw, not_negative, positive, show, sizes, tell, write};
 use anyhow::{Result, bail};
 use clap::Args;
+use hapax_bench::curves::report::Measured;
 use hapax_bench::load::Options;
 use hapax_bench::load::draw::Mix;
 use hapax_bench::load::key_order::KeyOrder;
@@ -50,6 +51,9 @@ pub(crate) struct PeersArgs {
     /// Also write every point of every round here
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Also draw rate and latency against the callers into this directory, as peers.svg
+    #[arg(long, value_name = "DIR")]
+    plots: Option<PathBuf>,
 }
 
 impl PeersArgs {
@@ -59,8 +63,11 @@ impl PeersArgs {
         }
         // Found out before the run, not after it.
         write(self.json.as_deref(), "")?;
+        draw(self.plots.as_deref(), &Measured::default())?;
+
         let measured = peers::run(&self.plan(), tell).await;
         write(self.json.as_deref(), &(serde_json::to_string_pretty(&measured.json())? + "\n"))?;
+        draw(self.plots.as_deref(), &measured)?;
         show(&measured)
     }
 

@@ -21,7 +21,7 @@ mod redis;
 
 use crate::curves::bench::{as_f64, figures};
 use crate::curves::report::{Measured, Notes};
-use crate::curves::shape::{Axis, MS, Shape, column};
+use crate::curves::shape::{Axis, MS, P99, Panel, Shape, THROUGHPUT, column, line};
 use crate::load::store::{Failure, Store};
 use crate::load::{self, Marking, Options, Report};
 use crate::servers::usage::Servers;
@@ -55,7 +55,7 @@ static SHAPE: Shape = Shape {
         column("bytes_written_per_op", "B/op", 1.0, 0),
         column("errors", "errors", 1.0, 0),
     ],
-    panels: &[],
+    panels: &[THROUGHPUT, P99],
 };
 
 static EXECUTIONS: Shape = Shape {
@@ -72,7 +72,10 @@ static EXECUTIONS: Shape = Shape {
         column("cpu_us_per_op", "CPU µs/op", 1.0, 1),
         column("errors", "errors", 1.0, 0),
     ],
-    panels: &[],
+    panels: &[
+        Panel { y: "executions a second", is_log: false, lines: &[line("executions_per_s", "", 1.0)] },
+        Panel { y: "p99 of an execution, ms", is_log: true, lines: &[line("execution_p99_us", "", MS)] },
+    ],
 };
 
 /// One of them.
