@@ -51,6 +51,28 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// Each status that `hapax` chooses itself, with its name in the help. A test compares it with the variants.
+    pub const NAMED: [(Self, &'static str); 18] = [
+        (Self::Ok, "granted or done"),
+        (Self::Error, "error"),
+        (Self::Usage, "usage"),
+        (Self::Replayed, "replayed"),
+        (Self::InFlight, "in flight"),
+        (Self::InDoubt, "in doubt"),
+        (Self::Mismatch, "mismatch"),
+        (Self::Spent, "spent"),
+        (Self::Fenced, "fenced"),
+        (Self::Conflict, "conflict"),
+        (Self::Ended, "ended"),
+        (Self::TooOld, "too old"),
+        (Self::Superseded, "superseded"),
+        (Self::RevisionConflict, "revision conflict"),
+        (Self::LeaseLost, "run: lease lost"),
+        (Self::RunFailed, "run: failed"),
+        (Self::NotExecutable, "run: not executable"),
+        (Self::NotFound, "run: not found"),
+    ];
+
     /// The numeric status.
     #[must_use]
     pub fn status(self) -> u8 {

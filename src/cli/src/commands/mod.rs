@@ -67,6 +67,21 @@ static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
     format!("{version} (commit {commit}, protocol {protocol}, format {format})")
 });
 
+const FIRST_STEPS: &str = "\
+Start here:
+  hapax dev                                    a cluster of three nodes on this machine
+  hapax claim payments.charge order-991        granted: a token, and the right to run
+  echo paid | hapax complete payments.charge order-991 --token TOKEN --result -
+  hapax claim payments.charge order-991        replayed: the result, and exit status 10";
+
+/// The end of `hapax --help`: the first steps, and the exit statuses in three columns.
+fn after_help() -> String {
+    let cell = |(exit, name): &(Exit, &str)| format!("  {:>3}  {name:<19}", exit.status());
+    let rows: Vec<String> = Exit::NAMED.chunks(3).map(|row| row.iter().map(cell).collect()).collect();
+    let rows: Vec<&str> = rows.iter().map(|row| row.trim_end()).collect();
+    format!("{FIRST_STEPS}\n\nExit status:\n{}", rows.join("\n"))
+}
+
 /// Hapax: a distributed idempotency store
 ///
 /// Claim a key before you act: one caller is granted, and every retry gets the result of the first attempt.
@@ -76,15 +91,7 @@ static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
     version,
     long_version = LONG_VERSION.as_str(),
     disable_help_subcommand = true,
-    after_help = "\
-Start here:
-  hapax dev                                    a cluster of three nodes on this machine
-  hapax claim payments.charge order-991        granted: a token, and the right to run
-  echo paid | hapax complete payments.charge order-991 --token TOKEN --result -
-  hapax claim payments.charge order-991        replayed: the result, and exit status 10
-
-Exit status: 0 granted or done, 10 replayed, 11 in flight, 12 in doubt, 13 mismatch, 14 spent,
-15 fenced, 16 conflict, 17 ended, 18 too old, 1 error, 2 usage. `hapax run` has additional ones."
+    after_help = after_help()
 )]
 pub(crate) struct Cli {
     #[command(flatten)]

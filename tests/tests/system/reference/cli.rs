@@ -6,27 +6,6 @@ use clap::{Arg, Command};
 use hapax_cli::exit::Exit;
 use std::path::{Path, PathBuf};
 
-const EXITS: [Exit; 18] = [
-    Exit::Ok,
-    Exit::Error,
-    Exit::Usage,
-    Exit::Replayed,
-    Exit::InFlight,
-    Exit::InDoubt,
-    Exit::Mismatch,
-    Exit::Spent,
-    Exit::Fenced,
-    Exit::Conflict,
-    Exit::Ended,
-    Exit::TooOld,
-    Exit::Superseded,
-    Exit::RevisionConflict,
-    Exit::LeaseLost,
-    Exit::RunFailed,
-    Exit::NotExecutable,
-    Exit::NotFound,
-];
-
 const OF_RUN: &str = "
 [`hapax run`](../guides/hapax-run.md) exits with the status of the command that it ran or replayed. It uses 124 to 127 for its own
 failures, and the statuses above for a claim that it was not granted; `--json` distinguishes these from a command's own status.
@@ -42,8 +21,8 @@ fn exit_statuses() -> String {
     let mut variants = members(&read("src/cli/src/exit.rs"), "enum", "Exit").expect("it declares Exit");
     variants.retain(|variant| variant.name != "Command(u8)");
     let names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
-    assert_eq!(names, EXITS.map(|exit| format!("{exit:?}")));
-    let rows = EXITS.iter().zip(variants).map(|(exit, variant)| [exit.status().to_string(), variant.doc]);
+    assert_eq!(names, Exit::NAMED.map(|(exit, _)| format!("{exit:?}")));
+    let rows = Exit::NAMED.iter().zip(variants).map(|((exit, _), it)| [exit.status().to_string(), it.doc]);
     table(["status", "meaning"], rows)
 }
 
@@ -145,6 +124,15 @@ fn pages(folder: &Path) -> Vec<PathBuf> {
         .map(|entry| entry.expect("it can be listed").path());
     let all = entries.flat_map(|path| if path.is_dir() { pages(&path) } else { vec![path] });
     all.filter(|path| path.extension().is_some_and(|it| it == "md")).collect()
+}
+
+#[test]
+fn the_help_lists_the_exit_statuses_of_claims_and_of_run() {
+    let help = definition().render_help().to_string();
+    for line in ["  0  granted or done", " 19  superseded", " 20  revision conflict", "124  run: lease lost"]
+    {
+        assert!(help.contains(line), "{line}: {help}");
+    }
 }
 
 #[test]
