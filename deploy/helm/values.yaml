@@ -54,7 +54,7 @@ certificates:
   # Further DNS names under which HTTP clients reach the nodes.
   dnsNames: []
 
-# Makes the cluster a region; see docs/guides/regions.md. deploy/helm/examples has the values of two regions and a witness.
+# Makes the cluster a region; see docs/operating/regions.md. deploy/helm/examples has the values of two regions and a witness.
 region:
   # Never change it while the region has routes. Without a name, the cluster is no region.
   name: ""

@@ -15,6 +15,8 @@ PAGES = {
     HERE / "typescript/README.md": "js",
     GUIDES / "python.md": "python",
     GUIDES / "typescript.md": "js",
+    GUIDES.parent / "reference/python.md": "python",
+    GUIDES.parent / "reference/typescript.md": "js",
     GUIDES / "any-language.md": "sh",
 }
 RUNS = {

@@ -1,4 +1,4 @@
-//! The time at which a request was first sent, from a text or from its key; see `docs/guides/first-sent.md`.
+//! The time at which a request was first sent, from a text or from its key; see `docs/reference/http.md`.
 //!
 //! Contract: pure. What is not a plausible time is an error, never "no time" or the present. `now_ms` is the wall clock,
 //! as in [`Env::wall_ms`](crate::env::Env::wall_ms), and serves only to refuse a time in the future.

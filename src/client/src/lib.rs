@@ -158,8 +158,8 @@ pub fn address(tenant: &str, operation: &str, key: impl Into<Vec<u8>>) -> Result
 mod guides {
     #[doc = include_str!("../../../docs/guides/rust.md")]
     struct Rust;
-    #[doc = include_str!("../../../docs/guides/revisions.md")]
-    struct Revisions;
+    #[doc = include_str!("../../../docs/reference/rust.md")]
+    struct Reference;
     #[doc = include_str!("../../../docs/guides/layer.md")]
     struct Layer;
     #[doc = include_str!("../../../docs/guides/testing.md")]

@@ -83,7 +83,7 @@ impl Cluster {
         Self::of(Policies::default())
     }
 
-    /// An empty cluster with these policies; docs/guides/policies.md explains their fields.
+    /// An empty cluster with these policies; docs/reference/config.md lists their fields.
     ///
     /// # Errors
     /// Names the invalid rule and field.

@@ -7,7 +7,7 @@ use hapax_cli::exit::Exit;
 use std::path::{Path, PathBuf};
 
 const OF_RUN: &str = "
-[`hapax run`](../guides/hapax-run.md) exits with the status of the command that it ran or replayed. It uses 124 to 127 for its own
+[`hapax run`](hapax-run.md#exit-status) exits with the status of the command that it ran or replayed. It uses 124 to 127 for its own
 failures, and the statuses above for a claim that it was not granted; `--json` distinguishes these from a command's own status.
 ";
 

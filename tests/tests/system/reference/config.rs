@@ -161,8 +161,8 @@ fn the_page_has_every_key_with_its_real_default() {
         INTRODUCTION,
         "\n## Node\nEach key has an environment variable, except `[[cluster.nodes]]` and `[region.peers.NAME]`:\n`HAPAX_NODE_DATA_DIR` sets `data_dir` in `[node]`.\n",
         &with_variables.section("Config", "", node),
-        "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. The [guide](../guides/policies.md) \
-         explains how to choose them,\nand how to change them in a running cluster.\n",
+        "\n## Policies\nIn a node's file these are `[policies.default]` and `[[policies.rules]]`. [Policies](policies.md) \
+         explains how to choose them,\nand the [guide](../guides/policies.md) how to change them in a running cluster.\n",
         "\n### `[policies.default]`\nThe policy that applies if no rule matches. Durations are in ms.\n",
         &schema.section("Policy", "", node.at("policies").at("default")),
         "\n### `[[policies.rules]]`\nA rule has these keys, and any key of the default policy. It inherits those that it omits.\n",

@@ -41,7 +41,7 @@ EXEMPT: Final = Marker.EXEMPT
 
 
 class RouteOptions(Rules, total=False):
-    """The options of docs/guides/middleware.md. Functions get the framework's request first, and may be coroutine functions."""
+    """The options of docs/reference/idempotency-key.md. Functions get the framework's request first, and may be async."""
 
     caller: Callable[[Any], Any] | Literal[Marker.ONE_CALLER]
     client: Client | AsyncClient | None

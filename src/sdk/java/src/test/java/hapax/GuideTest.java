@@ -13,7 +13,7 @@ class GuideTest {
         assertTrue(shop.lines().count() < 40);
         assertTrue(Environment.read("../../../docs/guides/java-frameworks.md").contains(shop));
         assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Charge.java")));
-        assertTrue(Environment.read("../../../docs/guides/java.md").contains(Environment.read("examples/Sync.java")));
+        assertTrue(Environment.read("../../../docs/reference/java.md").contains(Environment.read("examples/Sync.java")));
         assertTrue(Environment.read("../../../docs/guides/spring.md")
                 .contains(Environment.read("starter/example/src/main/java/shop/Shop.java")));
     }
