@@ -11,6 +11,10 @@ verify:
 dist directory="target/release-files" url="":
     deploy/packages/dist {{ quote(directory) }} {{ quote(url) }}
 
+# Builds the manual as a site with search, in target/docs/site.
+docs:
+    docs/site/build target/docs
+
 # Formats, and applies what clippy knows how to apply.
 fix:
     cargo clippy --workspace --features hapax-tests/long --all-targets --fix --allow-dirty --allow-staged

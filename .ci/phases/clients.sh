@@ -143,10 +143,19 @@ phase_dashboards() {
     deploy/grafana/check "$CI_DIR"
 }
 
-# The page in a browser: light and dark, by keyboard, with hostile names, and checked by axe.
+# The manual as a site, without a broken link.
+phase_site() {
+    need_python
+    need npm
+    docs/site/build "$CI_DIR/docs"
+}
+
+# The page in a browser: light and dark, by keyboard, with hostile names, and checked by axe. Then the site's search and diagrams.
 phase_page() {
     need npm
     need chromium
     build_debug
     tests/page/check "$program" "$CI_DIR"
+    phase_site
+    node "$(tests/page/install "$CI_DIR")/site.js" "$CI_DIR/docs/site"
 }
