@@ -9,7 +9,7 @@ import pytest
 from hapax.testing import fresh_tenant, private_node
 
 SDK = Path(__file__).parents[2]
-GUIDE = (SDK.parents[2] / "docs/guides/python-frameworks.md").read_text()
+GUIDE = "".join((SDK.parents[2] / f"docs/{part}/python-frameworks.md").read_text() for part in ["guides", "reference"])
 BLOCKS = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
 
 
