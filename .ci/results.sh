@@ -64,7 +64,12 @@ print_reasons() {
     awk '/^---- .* stdout ----$/ { print; inside = 3; next }
         /^(failures|[Ss]tack backtrace):$/ { left = 0; if ($0 == "failures:") inside = 0 }
         inside && /^Error: |panicked at / { left = 8; inside-- }
-        left > 0 { print substr($0, 1, 300); left-- }' "$1"
+        left > 0 { print substr($0, 1, 300); left-- }
+        /^ *not ok |^(FAIL|ERROR): / { is_unexplained = 1 }
+        is_unexplained && /^ +error: |^[A-Za-z_.]+(Error|Exception): / {
+            if (/error: \|-?$/) getline
+            sub(/^ +(error: )?/, ""); print "Error: " substr($0, 1, 300); is_unexplained = 0
+        }' "$1"
 }
 
 # The first lines of these logs that name a failed test, in the words of any of our test runners.

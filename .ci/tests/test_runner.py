@@ -117,6 +117,16 @@ class Runner(unittest.TestCase):
         self.ran(first="printf '%s\\n' " + " ".join(map(repr, log)) + "; false", status=1)
         self.assertEqual(self.output.splitlines()[-4:-1], ["the run FAILED", "test a ... FAILED", "Error: 3 is not 4"])
 
+    def test_the_last_lines_say_why_a_test_of_node_or_python_failed(self):
+        logs = {
+            "3 is not 4": ["    not ok 41 - a case", "      ---", "      error: |-", "        3 is not 4", "      code: 7"],
+            "5 is not 6": ["not ok 1 - a case", "  error: 5 is not 6"],
+            "AssertionError: 7 != 8": ["OSError: expected", "FAIL: test_a", "Traceback", "AssertionError: 7 != 8"],
+        }
+        for reason, log in logs.items():
+            self.ran(first="printf '%s\\n' " + " ".join(map(repr, log)) + "; false", status=1)
+            self.assertEqual([it for it in self.output.splitlines()[-4:] if it.startswith("Error: ")], [f"Error: {reason}"])
+
     def test_a_hung_phase_ends_with_its_children(self):
         tests = "printf 'test %s has been running for over 60 seconds\\n' a::slow b::hung; echo 'test a::slow ... ok'"
         self.ran("full", "last", last=f"{tests}; {HANGS}", PHASE_TIMEOUT="2s", status=1)
