@@ -202,6 +202,9 @@ pub struct Pull {
     /// The seal that the sender knows. A later one is sent without delay.
     pub sealed: u64,
     /// Whether the batch may be a page of a scan. Otherwise only the cursor of that scan comes back.
+    ///
+    /// With a cursor that has no scan, the sender waits for a record of the batch to be merged. The leftovers of a split never
+    /// are, so scans must replace them.
     pub may_scan: bool,
 }
 

@@ -6,7 +6,7 @@
 
 use hapax_core::regions::Duty;
 use hapax_core::split::{Slice, Split};
-use hapax_core::{Address, LogTime, Record, Token};
+use hapax_core::{Address, LogTime, Token};
 use hapax_wire::region::{Cursor, Scan};
 
 /// How a pull is answered.
@@ -71,9 +71,15 @@ pub(crate) fn passed_index(asked: Slice, cursor: &Cursor, split: Option<&Split>)
 /// Whether these records may be sent from a parent whose child may have changed them since.
 ///
 /// A standby takes one version after the other. But a new home merges each with its own, and would list a conflict for a claim
-/// that has long ended in the child.
-pub(crate) fn may_send_leftovers(duty: Duty, given: Slice, records: &[(Address, Record)]) -> bool {
-    matches!(duty, Duty::Home(_)) || !records.iter().any(|(address, _)| given.contains(address))
+/// that has long ended in the child. And a standby that has changed one of them too waits for the merged version, which only the
+/// child will have: `is_unmerged` says that it has refused this batch before.
+pub(crate) fn may_send_leftovers<R>(
+    duty: Duty,
+    is_unmerged: bool,
+    given: Slice,
+    records: &[(Address, R)],
+) -> bool {
+    (matches!(duty, Duty::Home(_)) && !is_unmerged) || !records.iter().any(|(it, _)| given.contains(it))
 }
 
 /// Feeds that scan both halves for what a cursor lacks.

@@ -86,6 +86,8 @@ type Pulled = (FeedBatch, LogTime);
 /// Why a feed does not go on.
 enum Break {
     Failed(Refusal),
+    /// A record has changed in both regions, and the batch must come again with the version that the home has merged.
+    Unmerged,
     /// Its shard has another slice, for which these are the cursors.
     Replaced(Vec<Cursor>),
 }
@@ -132,10 +134,16 @@ impl Feeds<'_> {
 
     /// Follows one feed until it is replaced.
     async fn follow(&self, shard: u32) {
+        let mut is_unmerged = false;
         loop {
-            let refusal = match Box::pin(self.follow_until_break(shard)).await {
-                Err(Break::Failed(refusal)) => refusal,
-                Err(Break::Replaced(cursors)) => {
+            let Err(end) = Box::pin(self.follow_until_break(shard, is_unmerged)).await;
+            is_unmerged = matches!(end, Break::Unmerged);
+            let refusal = match end {
+                Break::Failed(refusal) => refusal,
+                Break::Unmerged => {
+                    unavailable("a record has changed in both regions, and the home has yet to merge it")
+                }
+                Break::Replaced(cursors) => {
                     if self.cursors.lock().replace(shard, cursors) {
                         return;
                     }
@@ -154,11 +162,11 @@ impl Feeds<'_> {
     }
 
     /// Pulls each batch while the one before it commits.
-    async fn follow_until_break(&self, shard: u32) -> Result<Infallible, Break> {
+    async fn follow_until_break(&self, shard: u32, is_unmerged: bool) -> Result<Infallible, Break> {
         let Feed { cursor, mut sealed, .. } = self.cursors.lock().of(shard).clone();
         let mut seeded = cursor.seeded;
         let mut scan = None;
-        let mut pulled = self.pull(shard, cursor, sealed, &mut scan).await?;
+        let mut pulled = self.pull(shard, cursor, sealed, is_unmerged, &mut scan).await?;
         loop {
             let next = pulled.0.next.clone();
             if std::mem::replace(&mut seeded, next.seeded) != next.seeded {
@@ -169,7 +177,7 @@ impl Feeds<'_> {
             }
             sealed = pulled.0.end.map_or(sealed, |end| end.sealed);
             let (committed, ahead) =
-                join(self.commit(shard, pulled), self.pull(shard, next, sealed, &mut scan)).await;
+                join(self.commit(shard, pulled), self.pull(shard, next, sealed, false, &mut scan)).await;
             committed?;
             pulled = ahead?;
         }
@@ -180,6 +188,7 @@ impl Feeds<'_> {
         shard: u32,
         cursor: Cursor,
         sealed: u64,
+        is_unmerged: bool,
         scan: &mut Option<OwnedSemaphorePermit>,
     ) -> Result<Pulled, Break> {
         let (coordinator, route) = (self.coordinator, self.route);
@@ -189,7 +198,8 @@ impl Feeds<'_> {
             *scan = Arc::clone(&coordinator.scans).acquire_owned().await.ok();
         }
         let generation = coordinator.promised(route.id);
-        let ask = RegionAsk::Pull(Pull { shard, cursor, sealed, may_scan: scan.is_some() });
+        let may_scan = if cursor.scan.is_some() { scan.is_some() } else { is_unmerged };
+        let ask = RegionAsk::Pull(Pull { shard, cursor, sealed, may_scan });
         let request = RouteRequest { route: route.id, prefix: route.prefix.clone(), generation, ask };
         let asked_at = coordinator.region.now();
         match coordinator.region.links_to(self.from, &route.prefix)?.feed.ask(request, PULL_TIMEOUT).await? {
@@ -199,7 +209,7 @@ impl Feeds<'_> {
         }
     }
 
-    async fn commit(&self, shard: u32, (batch, asked_at): Pulled) -> Result<(), Refusal> {
+    async fn commit(&self, shard: u32, (batch, asked_at): Pulled) -> Result<(), Break> {
         let FeedBatch { generation, records, next, end } = batch;
         self.coordinator.observe(self.route.id, generation).await?;
         self.merge(records).await?;
@@ -226,7 +236,7 @@ impl Feeds<'_> {
     }
 
     /// Commits records in the shards that they belong to here.
-    async fn merge(&self, records: Vec<(Address, Record)>) -> Result<(), Refusal> {
+    async fn merge(&self, records: Vec<(Address, Record)>) -> Result<(), Break> {
         let (region, route) = (&self.coordinator.region, self.route);
         let bytes: usize = records.iter().map(size_bytes).sum();
         region.context().routes.count(&route.prefix, RouteCount::FeedBytes, bytes as u64);
@@ -238,9 +248,8 @@ impl Feeds<'_> {
             if !route.prefix.covers(&address)
                 || record.payload_bytes() > hapax_core::regions::ancestry::PAYLOAD_BYTES_MAX
             {
-                return Err(unavailable(
-                    "the other region sent a record that is outside the route, or too large",
-                ));
+                let why = "the other region sent a record that is outside the route, or too large";
+                return Err(unavailable(why).into());
             }
             let merge = RegionVerb::Merge(Merge { route: route.id, record: Box::new(record) });
             by_shard.entry(map.owner(&address).0).or_default().push(merge.on(address));
@@ -252,9 +261,7 @@ impl Feeds<'_> {
         };
         for replies in join_all(by_shard.into_iter().map(commit)).await {
             if replies?.contains(&Reply::Changed) {
-                return Err(unavailable(
-                    "a record has changed in both regions, and the home has yet to merge it",
-                ));
+                return Err(Break::Unmerged);
             }
         }
         Ok(())

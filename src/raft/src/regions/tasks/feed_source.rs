@@ -85,7 +85,8 @@ pub(in crate::regions) async fn batch(
     let generation = route.generation;
     let end = FeedEnd { held_ms, sealed: route.reported_seal() };
     let log = region.context().log.group(replica.placement().log_group());
-    let source = Source { state: Arc::clone(&state), log, meta, route, seeded, asked };
+    let is_unmerged = pull.may_scan && pull.cursor.scan.is_none();
+    let source = Source { state: Arc::clone(&state), log, meta, route, seeded, asked, is_unmerged };
     let cursor = source.placed(&pull.cursor);
     let is_scan = fork == Fork::Own && cursor.scan.is_some() && pull.may_scan;
     let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
@@ -186,6 +187,8 @@ struct Source {
     seeded: LogTime,
     /// The addresses that the feed is for.
     asked: Slice,
+    /// Whether the other region has refused this batch, until a record of it is merged here.
+    is_unmerged: bool,
 }
 
 impl Source {
@@ -229,7 +232,8 @@ impl Source {
             (Fork::Leftovers, _) => {
                 let (records, next, _) = self.follow_log(cursor.clone())?;
                 let halves @ [_, given] = self.asked.halves().ok_or("the slice has no halves")?;
-                if next.scan.is_some() || !fork::may_send_leftovers(self.route.duty, given, &records) {
+                let may_send = fork::may_send_leftovers(self.route.duty, self.is_unmerged, given, &records);
+                if next.scan.is_some() || !may_send {
                     return Ok(Part::Feeds(fork::scans(&cursor, halves)));
                 }
                 (records, Cursor { position: cursor.position, ..next }, false)

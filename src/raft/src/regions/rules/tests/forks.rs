@@ -1,9 +1,10 @@
 //! Feeds of shards that split (P13 of splits).
 
-use crate::regions::rules::fork::{Fork, fork, passed_index, scans};
+use crate::regions::rules::fork::{Fork, fork, may_send_leftovers, passed_index, scans};
 use crate::regions::rules::{FeedCursors, WantedFeeds};
+use hapax_core::regions::{Duty, Extension};
 use hapax_core::split::{DropCursor, Phase, Scan, Slice, Split};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Address, Key, LogTime, Operation, Tenant, Token};
 use hapax_wire::region::{self, Cursor, FeedEnd};
 
 const SEEDED: LogTime = LogTime(7);
@@ -24,6 +25,22 @@ fn parent(phase: Phase) -> Split {
 
 fn after_seal(cursor: &Cursor, phase: Phase) -> Fork {
     fork(slice(1, 2), cursor, slice(1, 4), Some(&parent(phase)), SEEDED)
+}
+
+#[test]
+fn leftovers_go_only_to_a_standby_that_can_take_them() {
+    let (tenant, operation) = (Tenant::new("acme").unwrap(), Operation::new("charge").unwrap());
+    let record_in = |slice: Slice| {
+        let mut all = (0..=u8::MAX).map(|it| Address::new(&tenant, &operation, &Key::new([it]).unwrap()));
+        [(all.find(|it| slice.contains(it)).unwrap(), ())]
+    };
+    let (home, given) = (Duty::Home(Extension::default()), slice(3, 4));
+
+    let cases = [(home, false), (home, true), (Duty::Standby(LogTime(1)), false)];
+    let sends =
+        |of| cases.map(|(duty, is_unmerged)| may_send_leftovers(duty, is_unmerged, given, &record_in(of)));
+    assert_eq!(sends(given), [true, false, false]);
+    assert_eq!(sends(slice(1, 4)), [true; 3], "what the parent keeps is current");
 }
 
 #[test]
