@@ -134,5 +134,9 @@ class Case {
 }
 
 test("cases", { concurrency: CASES.length }, async (all) => {
-  await Promise.all(CASES.map((it) => all.test(it.name, () => new Case().run(it))));
+  const run = (it) => all.test(it.name, () => new Case().run(it));
+  // `fetch` has one pool for the process: a connection that is closed without a word would be a fault of some other case.
+  const spoilsPool = (it) => it.steps.some((step) => (step.execute ?? step).faults?.includes("stale"));
+  await Promise.all(CASES.filter((it) => !spoilsPool(it)).map(run));
+  for (const it of CASES.filter(spoilsPool)) await run(it);
 });
