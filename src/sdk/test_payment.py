@@ -1,4 +1,4 @@
-"""The README's charge and the worked payment of the manual run as their pages show, against a real node."""
+"""The README's charge, the worked payment and the guide's lookup run as their pages show, against a real node."""
 
 import os
 import re
@@ -11,16 +11,30 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 RECOVERY_TIMEOUT_S = 60
+#: Follows the guide's example of `reconcile`: the bank charges, and its answer is lost.
+LOST_ANSWER = """
+class LosingLedger(dict):
+    def setdefault(self, key, receipt):
+        self[key] = receipt
+        raise TimeoutError
+
+ledger = LosingLedger()
+try:
+    capture(55)
+except TimeoutError:
+    counts = hapax.Client().reconcile("payments.capture", ask_bank, after=timedelta(0))
+    print(counts.completed, "completed,", counts.released, "released")
+"""
 
 
 class Payment(unittest.TestCase):
-    def save(self, page: str) -> None:
+    def save(self, page: str, chosen: slice = slice(None), then: str = "") -> None:
         """Makes one program of the page's Python."""
         work = tempfile.TemporaryDirectory()
         self.addCleanup(work.cleanup)
         self.program = Path(work.name) / "program.py"
         blocks = re.findall(r"^```python\n(.*?)^```$", (HERE.parents[1] / page).read_text(), re.M | re.S)
-        self.program.write_text("\n".join(blocks))
+        self.program.write_text("\n".join([*blocks[chosen], then]))
 
     def output(self, *arguments: str, status: int = 0) -> str:
         env = os.environ | {"PYTHONPATH": str(HERE / "python"), "HAPAX_TENANT": f"pages-{os.getpid()}", "DEMO": "1"}
@@ -43,6 +57,14 @@ class Payment(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
         self.assertEqual(answer, "paid: {'receipt': 1}\n")
         self.assertEqual(self.output("p-1", "9999"), "refused: this payment has another amount\n")
+
+    def test_a_wrong_amount_is_an_error_and_not_pending(self) -> None:
+        self.save("docs/guides/payment.md")
+        self.assertEqual(self.output("p-3", "12.30", status=1), "")
+
+    def test_the_guides_lookup_finds_the_charge_of_a_numbered_order(self) -> None:
+        self.save("docs/guides/python.md", slice(-1, None), LOST_ANSWER)
+        self.assertEqual(self.output().splitlines()[-1], "1 completed, 0 released")
 
     def test_a_decline_is_final(self) -> None:
         self.save("docs/guides/payment.md")
