@@ -29,6 +29,24 @@ async fn all_nodes_of_a_cluster_that_has_changed_move_to_other_addresses_at_once
     new.finish()
 }
 
+/// The new replica gets a snapshot, and no entry of a caller after it.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_replica_of_an_idle_shard_passes_its_log_time_on() -> Result<()> {
+    let spec = Spec::nodes(1).shards(1).joining(1).extra("[limits]\nlog_entries_per_shard = 16\n");
+    let cluster = TestCluster::start(program!(), spec).await?;
+    cluster.command().succeeds(&["cluster", "set", "--replication", "1"]).await?;
+    let ledger = LITTLE.begin(Caller::of(&cluster).await?).finish().await?;
+
+    cluster.launch(1)?;
+    cluster.ready(1).await?;
+    cluster.command().succeeds(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
+    cluster.kill(0)?;
+    ensure!(ledger.check_on_every_node(&cluster).await? > 0);
+    let log = cluster.log(1);
+    ensure!(log.contains("became leader shard=0") && !log.contains("log time is held"), "{log}");
+    cluster.finish()
+}
+
 mod slow {
     use super::*;
 

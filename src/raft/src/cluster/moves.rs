@@ -190,7 +190,13 @@ impl Decision {
             Step::Add(learners) => {
                 ChangeMembers::AddNodes(ids(learners).into_iter().map(|id| (id, ())).collect())
             }
-            Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(ids(voters)),
+            Step::Vote(voters) => {
+                // A new leader asks only voters for the log time. If none of them stays, it must have it from a recent entry.
+                if !self.voters.iter().any(|it| voters.contains(&it)) {
+                    self.commit_tick().await?;
+                }
+                ChangeMembers::ReplaceAllVoters(ids(voters))
+            }
             Step::HandOver(to) => {
                 raft.trigger().transfer_leader(to.as_u64()).await?;
                 return Ok(None);
