@@ -13,8 +13,6 @@ phase_fixed_seeds() {
     simulate dev run --seeds 0..1500 --budget "$(length FIXED_SIM_SECONDS)s"
     simulate dev run --regions --seconds 40 --seeds 200..210
     simulate dev run --splits --seeds 0..6
-    # A new home splits while the old one still has changes of its own.
-    simulate dev run --splits --regions --seconds 40 --seeds 1675192309..1675192310
 }
 
 # The simulator's own tests, and the same trace from the same seed.

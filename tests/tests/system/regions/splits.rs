@@ -74,12 +74,44 @@ async fn a_first_copy_and_handovers_during_splits_lose_nothing() -> Result<()> {
 mod slow {
     use super::*;
 
+    /// The parents keep their leftovers while the other region is cut off.
+    async fn split_until_open(world: &World, region: usize, shards: u32) -> Result<()> {
+        ensure!(hapax(world, region, &format!("cluster set --shards {shards}")).await?.status == 0);
+        until("two children", WITHIN, async || {
+            let log = world.cluster(region).log(0);
+            if log.matches("stage=Open").count() >= 2 { Ok(()) } else { Err(log) }
+        })
+        .await
+    }
+
     async fn revise(client: &Client, entity: usize, number: u64) -> Result<Token> {
         let claim = claim(&charge(&entity.to_string())?);
         match client.claim_revision(claim, Revision::new(number, None)?).await?.reply {
             Revised::Own(RevisionClaim { reply: ClaimReply::Granted(granted), .. }) => Ok(granted.token),
             other => bail!("{other:?}"),
         }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run"]
+    async fn a_new_home_that_splits_feeds_the_old_one_although_both_have_changed_a_record() -> Result<()> {
+        let world = start(3).await?;
+        let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
+        world.add(short()).await?;
+        keep_many(&eu, "before", 30).await?;
+        open_gap(&world).await?;
+        outlives_its_horizon(&eu, "cut").await?;
+        keep_many(&eu, "both", 20).await?;
+
+        world.cut(EU, AP);
+        world.insist(US, FAILOVER).await?;
+        keep_many(&us, "both", 20).await?;
+        split_until_open(&world, US, 4).await?;
+
+        ensure!(bring_all_back(&world).await? == US);
+        keep(&us, "after").await?;
+        exports_agree(&world).await?;
+        world.finish()
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -97,12 +129,7 @@ mod slow {
         for entity in 0..20 {
             tokens.push(revise(&eu, entity, 1).await?);
         }
-        ensure!(hapax(&world, EU, "cluster set --shards 6").await?.status == 0);
-        until("two children", WITHIN, async || {
-            let log = world.cluster(EU).log(0);
-            if log.matches("stage=Open").count() >= 2 { Ok(()) } else { Err(log) }
-        })
-        .await?;
+        split_until_open(&world, EU, 6).await?;
         for (entity, token) in tokens.into_iter().enumerate() {
             eu.complete(complete(&charge(&entity.to_string())?, token, "first")).await?;
         }
