@@ -6,12 +6,13 @@
 use super::route::{Prefix, Route, Side};
 use super::votes::Extension;
 use crate::address::Address;
-use crate::command::{Command, Verb};
+use crate::command::{Claim, Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::tagged;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::At;
+use crate::verbs::claim::too_old_at;
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
@@ -242,6 +243,20 @@ impl RouteTable {
             Verb::Complete(it) => self.gaps(&command.address).any(|(_, gap)| it.token < gap.floor),
             _ => false,
         }
+    }
+
+    /// Whether an earlier home may have forgotten a dated claim's record, instead of sending it. `wall` is the leader's clock.
+    ///
+    /// Log time cannot tell: it may be held here, far behind that of the other region. The floor outlasts a removed route.
+    #[must_use]
+    pub fn may_have_forgotten(&self, address: &Address, claim: &Claim, wall: LogTime) -> bool {
+        let skew_ms = match self.find(address) {
+            Some(it) if it.generation > 1 => it.route.settings.max_skew_ms,
+            None if !self.floor.is_none() => 0,
+            _ => return false,
+        };
+        let ends = [claim.first_sent.map(|sent| too_old_at(claim, sent)), claim.forgotten_at];
+        ends.into_iter().flatten().any(|end| end.has_passed_at(wall.after(skew_ms)))
     }
 
     /// Whether both say the same, whatever their versions.

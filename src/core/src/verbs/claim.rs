@@ -194,7 +194,7 @@ fn may_be_forgotten(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) ->
     claim.forgotten_at.is_some_and(|at| at.has_passed_at(scene.now())) && !found.is_some_and(was_granted)
 }
 
-fn too_old_at(claim: &Claim, first_sent: LogTime) -> LogTime {
+pub(crate) fn too_old_at(claim: &Claim, first_sent: LogTime) -> LogTime {
     first_sent.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms)
 }
 

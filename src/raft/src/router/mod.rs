@@ -26,8 +26,8 @@ use crate::shard::tasks::health_watch;
 use follow::Proxy;
 use futures_util::future::BoxFuture;
 use hapax_core::{
-    Access, Answer, ErrorCode, LeaderHint, META_SHARD, Prepared, ReadRights, Refusal, Reply, Trace, Verb,
-    prepare_request,
+    Access, Answer, ErrorCode, LeaderHint, LogTime, META_SHARD, Prepared, ReadRights, Refusal, Reply, Trace,
+    Verb, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -292,6 +292,14 @@ impl Router {
                 if let (Verb::Claim(claim), 4..) = (&mut command.verb, format) {
                     let forgotten_at = |sent| known.forgotten_at(&command.address, sent, policies);
                     claim.forgotten_at = claim.first_sent.and_then(forgotten_at);
+
+                    let wall = || LogTime(self.context().env.clock.wall_ms());
+                    if claim.first_sent.is_some()
+                        && let Some(table) = self.context().routes.applied.table()
+                        && table.may_have_forgotten(&command.address, claim, wall())
+                    {
+                        claim.forgotten_at = Some(LogTime::ZERO);
+                    }
                 }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)
             }

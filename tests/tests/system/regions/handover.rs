@@ -3,11 +3,32 @@
 use super::{ROUND_TRIP, handover, manual, replays_itself, short, specs, start};
 use crate::charges::{charge, claim, complete, granted, keep, kept};
 use anyhow::{Result, bail, ensure};
-use hapax_client::{ClaimReply, CompleteReply};
+use hapax_client::{ClaimReply, CompleteReply, LogTime};
+use hapax_core::Policy;
 use hapax_core::regions::orders::RouteRole;
 use hapax_tests::regions::{AP, EU, NAMES, US, WITHIN, World, opposite};
 use hapax_tests::{program, until};
 use std::time::Duration;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_home_grants_no_request_that_the_old_one_may_have_forgotten_by_its_own_clock() -> Result<()> {
+    let world = start(2).await?;
+    let us = world.client(US, WITHIN)?;
+    world.add(manual()).await?;
+    world.insist(EU, handover(US)).await?;
+    ensure!(world.steady().await? == US);
+
+    let memory_ms = Policy::default().retention_success_ms + Policy::default().memory_ms;
+    let claim_with_left = async |left_ms: u64| -> Result<ClaimReply> {
+        let sent = LogTime(us.env().wall_ms() - memory_ms + left_ms);
+        Ok(us.claim(claim(&charge(&left_ms.to_string())?).first_sent(sent)).await?.reply)
+    };
+    let reply = claim_with_left(3_600_000).await?;
+    ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+    let reply = claim_with_left(manual().max_skew_ms - 100).await?;
+    ensure!(matches!(reply, ClaimReply::TooOld), "{reply:?}");
+    world.finish()
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_claim_keeps_its_token_over_a_handover_and_new_tokens_are_higher() -> Result<()> {

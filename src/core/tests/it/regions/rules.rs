@@ -135,6 +135,28 @@ fn a_gap_outlasts_its_route_for_retention_and_memory() {
 }
 
 #[test]
+fn after_another_home_the_wall_clock_tells_what_may_be_forgotten() {
+    let mut pair = pair();
+    let first = pair[EU].table();
+    pair.hand_over();
+    let later = pair[US].table();
+    let removed = RouteTable { routes: Vec::new(), ..later.clone() };
+
+    let forgets = |table: &RouteTable, forgotten_at: Option<u64>, wall: u64| {
+        let command = claim_with(1, |claim| {
+            (claim.first_sent, claim.forgotten_at) = (Some(LogTime(10_000)), forgotten_at.map(LogTime));
+        });
+        let Verb::Claim(claim) = &command.verb else { panic!("{command:?}") };
+        [wall - 1, wall].map(|wall| table.may_have_forgotten(&command.address, claim, LogTime(wall)))
+    };
+    let (end, skew_ms) = (10_000 + RETENTION + MEMORY, RouteSettings::default().max_skew_ms);
+    assert_eq!(forgets(&first, None, end + skew_ms), [false; 2], "a first home has all records");
+    assert_eq!(forgets(&later, None, end - skew_ms), [false, true]);
+    assert_eq!(forgets(&later, Some(15_000), 15_000 - skew_ms), [false, true]);
+    assert_eq!(forgets(&removed, None, end), [false, true]);
+}
+
+#[test]
 fn a_tenant_without_a_route_has_the_replies_and_records_of_a_shard_without_routes() {
     let (mut routed, mut plain) = (pair()[US].clone(), Region::new(US, RouteSettings::default(), 1));
     let address = address_of("acme2", "pay", "k");
