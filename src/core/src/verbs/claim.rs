@@ -21,6 +21,8 @@ use crate::transition::{Scene, Transition};
 const RETRY_AFTER_MAX_MS: u64 = 1000;
 /// A `first_sent` that is further in the future is wrong, perhaps in its unit; ms.
 pub(crate) const AHEAD_MAX_MS: u64 = 60_000;
+/// Held log time can lag behind a true `first_sent`. Up to this much, a year, the record is kept until the request is too old; ms.
+const LAG_MAX_MS: u64 = 365 * 24 * 3_600_000;
 
 pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
     if claim.terms.mode == Mode::Off {
@@ -312,8 +314,8 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         3.. => (claim.fields.without_exact(), forms(claim).exact),
         _ => (claim.fields.clone(), None),
     };
-    let first_sent =
-        claim.first_sent.filter(|_| scene.format >= 4).map(|sent| sent.min(now.after(AHEAD_MAX_MS)));
+    let plausible = |sent| if sent <= now.after(LAG_MAX_MS) { sent } else { now.after(AHEAD_MAX_MS) };
+    let first_sent = claim.first_sent.filter(|_| scene.format >= 4).map(plausible);
     let record = Record {
         fingerprint: claim.fingerprint,
         fields,

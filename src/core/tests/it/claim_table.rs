@@ -33,6 +33,18 @@ fn too_old_comes_before_every_other_row_and_changes_nothing() {
 }
 
 #[test]
+fn a_request_that_ran_while_log_time_lagged_is_remembered_until_it_is_too_old() {
+    for lag in [60_001, 30 * 86_400_000] {
+        let (mut world, sent) = (World::new(), 1000 + lag);
+        let token = world.grant(1000, &old_claim(1, sent));
+        world.run(1010, &complete(token));
+        let too_old = sent + RETENTION + MEMORY;
+        assert_eq!(world.clone().run(too_old - 1, &old_claim(2, sent)).name(), "spent");
+        assert_eq!(world.run(too_old, &old_claim(2, sent)), Reply::TooOld);
+    }
+}
+
+#[test]
 fn a_claim_that_names_no_first_sending_is_never_too_old() {
     assert_eq!(granted(&World::new().run(u64::MAX - 1, &claim(1))).attempt, 1);
 }

@@ -127,7 +127,7 @@ fn mismatch(found: &Record, claim: &Claim, policy: &Policy) -> Reply {
 
 fn grant(from: Option<Record>, claim: &Claim, policy: &Policy, now_ms: u64, token: u64) -> Done {
     let lease_ms = lease(policy, claim.lease_ms).min(policy.max_hold_ms);
-    let too_old_ms = claim.first_sent_ms.map_or(0, |sent| sent.min(now_ms + 60_000) + remembered_ms(policy));
+    let too_old_ms = claim.first_sent_ms.map_or(0, |sent| sent + remembered_ms(policy));
     let too_old_ms = too_old_ms.max(from.as_ref().map_or(0, |open| open.too_old_ms));
     let (attempt, checkpoint, prior_mark, first_trace, clean) = match from {
         None => (1, None, false, claim.trace.clone(), true),

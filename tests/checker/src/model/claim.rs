@@ -135,10 +135,14 @@ impl<'h> Model<'h> {
         (now.hi >= old_ms, now.lo < old_ms)
     }
 
-    /// Until when the outcome of a claim that is granted now is remembered at least. A date counts up to a minute ahead.
+    /// Until when the outcome of a claim that is granted now is remembered at least. A date over a year ahead counts as a minute.
     fn too_old(&self, claim: &Claim, now: Instant) -> Instant {
         let Some(sent_ms) = claim.first_sent_ms else { return Instant::exactly(0) };
-        let sent = Instant::exactly(sent_ms).min(now.after(60_000));
+        let sent = if sent_ms > now.hi.saturating_add(365 * 86_400_000) {
+            now.after(60_000)
+        } else {
+            Instant::exactly(sent_ms)
+        };
         let too_old = sent.after(self.policy.retention_success_ms).after(self.policy.memory_ms);
         if self.has_old_nodes { Instant { lo: 0, ..too_old } } else { too_old }
     }

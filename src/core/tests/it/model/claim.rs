@@ -156,7 +156,8 @@ fn grant(claim: &Claim, q: &Question<'_>, attempt: u32, inherited: Blob, prior_m
         previous: None,
         marked: false,
     });
-    let sent = claim.first_sent.filter(|_| q.command.format > 3).map(|sent| sent.0.min(q.now + 60_000));
+    let sent = claim.first_sent.filter(|_| q.command.format > 3);
+    let sent = sent.map(|sent| if sent.0 > q.now + 365 * 86_400_000 { q.now + 60_000 } else { sent.0 });
     let too_old = sent.map_or(0, |sent| sent + claim.terms.retention_success_ms + claim.terms.memory_ms);
     let earlier = q.last.as_ref().filter(|_| attempt > 1).map_or(0, |last| last.too_old);
     let grant = Grant {
