@@ -36,6 +36,12 @@ async fn the_only_replica_of_an_idle_shard_passes_its_log_time_on() -> Result<()
     let cluster = TestCluster::start(program!(), spec).await?;
     cluster.command().succeeds(&["cluster", "set", "--replication", "1"]).await?;
     let ledger = LITTLE.begin(Caller::of(&cluster).await?).finish().await?;
+    until("the log to be purged", LITTLE.within, async || {
+        let metrics = cluster.metrics(0).await.map_err(|error| error.to_string())?;
+        let purged = metrics.lines().find_map(|it| it.strip_prefix("hapax_shard_purged_index{shard=\"0\"} "));
+        if purged.is_some_and(|index| index != "0") { Ok(()) } else { Err(format!("{purged:?}")) }
+    })
+    .await?;
 
     cluster.launch(1)?;
     cluster.ready(1).await?;
@@ -43,7 +49,7 @@ async fn the_only_replica_of_an_idle_shard_passes_its_log_time_on() -> Result<()
     cluster.kill(0)?;
     ensure!(ledger.check_on_every_node(&cluster).await? > 0);
     let log = cluster.log(1);
-    ensure!(log.contains("became leader shard=0") && !log.contains("log time is held"), "{log}");
+    ensure!(log.contains("installed a snapshot shard=0") && !log.contains("log time is held"), "{log}");
     cluster.finish()
 }
 
