@@ -8,11 +8,13 @@ mod bytes;
 mod conflict;
 mod expiry;
 mod history;
+mod lag;
 mod show;
 
 pub use ancestry::Ancestry;
 pub use expiry::Settled;
 pub use history::{History, Success};
+pub use lag::Lag;
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;

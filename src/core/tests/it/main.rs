@@ -14,6 +14,7 @@ mod forget_table;
 mod golden;
 mod history;
 mod imports;
+mod lag;
 mod late_retries;
 mod lost_log;
 mod model;

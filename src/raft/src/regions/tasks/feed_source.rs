@@ -15,7 +15,7 @@ use crate::shard::replica::Replica;
 use hapax_core::regions::{RegionVerb, ShardRoute, Side};
 use hapax_core::split::{self, ShardSplit, Slice};
 use hapax_core::{
-    Address, Batch, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
+    Address, Batch, Command, ErrorCode, Lag, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_store::codec::batch::decode_batch;
@@ -86,7 +86,8 @@ pub(in crate::regions) async fn batch(
     let end = FeedEnd { held_ms, sealed: route.reported_seal() };
     let log = region.context().log.group(replica.placement().log_group());
     let is_unmerged = pull.may_scan && pull.cursor.scan.is_none();
-    let source = Source { state: Arc::clone(&state), log, meta, route, seeded, asked, is_unmerged };
+    let lag = state.lag();
+    let source = Source { state: Arc::clone(&state), log, meta, lag, route, seeded, asked, is_unmerged };
     let cursor = source.placed(&pull.cursor);
     let is_scan = fork == Fork::Own && cursor.scan.is_some() && pull.may_scan;
     let _slot = if is_scan { region.scans.acquire().await.ok() } else { None };
@@ -183,6 +184,7 @@ struct Source {
     state: Arc<ReplicaState>,
     log: GroupLog,
     meta: AppliedMeta,
+    lag: Lag,
     route: ShardRoute,
     seeded: LogTime,
     /// The addresses that the feed is for.
@@ -266,7 +268,7 @@ impl Source {
     fn changed_since(&self, record: &Record, position: Token) -> Option<Record> {
         let is_changed = record.ancestry().vector.of(self.side()) >= position;
         let record = is_changed.then(|| record.retained(self.meta.time)).flatten()?.into_owned();
-        self.route.outgoing(record)
+        self.route.outgoing(record.by_wall_clock(self.lag))
     }
 
     fn scan(&self, cursor: Cursor) -> Result<Changes, String> {

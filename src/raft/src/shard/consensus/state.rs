@@ -18,7 +18,9 @@ use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, ShardRoutes};
 use hapax_core::split::ShardSplit;
-use hapax_core::{Address, Change, Command, LogTime, Record, Reply, ShardState, State, Step, Verb, protect};
+use hapax_core::{
+    Address, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, protect,
+};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::log::LogPosition;
@@ -139,6 +141,17 @@ impl ReplicaState {
             let applied = self.applied.lock();
             if applied.split.is_open() { by_clock() } else { Some(applied.state.time) }
         })
+    }
+
+    /// How far log time is behind the median wall clock, or without one behind this node's.
+    #[must_use]
+    pub fn lag(&self) -> Lag {
+        let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
+
+        // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
+        let mut clock = self.clock.lock().clone();
+        let now = clock.stamp(self.env.clock.boot_ms(), Some(wall_ms));
+        now.map_or_else(Lag::default, |now| Lag { now, ms: wall_ms.saturating_sub(now.0) })
     }
 
     /// Updates the clock with a time from a leader, and logs when it is the first one.

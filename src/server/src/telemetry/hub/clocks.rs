@@ -5,9 +5,6 @@ use hapax_raft::shard::replica::Replica;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::Standing;
 
-/// Log time that trails by less is not held: elections and slow answers cost that much, and slewing makes it up.
-const HELD_MIN_MS: u64 = 5_000;
-
 /// This node's wall clock minus the lower median of all nodes'; `None` without fresh readings of a majority.
 pub(super) fn offset_ms(node: &Node) -> Option<i64> {
     let (context, map) = (node.context(), node.map());
@@ -20,14 +17,12 @@ pub(super) fn offset_ms(node: &Node) -> Option<i64> {
 
 /// How far log time is held behind the wall clocks, in the worst of the shards that this node leads.
 pub(super) fn held_ms(node: &Node) -> Option<u64> {
-    node.replicas().running().iter().filter_map(|it| behind_ms(it)).max().filter(|ms| *ms >= HELD_MIN_MS)
+    node.replicas().running().iter().filter_map(|it| behind_ms(it)).max()
 }
 
 fn behind_ms(replica: &Replica) -> Option<u64> {
     let state = replica.state();
     state.lead()?;
-    let median = state.median_wall_ms()?;
-    // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
-    let mut clock = state.clock.lock().clone();
-    Some(median.saturating_sub(clock.stamp(state.env.clock.boot_ms(), Some(median))?.0))
+    state.median_wall_ms()?;
+    state.lag().held_ms()
 }

@@ -1,0 +1,69 @@
+//! Records that leave a shard whose log time is behind the wall clocks.
+//!
+//! Such a shard dates its deadlines in the past, and any other would end them early by its lag.
+//!
+//! Contract: no deadline moves back, and none comes before the moment at which the shard itself would reach it. The times of past
+//! events stay, unless a deadline or the age of a doubt counts from them.
+
+use super::{Record, State};
+use crate::time::LogTime;
+
+/// How far a shard's log time is behind the wall clocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Lag {
+    /// Its log time.
+    pub now: LogTime,
+    /// The wall clocks minus that; 0 if they are not ahead.
+    pub ms: u64,
+}
+
+impl Lag {
+    /// Log time that trails by less is not held: elections and slow answers cost that much, and slewing makes it up.
+    pub const HELD_MIN_MS: u64 = 5_000;
+
+    /// The lag, if log time is held.
+    #[must_use]
+    pub fn held_ms(self) -> Option<u64> {
+        Some(self.ms).filter(|ms| *ms >= Self::HELD_MIN_MS)
+    }
+
+    /// What is left of the lag when log time reaches `end`: it gains 1 ms in each 21 of its own.
+    fn left_at(self, end: LogTime) -> u64 {
+        self.ms.saturating_sub(end.left_at(self.now) / 21)
+    }
+
+    /// Zero stands for no deadline.
+    fn delay(self, end: &mut LogTime) {
+        if *end != LogTime::ZERO {
+            *end = end.after(self.left_at(*end));
+        }
+    }
+}
+
+impl Record {
+    /// This record with its deadlines by the wall clocks.
+    #[must_use]
+    pub fn by_wall_clock(mut self, lag: Lag) -> Self {
+        if lag.ms == 0 {
+            return self;
+        }
+
+        let next = self.next_deadline(lag.now).unwrap_or(lag.now);
+        match &mut self.state {
+            State::Claimed(claimed) => lag.delay(&mut claimed.deadline),
+            State::Open(open) => open.since = open.since.after(lag.left_at(next)),
+            State::InDoubt(doubt) => doubt.since = doubt.since.after(lag.held_ms().unwrap_or(0)),
+            State::Completed(completed) => lag.delay(&mut completed.expires_at),
+            State::Spent(spent) => lag.delay(&mut spent.forgotten_at),
+        }
+        if let Some(history) = &mut self.history {
+            lag.delay(&mut history.kept_until);
+        }
+        if let Some(ancestry) = &mut self.routed {
+            lag.delay(&mut ancestry.kept_until);
+            let runs = ancestry.conflicts.iter_mut().flat_map(|it| &mut it.losers);
+            runs.filter_map(|run| run.detail.expires_at.as_mut()).for_each(|end| lag.delay(end));
+        }
+        self
+    }
+}
