@@ -19,6 +19,7 @@ mod gateway_backends;
 mod gateway_routes;
 mod growing_memory;
 mod hanging_up;
+mod held_time;
 mod http_api;
 mod http_layer;
 mod http_middleware;

@@ -10,10 +10,11 @@ use crate::survey::Survey;
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
+use futures_util::stream::{FuturesUnordered, iter};
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
 use hapax_core::regions::Prefix;
+use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
@@ -32,6 +33,8 @@ use tokio::time::{Instant, sleep};
 const EXPORT_BACKOFF: Duration = Duration::from_millis(250);
 /// Rounds over a shard's replicas that are made even if they take longer than the timeout.
 const ROUNDS_MIN: u32 = 3;
+/// Log time that seems less far behind is not taken for held: this machine's clock may be ahead.
+const HELD_MIN_MS: u64 = 60_000;
 
 /// Save all records and policies of a running cluster
 ///
@@ -86,9 +89,10 @@ impl BackupArgs {
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
+        let held_ms = held_ms(&session, &shards, map.founded_shards(), began_ms).await;
         copies.look_again(&session).await;
         let manifest = backup
-            .finish(&map, founding, began_ms, shards, copies.all())
+            .finish(&map, founding, began_ms, shards, copies.all(), held_ms)
             .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
@@ -106,6 +110,21 @@ impl BackupArgs {
         }
         Ok(Exit::Ok)
     }
+}
+
+/// How far the worst shard's log time is behind this machine's clock. An old last entry may only be that of an idle shard, which
+/// a listing shows; a shard that gives none counts as held.
+async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> Option<u64> {
+    let is_held = |ms: &u64| *ms >= HELD_MIN_MS;
+    let of_shard = async |file: &ShardFile| {
+        let saved_ms = Some(began_ms.saturating_sub(file.log_time_ms)).filter(is_held)?;
+        let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));
+        let asked_ms = session.wall_ms();
+        let answer = session.call(Ask::List(ListAsk { limit: 1, ..ListAsk::of_all_tenants(shard) })).await;
+        let witness = answer.ok().and_then(|answer| answer.witness);
+        Some(witness.map_or(saved_ms, |it| asked_ms.saturating_sub(it.time.0))).filter(is_held)
+    };
+    iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).fold(None, async |a, b| a.max(b)).await
 }
 
 /// The shards of a backup, while they are saved.

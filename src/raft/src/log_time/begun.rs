@@ -9,11 +9,17 @@ use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::Begun;
 
+/// Whether a replica's log held the entry at `last` when its process was started.
+#[must_use]
+pub fn had_entry(begun: &Begun, last: LogPosition) -> bool {
+    (begun.term, begun.index) >= (last.term, last.index)
+}
+
 /// The replicas that were certainly started after the entry at `last`. Their uptimes were read within `read_ms`; boot
 /// clocks may run up to a twentieth too fast or too slow.
 #[must_use]
 pub fn started_after(last: LogPosition, all: &[(ReplicaId, Begun)], read_ms: u64) -> Vec<ReplicaId> {
-    let had_entry = |begun: &Begun| (begun.term, begun.index) >= (last.term, last.index);
+    let had_entry = |begun: &Begun| had_entry(begun, last);
     let longest = all.iter().map(|(_, begun)| begun).filter(|it| had_entry(it)).map(|it| it.up_ms).max();
     let is_younger = |begun: &Begun| {
         let at_most = begun.up_ms.saturating_add(read_ms);

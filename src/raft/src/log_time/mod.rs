@@ -2,5 +2,6 @@
 
 pub mod begun;
 pub mod clock_file;
+pub mod held_file;
 pub mod readings;
 pub mod stamp;

@@ -87,22 +87,26 @@ async fn restarts_of_processes_do_not_make_log_time_jump_and_one_of_all_machines
         let reply = cluster.ask(i, claim("held", 2, 0)).await.reply;
         assert!(matches!(reply, Reply::InFlight(_)), "after {i} restarted: {reply:?}");
     }
-    restart_all(&mut cluster, false).await;
+    restart_all(&mut cluster, None).await;
     let reply = cluster.ask(1, claim("held", 3, 0)).await.reply;
     assert!(matches!(reply, Reply::InFlight(_)), "the machines ran on and know the time: {reply:?}");
-    restart_all(&mut cluster, true).await;
+    restart_all(&mut cluster, Some(2 * HOUR_MS)).await;
     let reply = cluster.ask(1, claim("held", 4, 0)).await.reply;
+    assert!(matches!(reply, Reply::InFlight(_)), "it was two hours behind before: {reply:?}");
+    restart_all(&mut cluster, Some(4 * HOUR_MS)).await;
+    let reply = cluster.ask(1, claim("held", 5, 0)).await.reply;
     assert!(matches!(reply, Reply::Granted(_)), "all were down for two hours: {reply:?}");
     assert!(cluster.homes.iter().all(|home| !home.observer.has(Anomaly::JumpHeld)));
 }
 
-/// Ends all processes and starts them again, with their machines or without.
-async fn restart_all(cluster: &mut Cluster, with_machines: bool) {
+/// Ends all processes and starts them again; with an offset for the wall clocks, also their machines.
+async fn restart_all(cluster: &mut Cluster, walls_ms: Option<i64>) {
     for i in 0..3 {
         cluster.stop(i).await;
     }
     for i in 0..3 {
-        if with_machines {
+        if let Some(ms) = walls_ms {
+            cluster.homes[i].clock.set_wall_offset(ms);
             cluster.homes[i].clock.reboot();
         }
         cluster.start(i).await;

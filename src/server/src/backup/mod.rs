@@ -51,6 +51,9 @@ pub struct Manifest {
     /// What it has of each region route. For their tenants, this takes the place of `began_ms`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteCopy>,
+    /// How far log time was held behind the clock, in the worst shard. A restore continues as far behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_ms: Option<u64>,
 }
 
 impl Manifest {
@@ -85,7 +88,8 @@ pub struct ShardFile {
     pub bytes: u64,
     /// The last entry applied.
     index: u64,
-    log_time_ms: u64,
+    /// The log time of that entry.
+    pub log_time_ms: u64,
     pub(crate) epoch: u8,
     sha256: String,
 }
@@ -188,13 +192,14 @@ impl Backup {
         began_ms: u64,
         shards: Vec<ShardFile>,
         routes: Vec<RouteCopy>,
+        held_ms: Option<u64>,
     ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
         let format = if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT };
-        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes };
+        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, held_ms };
         ensure!(
             manifest.slices(map.founded_shards()).is_some(),
             "the saved shards do not have each key once"

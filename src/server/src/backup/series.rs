@@ -124,7 +124,7 @@ mod tests {
             epoch,
             sha256: String::new(),
         };
-        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new()).unwrap();
+        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new(), None).unwrap();
     }
 
     #[test]

@@ -21,6 +21,7 @@ use hapax_raft::base::config::FJALL_REPLICAS_MAX;
 use hapax_raft::base::current_map;
 use hapax_raft::base::security::Security;
 use hapax_raft::founding_record::record::Record;
+use hapax_raft::log_time::held_file::HeldFile;
 use hapax_raft::shard::replica::seed::SeedWriter;
 use hapax_wire::ClusterId;
 use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
@@ -36,7 +37,7 @@ pub struct Restore<'a> {
     pub map: &'a Map,
     /// An epoch that the old cluster is known to have reached.
     pub epoch: u8,
-    /// Log time continues from here.
+    /// Log time continues from here, unless it was held.
     pub now: LogTime,
 }
 
@@ -103,6 +104,10 @@ impl Restore<'_> {
             progress.say(&format!("shard {shard}: restored ({restored} of {})", data.len()));
         };
         run_all(write, done).await?;
+        let held = data.iter().map(|row| (row.shard, self.manifest.held_ms.unwrap_or(0)));
+        HeldFile::open(Arc::clone(&world.disk), storage.dir.path())
+            .note(held)
+            .context("cannot save the log time")?;
         let record = Record::restored(id, self.now.0);
         record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
         current_map::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
@@ -150,7 +155,9 @@ impl Restore<'_> {
         progress: P,
     ) -> impl Future<Output = anyhow::Result<usize>> + Send + use<P> {
         let (log, records, backup) = (storage.log.clone(), storage.records.clone(), self.backup.clone());
-        let (shard, seed, now) = (row.shard, row.lineage.seed, self.now);
+        let (shard, seed) = (row.shard, row.lineage.seed);
+        let held_ms = self.manifest.held_ms.filter(|_| shard != META_SHARD);
+        let now = LogTime(self.now.0.saturating_sub(held_ms.unwrap_or(0)));
         let founded = self.map.founded_shards();
         let slice = Slice::new(shard, self.shards()).ok();
         let mut saved = self.manifest.shards.iter().filter_map(|file| file.slice(founded));

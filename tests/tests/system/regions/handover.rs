@@ -2,6 +2,7 @@
 
 use super::{ROUND_TRIP, handover, manual, replays_itself, short, specs, start};
 use crate::charges::{charge, claim, complete, granted, keep, kept};
+use crate::held_time;
 use anyhow::{Result, bail, ensure};
 use hapax_client::{ClaimReply, CompleteReply, LogTime};
 use hapax_core::Policy;
@@ -27,6 +28,22 @@ async fn a_new_home_grants_no_request_that_the_old_one_may_have_forgotten_by_its
     ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
     let reply = claim_with_left(manual().max_skew_ms - 100).await?;
     ensure!(matches!(reply, ClaimReply::TooOld), "{reply:?}");
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_home_has_written_while_its_log_time_was_held_lasts_as_long_in_the_next() -> Result<()> {
+    let mut specs = specs(2);
+    specs[EU] = specs[EU].clone().faulty();
+    let world = World::prepare(program!(), specs, ROUND_TRIP).await?;
+    held_time::launch_behind(world.cluster(EU)).await?;
+    world.launch_all().await?;
+    world.add(manual()).await?;
+
+    held_time::write(&world.client(EU, WITHIN)?).await?;
+    world.insist(EU, handover(US)).await?;
+    ensure!(world.steady().await? == US);
+    held_time::check(&world.client(US, WITHIN)?).await?;
     world.finish()
 }
 

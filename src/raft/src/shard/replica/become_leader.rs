@@ -14,7 +14,7 @@
 use crate::base::observe::Anomaly;
 use crate::base::own_replicas::Placement;
 use crate::base::types::log_id;
-use crate::log_time::begun::started_after;
+use crate::log_time::begun::{had_entry, started_after};
 use crate::log_time::stamp::ColdStart;
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::log_store::{newest_stamped, term_before};
@@ -25,6 +25,7 @@ use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;
 use futures_util::future::join_all;
 use hapax_core::LogTime;
+use hapax_host::env::blocking;
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
@@ -204,12 +205,20 @@ async fn set_clock(
         return false;
     }
     let read_ms = boot_ms.saturating_sub(asked_boot_ms);
-    let start = if last == LogTime::ZERO || may_jump(context, placement, shard, &voters, &answers, read_ms) {
+    let start = if last == LogTime::ZERO {
         shard.clock.lock().cold_start(last, median, boot_ms)
+    } else if may_jump(context, placement, shard, &voters, &answers, read_ms) {
+        let lag_ms = context.clocks.last_lag_ms(placement.shard);
+        shard.clock.lock().cold_start(last, median.saturating_sub(lag_ms), boot_ms)
     } else {
         shard.clock.lock().hold(last, boot_ms)
     };
     log_cold_start(shard, index, start);
+
+    // Before the first stamp, so that the next cold start knows of a hold.
+    if !matches!(start, ColdStart::Jumped { .. }) {
+        blocking(|| context.clocks.save(shard.env.clock.as_ref()));
+    }
     true
 }
 
@@ -219,7 +228,8 @@ fn catch_up(context: &Context) -> Duration {
 }
 
 /// Whether no quorum can have been running since the last stamped entry: enough voters prove that they were started
-/// after it. The others' answers were read within `read_ms`.
+/// after it. The others' answers were read within `read_ms`. A leader that got that entry only since its own start does not know
+/// how far log time was behind then.
 fn may_jump(
     context: &Context,
     placement: &Placement,
@@ -234,7 +244,8 @@ fn may_jump(
     // All of the log is applied, and this leader has not stamped an entry yet.
     let newest = newest_stamped(&context.log.group(placement.log_group())).ok().flatten();
     let started = newest.map(|newest| started_after(newest, &begun, read_ms)).unwrap_or_default();
-    !voters.is_quorum(|voter| !started.contains(&voter))
+    newest.is_some_and(|newest| had_entry(&own, newest))
+        && !voters.is_quorum(|voter| !started.contains(&voter))
 }
 
 /// Logs the result of a cold start; `index` is that of the last entry before it.
