@@ -6,6 +6,11 @@ from ._revisions import read_revision as _read_revision
 
 Answer = dict[str, Any]
 
+_ADVICE = {
+    "in_doubt": "it may have happened; look it up and `resolve` it, or give `recover`",
+    "mismatch": "a retry must repeat its request, and another request needs another key",
+}
+
 
 class HapaxError(Exception):
     """A call that did not go through. `answer` is that of the HTTP API, a problem (RFC 9457), and `reply` its stable name.
@@ -16,7 +21,8 @@ class HapaxError(Exception):
         self.answer, self.value, self.reply = answer, value, str(answer.get("reply"))
 
     def __str__(self) -> str:
-        return ": ".join(str(it) for it in map(self.answer.get, ("reply", "title", "detail", "advice")) if it)
+        answer = {"advice": _ADVICE.get(self.reply), **self.answer}
+        return ": ".join(str(it) for it in map(answer.get, ("reply", "title", "detail", "advice")) if it)
 
 
 class _Blocked(HapaxError):

@@ -310,6 +310,10 @@ class Exceptions(unittest.TestCase):
             self.assertEqual((type(copy), copy.answer, copy.value), (type(error), error.answer, error.value))
             self.assertEqual(str(copy), str(error))
 
+    def test_a_doubt_and_a_mismatch_say_what_to_do(self) -> None:
+        self.assertRegex(str(hapax.InDoubt({"reply": "in_doubt", "token": "7"})), "^in_doubt: .*`resolve`")
+        self.assertRegex(str(hapax.Mismatch({"reply": "mismatch"})), "^mismatch: .*another key")
+
     def test_what_is_no_address_is_refused(self) -> None:
         for nodes in ("localhost:7431", "", ["ftp://localhost"]):
             if nodes:
