@@ -32,6 +32,13 @@ impl Lag {
         self.ms.saturating_sub(end.left_at(self.now) / 21)
     }
 
+    /// A start that is still to come was dated by the wall clock, in another region.
+    fn redate(self, start: &mut LogTime, by_ms: u64) {
+        if start.has_passed_at(self.now) {
+            *start = start.after(by_ms);
+        }
+    }
+
     /// Zero stands for no deadline.
     fn delay(self, end: &mut LogTime) {
         if *end != LogTime::ZERO {
@@ -49,10 +56,14 @@ impl Record {
         }
 
         let next = self.next_deadline(lag.now).unwrap_or(lag.now);
+        let held_ms = lag.held_ms().unwrap_or(0);
         match &mut self.state {
-            State::Claimed(claimed) => lag.delay(&mut claimed.deadline),
-            State::Open(open) => open.since = open.since.after(lag.left_at(next)),
-            State::InDoubt(doubt) => doubt.since = doubt.since.after(lag.held_ms().unwrap_or(0)),
+            State::Claimed(claimed) => {
+                lag.redate(&mut claimed.claimed_at, held_ms);
+                lag.delay(&mut claimed.deadline);
+            }
+            State::Open(open) => lag.redate(&mut open.since, lag.left_at(next)),
+            State::InDoubt(doubt) => lag.redate(&mut doubt.since, held_ms),
             State::Completed(completed) => lag.delay(&mut completed.expires_at),
             State::Spent(spent) => lag.delay(&mut spent.forgotten_at),
         }

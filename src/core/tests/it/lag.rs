@@ -58,3 +58,39 @@ fn a_doubt_keeps_its_age() {
     let copy = doubt.by_wall_clock(Lag { now: LogTime(NOW + 30), ms: 900_000 });
     assert_eq!(copy.state.since(), LogTime(NOW + 900_000));
 }
+
+#[test]
+fn a_holder_can_renew_its_claim_in_the_new_home() {
+    let (mut old, mut new, ms) = (World::new(), World::new(), 900_000);
+    let token = old.grant(NOW, &claim(1));
+    let copy = old.record().unwrap().clone().by_wall_clock(Lag { now: LogTime(NOW), ms });
+    new.records.0.insert(address(), copy.into());
+
+    old.run(NOW + LEASE / 2, &renew(token, 1));
+    new.run(NOW + ms + LEASE / 2, &renew(token, 1));
+    assert_eq!(old.kind(NOW + LEASE + 10), StateKind::Claimed);
+    assert_eq!(new.kind(NOW + ms + LEASE + 10), StateKind::Claimed);
+}
+
+#[test]
+fn a_running_claim_is_exported_as_a_young_doubt() {
+    let (mut old, ms) = (World::new(), 900_000);
+    let token = old.grant(NOW, &claim(1));
+    old.run(NOW, &mark(token, 1));
+
+    let copy = old.record().unwrap().clone().by_wall_clock(Lag { now: LogTime(NOW), ms });
+    let row = copy.portable(LogTime(NOW)).unwrap();
+    assert_eq!((row.state.kind(), row.state.since()), (StateKind::InDoubt, LogTime(NOW + ms)));
+}
+
+#[test]
+fn a_doubt_that_a_held_standby_exports_can_be_imported() {
+    // The home has dated it by the wall clock.
+    let doubt = records().into_iter().find(|it| it.state.kind() == StateKind::InDoubt).unwrap();
+    let lag = Lag { now: LogTime(NOW - 900_000), ms: 900_000 };
+    let record = doubt.by_wall_clock(lag).portable(lag.now).unwrap();
+
+    let ask = hapax_core::request::ImportAsk { record, ..crate::imports::any_ask() };
+    let import = crate::imports::prepared(ask, &hapax_core::Policy::default()).unwrap();
+    assert_eq!(World::new().run(NOW, &import), hapax_core::Reply::Imported(StateKind::InDoubt));
+}

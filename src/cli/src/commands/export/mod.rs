@@ -77,7 +77,12 @@ impl ExportArgs {
     /// Stops at the first shard that fails. Only a whole export gets its last line.
     async fn write(&self, globals: &Globals, screen: Screen, records: &mut u64) -> anyhow::Result<()> {
         let session = Session::open(globals, screen).await?;
-        let since = self.since.map(|span| LogTime(session.wall_ms().saturating_sub(ms(span))));
+
+        // Log time may have run 5 % fast meanwhile.
+        let since = self
+            .since
+            .map(ms)
+            .map(|ms| LogTime(session.wall_ms().saturating_sub(ms.saturating_add(ms / 20))));
         let under = if self.tenant.is_named() { Prefix::new(globals.tenant.as_str()).ok() } else { None };
         let mut copies = Copies::before(&session, &under.unwrap_or(Prefix::ALL), session.wall_ms()).await;
         if self.csv {
