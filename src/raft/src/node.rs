@@ -13,6 +13,7 @@ use crate::cluster::map_edit::{EditError, edit, edit_with, read_newest};
 use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, splits, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
+use crate::log_time::held_file::HeldFile;
 use crate::regions::Regions;
 use crate::router::{Router, http_hint};
 use crate::shard::consensus::halts::Halts;
@@ -109,6 +110,7 @@ impl Node {
             past: PastFile::open(Arc::clone(&disk), dir, map.policies(), LogTime(env.clock.wall_ms()))
                 .map_err(StartError::Past)?,
             clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
+            held: Arc::new(HeldFile::open(Arc::clone(&disk), dir)),
             founding: Arc::clone(acceptor.peer_state().founding()),
             engine: config.engine,
             health: Health::new(config.settings.clone(), config.spread_leaders),

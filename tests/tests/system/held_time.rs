@@ -44,7 +44,7 @@ async fn written_behind() -> Result<TestCluster> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_continues_as_far_behind() -> Result<()> {
+async fn a_restore_moves_the_deadlines_to_the_wall_clock() -> Result<()> {
     let old = written_behind().await?;
     let backup = old.path("backup").display().to_string();
     old.command().succeeds(&["backup", &backup]).await?;

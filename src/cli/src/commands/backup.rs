@@ -21,7 +21,7 @@ use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -112,9 +112,9 @@ impl BackupArgs {
     }
 }
 
-/// How far the worst shard's log time is behind this machine's clock. An old last entry may only be that of an idle shard, which
+/// The shards whose log time is behind this machine's clock, and by how much. An old last entry may only be that of an idle shard, which
 /// a listing shows; a shard that gives none counts as held.
-async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> Option<u64> {
+async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> BTreeMap<u32, u64> {
     let is_held = |ms: &u64| *ms >= HELD_MIN_MS;
     let of_shard = async |file: &ShardFile| {
         let saved_ms = Some(began_ms.saturating_sub(file.log_time_ms)).filter(is_held)?;
@@ -122,9 +122,10 @@ async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms
         let asked_ms = session.wall_ms();
         let answer = session.call(Ask::List(ListAsk { limit: 1, ..ListAsk::of_all_tenants(shard) })).await;
         let witness = answer.ok().and_then(|answer| answer.witness);
-        Some(witness.map_or(saved_ms, |it| asked_ms.saturating_sub(it.time.0))).filter(is_held)
+        let held_ms = witness.map_or(saved_ms, |it| asked_ms.saturating_sub(it.time.0));
+        is_held(&held_ms).then_some((file.shard, held_ms))
     };
-    iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).fold(None, async |a, b| a.max(b)).await
+    iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).filter_map(async |held| held).collect().await
 }
 
 /// The shards of a backup, while they are saved.

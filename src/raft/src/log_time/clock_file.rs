@@ -8,7 +8,6 @@
 //! ([`ClockFile::writes_for`]).
 
 use crate::base::atomic_file::Kind;
-use crate::log_time::held_file::HeldFile;
 use crate::log_time::stamp::{Anchor, ShardClock};
 use bincode::{Decode, Encode};
 use hapax_core::LogTime;
@@ -50,7 +49,6 @@ pub struct ClockFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     boot: Option<BootId>,
-    held: HeldFile,
     clocks: Mutex<BTreeMap<u32, Arc<Mutex<ShardClock>>>>,
     /// The boot clock when this process began, ms.
     began_ms: u64,
@@ -93,7 +91,6 @@ impl ClockFile {
             tracing::info!(shards = found.clocks.len(), "restored the log time of the last process");
         }
         Self {
-            held: HeldFile::open(Arc::clone(&disk), dir),
             disk,
             path,
             boot,
@@ -115,36 +112,32 @@ impl ClockFile {
         self.clocks.lock().remove(&shard);
     }
 
-    /// How far a shard's log time may have been behind the wall clock when it was last known here, ms.
-    #[must_use]
-    pub fn last_lag_ms(&self, shard: u32) -> u64 {
-        self.held.lag_ms(shard)
-    }
-
     /// How long this process has been running at `boot_ms`, ms.
     #[must_use]
     pub fn up_ms(&self, boot_ms: u64) -> u64 {
         boot_ms.saturating_sub(self.began_ms)
     }
 
-    /// Notes which shards are held, and writes the file if it is inexact. Without a boot id there is none.
+    /// Writes the file if it is inexact. Without a boot id there is none.
     pub fn save(&self, clock: &dyn Clock) {
+        let Some(boot) = self.boot else { return };
+        let now = Saved { boot, clocks: self.known(clock) };
         let mut state = self.state.lock();
-        let (clocks, wall_ms) = (self.known(clock), clock.wall_ms());
-
-        *self.writes_since.lock() = Some(Instant::now());
-        let noted = self.held.note(clocks.iter().map(|it| (it.shard, wall_ms.saturating_sub(it.time))));
-        let now = self.boot.map(|boot| Saved { boot, clocks }).filter(|now| is_inexact(&state.saved, now));
-        let written = now.map_or(Ok(()), |now| {
-            blocking(|| KIND.save(self.disk.as_ref(), &self.path, &now)).map(|()| state.saved = now)
-        });
-        *self.writes_since.lock() = None;
-
-        let saved = noted.and(written);
-        if let (Err(error), false) = (&saved, state.fails) {
-            tracing::warn!(file = %self.path.display(), %error, "cannot save the log time");
+        if !is_inexact(&state.saved, &now) {
+            return;
         }
-        state.fails = saved.is_err();
+        *self.writes_since.lock() = Some(Instant::now());
+        let written = blocking(|| KIND.save(self.disk.as_ref(), &self.path, &now));
+        *self.writes_since.lock() = None;
+        match written {
+            Ok(()) => *state = State { saved: now, fails: false },
+            Err(error) => {
+                if !state.fails {
+                    tracing::warn!(file = %self.path.display(), %error, "cannot save the log time");
+                }
+                state.fails = true;
+            }
+        }
     }
 
     /// How long the write in progress has taken at `now`; zero if there is none.

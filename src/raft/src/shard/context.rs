@@ -9,6 +9,7 @@ use crate::base::split_progress::SplitWatch;
 use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
 use crate::log_time::clock_file::ClockFile;
+use crate::log_time::held_file::HeldFile;
 use crate::log_time::readings::Readings;
 use crate::shard::consensus::halts::Halts;
 use crate::shard::health::Health;
@@ -51,6 +52,8 @@ pub struct Context {
     pub readings: Arc<Mutex<Readings>>,
     /// The shards' log times, which outlive replicas and the process.
     pub clocks: Arc<ClockFile>,
+    /// How far those were behind the wall clocks.
+    pub held: Arc<HeldFile>,
     /// Calls of this node that wait for another caller's claim to end.
     pub waiters: Arc<AtomicUsize>,
     /// Decides when the shards that this node leads propose their entries.

@@ -8,10 +8,11 @@ use hapax_host::stop::StopFlag;
 use hapax_raft::base::codec::decode_membership;
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::types::{Entry, Payload, Proposal, Types, log_id};
+use hapax_raft::log_time::held_file::HeldFile;
 use hapax_raft::shard::consensus::log_store::LogStore;
 use hapax_raft::shard::consensus::state::{AppliedState, ReplicaState};
 use hapax_raft::shard::consensus::state_machine::StateMachine;
-use hapax_store::disk::{Disk, RealDisk};
+use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{GroupId, GroupLog, Log, LogConfig, LogEntry, LogError, LogPosition};
 use hapax_store::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
 use hapax_wire::ids::NodeId;
@@ -133,6 +134,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
     };
     ReplicaState {
         founded_shards: 1,
+        held: Arc::new(HeldFile::open(Arc::new(SimDisk::new()), "/node".as_ref())),
         routes: Default::default(),
         seeded: None,
         node_routes: Default::default(),

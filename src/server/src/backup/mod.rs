@@ -22,6 +22,7 @@ use hapax_wire::map::{MAP_BYTES_MAX, Map};
 use routes::RouteCopy;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -51,9 +52,9 @@ pub struct Manifest {
     /// What it has of each region route. For their tenants, this takes the place of `began_ms`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteCopy>,
-    /// How far log time was held behind the clock, in the worst shard. A restore continues as far behind.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_ms: Option<u64>,
+    /// The shards whose log time was held, and how far behind `began_ms`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub held_ms: BTreeMap<u32, u64>,
 }
 
 impl Manifest {
@@ -192,7 +193,7 @@ impl Backup {
         began_ms: u64,
         shards: Vec<ShardFile>,
         routes: Vec<RouteCopy>,
-        held_ms: Option<u64>,
+        held_ms: BTreeMap<u32, u64>,
     ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;

@@ -124,7 +124,9 @@ mod tests {
             epoch,
             sha256: String::new(),
         };
-        backup.finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new(), None).unwrap();
+        backup
+            .finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new(), Default::default())
+            .unwrap();
     }
 
     #[test]

@@ -14,14 +14,13 @@ use crate::backup::{Backup, Manifest, ShardFile, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::split::{ShardSplit, Slice};
-use hapax_core::{LogTime, META_SHARD, shard_name};
+use hapax_core::{Lag, LogTime, META_SHARD, shard_name};
 use hapax_host::env::blocking;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;
 use hapax_raft::base::current_map;
 use hapax_raft::base::security::Security;
 use hapax_raft::founding_record::record::Record;
-use hapax_raft::log_time::held_file::HeldFile;
 use hapax_raft::shard::replica::seed::SeedWriter;
 use hapax_wire::ClusterId;
 use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
@@ -37,7 +36,7 @@ pub struct Restore<'a> {
     pub map: &'a Map,
     /// An epoch that the old cluster is known to have reached.
     pub epoch: u8,
-    /// Log time continues from here, unless it was held.
+    /// Log time continues from here.
     pub now: LogTime,
 }
 
@@ -104,10 +103,6 @@ impl Restore<'_> {
             progress.say(&format!("shard {shard}: restored ({restored} of {})", data.len()));
         };
         run_all(write, done).await?;
-        let held = data.iter().map(|row| (row.shard, self.manifest.held_ms.unwrap_or(0)));
-        HeldFile::open(Arc::clone(&world.disk), storage.dir.path())
-            .note(held)
-            .context("cannot save the log time")?;
         let record = Record::restored(id, self.now.0);
         record.save(world.disk.as_ref(), storage.dir.path()).context("cannot save the founding")?;
         current_map::save(world.disk.as_ref(), storage.dir.path(), &map).context("cannot save the map")?;
@@ -155,13 +150,13 @@ impl Restore<'_> {
         progress: P,
     ) -> impl Future<Output = anyhow::Result<usize>> + Send + use<P> {
         let (log, records, backup) = (storage.log.clone(), storage.records.clone(), self.backup.clone());
-        let (shard, seed) = (row.shard, row.lineage.seed);
-        let held_ms = self.manifest.held_ms.filter(|_| shard != META_SHARD);
-        let now = LogTime(self.now.0.saturating_sub(held_ms.unwrap_or(0)));
+        let (shard, seed, now) = (row.shard, row.lineage.seed, self.now);
         let founded = self.map.founded_shards();
         let slice = Slice::new(shard, self.shards()).ok();
         let mut saved = self.manifest.shards.iter().filter_map(|file| file.slice(founded));
         let source = slice.and_then(|slice| saved.find(|it| it.includes(slice)));
+        let held_ms = source.and_then(|source| self.manifest.held_ms.get(&source.shard()).copied());
+        let lag = held_ms.map(|ms| Lag { now: LogTime(self.manifest.began_ms.saturating_sub(ms)), ms });
         async move {
             let seed = seed.context("a restored shard has a seed")?;
             let writer = blocking(|| SeedWriter::begin(&log, &records, shard, seed))?;
@@ -176,6 +171,9 @@ impl Restore<'_> {
                     writer.copy_part(source.shard(), slice, chunks).await?;
                     writer.set_split(ShardSplit::of_whole(slice));
                 }
+            }
+            if let Some(lag) = lag {
+                writer.undo_lag(lag).await?;
             }
             Ok(writer.finish(Some(now)).await?)
         }

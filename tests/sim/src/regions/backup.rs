@@ -60,7 +60,7 @@ impl Exports {
         }
 
         let map = Map { cluster: ClusterId([0xff; 16]), ..map.clone() };
-        let manifest = backup.finish(&map, None, 0, files, Vec::new(), None)?;
+        let manifest = backup.finish(&map, None, 0, files, Vec::new(), Default::default())?;
         Ok(Taken { dir, manifest, map })
     }
 }

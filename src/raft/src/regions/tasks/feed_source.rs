@@ -86,7 +86,7 @@ pub(in crate::regions) async fn batch(
     let end = FeedEnd { held_ms, sealed: route.reported_seal() };
     let log = region.context().log.group(replica.placement().log_group());
     let is_unmerged = pull.may_scan && pull.cursor.scan.is_none();
-    let lag = state.lag();
+    let lag = state.lag().unwrap_or_default();
     let source = Source { state: Arc::clone(&state), log, meta, lag, route, seeded, asked, is_unmerged };
     let cursor = source.placed(&pull.cursor);
     let is_scan = fork == Fork::Own && cursor.scan.is_some() && pull.may_scan;

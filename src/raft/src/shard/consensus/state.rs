@@ -6,6 +6,7 @@ use crate::base::observe::Observer;
 use crate::base::read_permits::ShardReadPermits;
 use crate::base::routes::{AppliedRoutes, NodeRoutes};
 use crate::base::types::StoredMembership;
+use crate::log_time::held_file::HeldFile;
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
 use crate::shard::consensus::counted_calls::CountedCalls;
@@ -79,6 +80,8 @@ pub struct ReplicaState {
     pub applied: Mutex<AppliedState>,
     /// Log time as this node knows it. It outlives the replica.
     pub clock: Arc<Mutex<ShardClock>>,
+    /// Where the lag of that time outlives a reboot.
+    pub held: Arc<HeldFile>,
     /// The wall clocks of all nodes.
     pub readings: Arc<Mutex<Readings>>,
     /// Set while this replica leads and may propose.
@@ -143,18 +146,27 @@ impl ReplicaState {
         })
     }
 
-    /// How far log time is behind the median wall clock, or without one behind this node's.
+    /// How far log time is behind the median wall clock, or without one behind this node's; absent until the clock is set.
     #[must_use]
-    pub fn lag(&self) -> Lag {
+    pub fn lag(&self) -> Option<Lag> {
         let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
 
         // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
         let mut clock = self.clock.lock().clone();
-        let now = clock.stamp(self.env.clock.boot_ms(), Some(wall_ms));
-        now.map_or_else(Lag::default, |now| Lag { now, ms: wall_ms.saturating_sub(now.0) })
+        let now = clock.stamp(self.env.clock.boot_ms(), Some(wall_ms))?;
+        Some(Lag { now, ms: wall_ms.saturating_sub(now.0) })
     }
 
-    /// Updates the clock with a time from a leader, and logs when it is the first one.
+    /// Saves the lag for a cold start; may wait for the disk. This node's clock alone does not lower it.
+    pub fn note_lag(&self) {
+        let least_ms = if self.median_wall_ms().is_some() { 0 } else { self.held.lag_ms(self.shard) };
+        if let Some(lag) = self.lag().filter(|lag| lag.ms >= least_ms) {
+            self.held.note(self.shard, lag.ms);
+        }
+    }
+
+    /// Updates the clock with a time from a leader, and logs when it is the first one. A new leader's lag is saved before any of
+    /// its entries is acknowledged.
     pub fn update_clock(&self, take: impl FnOnce(&mut ShardClock)) {
         // P9 of splits.
         let is_unset = self.clock.lock().anchor().is_none();
@@ -162,12 +174,15 @@ impl ReplicaState {
             return;
         }
 
-        let is_first = {
+        let (is_first, is_new_leader) = {
             let mut clock = self.clock.lock();
-            let is_first = clock.anchor().is_none();
+            let (is_first, term) = (clock.anchor().is_none(), clock.term());
             take(&mut clock);
-            is_first && clock.anchor().is_some()
+            (is_first && clock.anchor().is_some(), clock.term() != term)
         };
+        if is_first || is_new_leader {
+            self.note_lag();
+        }
         if is_first {
             tracing::info!(shard = self.shard, "the replica knows the log time");
         }

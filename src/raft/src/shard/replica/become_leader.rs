@@ -25,7 +25,6 @@ use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;
 use futures_util::future::join_all;
 use hapax_core::LogTime;
-use hapax_host::env::blocking;
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
@@ -129,6 +128,8 @@ async fn take_over(
         sleep(SET_CLOCK_INTERVAL).await;
     }
     shard.clock.lock().lead(term);
+    // Before the first stamp, so that the next cold start knows of a hold.
+    shard.note_lag();
     tracing::info!(shard = shard.shard, term, "became leader");
     shard.led_term.store(term, std::sync::atomic::Ordering::Relaxed);
     shard.lead.send_replace(Some(Lead { term }));
@@ -208,17 +209,12 @@ async fn set_clock(
     let start = if last == LogTime::ZERO {
         shard.clock.lock().cold_start(last, median, boot_ms)
     } else if may_jump(context, placement, shard, &voters, &answers, read_ms) {
-        let lag_ms = context.clocks.last_lag_ms(placement.shard);
+        let lag_ms = shard.held.lag_ms(placement.shard);
         shard.clock.lock().cold_start(last, median.saturating_sub(lag_ms), boot_ms)
     } else {
         shard.clock.lock().hold(last, boot_ms)
     };
     log_cold_start(shard, index, start);
-
-    // Before the first stamp, so that the next cold start knows of a hold.
-    if !matches!(start, ColdStart::Jumped { .. }) {
-        blocking(|| context.clocks.save(shard.env.clock.as_ref()));
-    }
     true
 }
 

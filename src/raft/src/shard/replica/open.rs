@@ -148,6 +148,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         records: Arc::clone(&opened.records),
         applied: parking_lot::Mutex::new(applied),
         clock,
+        held: Arc::clone(&context.held),
         readings: Arc::clone(&context.readings),
         lead: watch::Sender::new(None),
         leader_contact: parking_lot::Mutex::default(),

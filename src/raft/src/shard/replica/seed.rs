@@ -11,11 +11,13 @@ use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
 use hapax_core::split::{Attempt, Place, ShardSplit, Slice, SplitVerb};
-use hapax_core::{Address, LogTime, Record, Records as _, ShardState, State, Token, Verb};
+use hapax_core::{Address, Lag, LogTime, Record, Records as _, ShardState, State, Token, Verb};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
-use hapax_store::records::{AppliedMeta, Counting, RecordStore, ShardRecords, SnapshotSink, StoreError};
+use hapax_store::records::{
+    AppliedMeta, Counting, PageSize, RecordStore, ShardRecords, SnapshotSink, StoreError,
+};
 use hapax_wire::map::{Map, Seed};
 use std::collections::BTreeSet;
 use std::io;
@@ -27,6 +29,8 @@ const ENTRIES_PER_MS: u64 = 4;
 const INDEXES_LEFT: u64 = 1 << 40;
 /// Bytes of the old log that are applied between two flushes.
 const READ_BYTES: usize = 4 << 20;
+/// The records whose deadlines are moved between two flushes.
+const MOVED: PageSize = PageSize { rows: 16_384, bytes: READ_BYTES };
 
 /// The reason why a seed was not written.
 #[derive(Debug, thiserror::Error)]
@@ -120,6 +124,35 @@ impl SeedWriter {
         }
         blocking(|| sink.finish())?;
         Ok(())
+    }
+
+    /// Moves the deadlines of all records to the wall clock, from a log time that was held.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn undo_lag(&mut self, lag: Lag) -> Result<(), SeedError> {
+        let mut after = None;
+        loop {
+            after = blocking(|| self.move_page(after.as_deref(), lag))?;
+            self.records.flush().await?;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns where the next page begins.
+    fn move_page(&self, after: Option<&[u8]>, lag: Lag) -> Result<Option<Vec<u8>>, StoreError> {
+        let (page, meta) = self.records.scan_page(&[Vec::new()], after, MOVED)?;
+        let mut changes = self.records.begin();
+        for (address, record) in page.rows {
+            let moved = record.retained(meta.time).map(|it| it.into_owned().by_wall_clock(lag));
+            if let Some(moved) = moved.filter(|it| *it != *record) {
+                changes.put(&address, Some(Arc::new(moved)))?;
+            }
+        }
+        changes.commit(meta);
+        Ok(page.next)
     }
 
     /// Applies the entries of an old log that follow the records, whether they are known to be committed or not: the lost

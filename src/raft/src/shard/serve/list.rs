@@ -53,7 +53,7 @@ fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
 }
 
 fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Portable)>, Refusal> {
-    let lag = Some(shard.lag()).filter(|lag| lag.held_ms().is_some());
+    let lag = shard.lag().filter(|lag| lag.held_ms().is_some());
     let since = ask.since.map(|since| LogTime(since.0.saturating_sub(lag.map_or(0, |lag| lag.ms))));
 
     // Not by the index of doubts: a running claim is exported as one long before it is in doubt.

@@ -1,7 +1,7 @@
 //! Polls the peers for their wall clocks, and for the log time of the shards that they lead.
 //!
 //! A follower that received the last entry long after it was stamped (it was down, and caught up) would be behind if it
-//! became leader next. So it also uses its leader's time.
+//! became leader next. So it also uses its leader's time. After each round, the lags of all replicas are saved.
 
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
@@ -23,6 +23,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
     loop {
         let links = replicas.context().links.all();
         join_all(links.iter().map(|link| ask(&replicas, link))).await;
+        replicas.running().iter().for_each(|replica| replica.state().note_lag());
         tokio::select! {
             () = sleep(CLOCK_POLL_INTERVAL) => {}
             () = stop.wait() => return,

@@ -24,5 +24,5 @@ fn behind_ms(replica: &Replica) -> Option<u64> {
     let state = replica.state();
     state.lead()?;
     state.median_wall_ms()?;
-    state.lag().held_ms()
+    state.lag()?.held_ms()
 }
