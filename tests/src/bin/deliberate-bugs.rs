@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-/// How long a test has, in seconds.
-const TEST_SECONDS: &str = "120";
+/// How long a test has, in seconds. One that catches a bug may first wait 90 s in vain.
+const TEST_SECONDS: &str = "240";
 
 /// A test program.
 struct Suite {

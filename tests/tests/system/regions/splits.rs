@@ -5,10 +5,11 @@ use super::{
     outlives_its_horizon, replays_itself, short, start,
 };
 use crate::charges::{charge, claim, complete, keep, kept};
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use hapax_client::{ClaimReply, Client, Revised, Revision, RevisionClaim, Token};
 use hapax_tests::regions::{AP, EU, US, WITHIN, World};
 use hapax_tests::until;
+use tokio::time::timeout;
 
 async fn split(world: &World, region: usize, shards: u32) -> Result<()> {
     let ran = hapax(world, region, &format!("cluster set --shards {shards} --wait")).await?;
@@ -32,7 +33,8 @@ async fn feeds_that_keep_up_follow_the_splits_of_both_regions_without_a_scan() -
         }
         Ok(())
     };
-    tokio::try_join!(writes, split(&world, EU, 6), split(&world, US, 4))?;
+    let splits = async { tokio::try_join!(writes, split(&world, EU, 6), split(&world, US, 4)) };
+    timeout(WITHIN, Box::pin(splits)).await.context("the splits do not end")??;
     keep_many(&eu, "after", 30).await?;
     ensure!(exports_agree(&world).await? == 60 + during);
     let log = world.cluster(EU).log(0);
