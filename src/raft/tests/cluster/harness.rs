@@ -265,11 +265,18 @@ impl Cluster {
     }
 
     pub(crate) async fn wait_ready(&self) {
-        self.wait("every node is ready and every shard led", |cluster| {
+        self.wait("every node is ready and reaches a leader of every shard", |cluster| {
+            let is_reached = |shard| cluster.leader_of(shard).is_some_and(|i| cluster.is_reached_by_all(i));
             cluster.nodes.iter().flatten().all(|node| node.node.readiness() == Readiness::Ready)
-                && (0..cluster.setup.shards).all(|shard| cluster.leader_of(shard).is_some())
+                && (0..cluster.setup.shards).all(is_reached)
         })
         .await;
+    }
+
+    /// A node follows over the leader's connection, but forwards calls over its own, which may come up later.
+    fn is_reached_by_all(&self, to: usize) -> bool {
+        let mut others = self.nodes.iter().enumerate().filter(|(i, _)| *i != to).flat_map(|(_, node)| node);
+        others.all(|node| node.node.context().links.is_up(self.homes[to].id))
     }
 
     /// Waits until something holds, which must be within 30 s.
