@@ -1,8 +1,8 @@
 //! How far each shard's log time was behind the wall clocks when it was last known here, kept across reboots.
 //!
 //! The newest deadlines of such a shard are dated in the past, so a cold start must stay as far behind. The file `clocks.held`
-//! exists only once a shard has been held. It may overstate a lag, so that it is seldom written. The node does not fail if it
-//! cannot be written.
+//! exists only once a shard has been held. It may overstate a lag, so that it is seldom written. While it understates one
+//! because it cannot be written, the shard's log must not grow: see [`HeldFile::ensure_saved`].
 
 use crate::base::atomic_file::Kind;
 use bincode::{Decode, Encode};
@@ -11,6 +11,7 @@ use hapax_host::env::blocking;
 use hapax_store::disk::Disk;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -31,6 +32,8 @@ pub struct HeldFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     saved: Mutex<Lags>,
+    /// The lags that are greater than those in the file, since their write failed.
+    unsaved_ms: Mutex<BTreeMap<u32, u64>>,
     /// Locked during a write. Whether the last one failed: only the first failure is logged.
     fails: Mutex<bool>,
 }
@@ -44,7 +47,8 @@ impl HeldFile {
             tracing::warn!(file = %path.display(), %error, "cannot read how far log time was held");
             Some(Lags { others_ms: u64::MAX, ..Lags::default() })
         });
-        Self { disk, path, saved: Mutex::new(saved.unwrap_or_default()), fails: Mutex::new(false) }
+        let saved = Mutex::new(saved.unwrap_or_default());
+        Self { disk, path, saved, unsaved_ms: Mutex::default(), fails: Mutex::new(false) }
     }
 
     /// How far a shard may have been behind, ms.
@@ -62,11 +66,22 @@ impl HeldFile {
             (lag_ms..=lag_ms.saturating_add(lag_ms / 16 + Lag::HELD_MIN_MS), lag_ms.saturating_add(MARGIN_MS))
         };
         if !fitting.contains(&self.lag_ms(shard)) {
-            blocking(|| self.write(shard, noted_ms));
+            let _reported_by_ensure_saved = blocking(|| self.write(shard, noted_ms));
         }
     }
 
-    fn write(&self, shard: u32, lag_ms: u64) {
+    /// Writes a lag that could not be written when it was noted; may wait for the disk.
+    ///
+    /// # Errors
+    /// The file still understates the shard's lag.
+    pub fn ensure_saved(&self, shard: u32) -> io::Result<()> {
+        let Some(lag_ms) = self.unsaved_ms.lock().get(&shard).copied() else { return Ok(()) };
+        blocking(|| self.write(shard, lag_ms)).map_err(|error| {
+            io::Error::new(error.kind(), format!("cannot write {}: {error}", self.path.display()))
+        })
+    }
+
+    fn write(&self, shard: u32, lag_ms: u64) -> io::Result<()> {
         let mut fails = self.fails.lock();
         let mut lags = self.saved.lock().clone();
         lags.by_shard_ms.insert(shard, lag_ms);
@@ -76,6 +91,13 @@ impl HeldFile {
             tracing::warn!(file = %self.path.display(), %error, "cannot save how far log time is held");
         }
         *fails = written.is_err();
+
+        if lag_ms > self.lag_ms(shard) {
+            self.unsaved_ms.lock().insert(shard, lag_ms);
+        } else {
+            self.unsaved_ms.lock().remove(&shard);
+        }
+        written
     }
 }
 
@@ -103,6 +125,21 @@ mod tests {
         open().note(2, 60_000);
         let lags = [160_000, 160_900, 150_000, 170_000, 100_000, 4_999].map(after);
         assert_eq!(lags, [161_000, 161_000, 161_000, 171_000, 101_000, 0]);
+        assert_eq!(open().lag_ms(2), 61_000);
+    }
+
+    #[test]
+    fn only_a_lag_that_the_file_understates_is_an_error() {
+        let (disk, open) = disk();
+        let file = open();
+        file.note(1, 60_000);
+        disk.limit_capacity(Some(disk.used()));
+        file.note(1, 0);
+        file.note(2, 60_000);
+        assert_eq!([1, 2, 3].map(|shard| file.ensure_saved(shard).is_ok()), [true, false, true]);
+
+        disk.limit_capacity(None);
+        file.ensure_saved(2).unwrap();
         assert_eq!(open().lag_ms(2), 61_000);
     }
 

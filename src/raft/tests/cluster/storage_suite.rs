@@ -132,9 +132,11 @@ fn shard(records: &RecordStore) -> ReplicaState {
         split: Default::default(),
         routes: Default::default(),
     };
+    let disk = SimDisk::new();
+    disk.create_dir("/node".as_ref()).unwrap();
     ReplicaState {
         founded_shards: 1,
-        held: Arc::new(HeldFile::open(Arc::new(SimDisk::new()), "/node".as_ref())),
+        held: Arc::new(HeldFile::open(Arc::new(disk), "/node".as_ref())),
         routes: Default::default(),
         seeded: None,
         node_routes: Default::default(),

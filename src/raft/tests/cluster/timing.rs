@@ -1,7 +1,8 @@
 //! Log time: never back, at the right pace whatever one clock says, and jumping only at a cold start.
 
-use crate::asks::{Connection, answer, claim, claim_for, complete, token_of};
+use crate::asks::{Connection, answer, ask_node, claim, claim_for, complete, token_of};
 use crate::harness::{Cluster, Setup};
+use crate::node::Storage;
 use hapax_core::{LogTime, Reply};
 use hapax_raft::base::config::{NodeLimits, Timing};
 use hapax_raft::base::observe::Anomaly;
@@ -187,14 +188,56 @@ async fn log_time_is_held_where_a_quorum_may_have_run_on_without_hearing_of_it()
 async fn a_jump_of_more_than_seven_days_is_held_and_alarmed() {
     let mut cluster = Cluster::form_with(one_shard(1)).await;
     token_of(&cluster.ask(0, claim_for("held", 1, 0, Some(600_000))).await);
-    cluster.stop(0).await;
-    set_walls(&cluster, 8 * DAY_MS);
-    cluster.homes[0].clock.reboot();
-    cluster.start(0).await;
-    cluster.wait_ready().await;
+    reboot(&mut cluster, 8 * DAY_MS).await;
     let reply = cluster.ask(0, claim("held", 2, 0)).await.reply;
     assert!(matches!(reply, Reply::InFlight(_)), "{reply:?}");
     assert!(cluster.homes[0].observer.has(Anomaly::JumpHeld));
+}
+
+/// Restarts the only machine with its wall clock at this offset.
+async fn reboot(cluster: &mut Cluster, wall_ms: i64) {
+    cluster.stop(0).await;
+    set_walls(cluster, wall_ms);
+    cluster.homes[0].clock.reboot();
+    cluster.start(0).await;
+    cluster.wait_ready().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cold_start_allows_for_a_lag_that_is_too_small_to_be_noted() {
+    let mut cluster = Cluster::form_with(one_shard(1)).await;
+    let started = Instant::now();
+    let before = log_time(&cluster, 0, "before").await;
+    set_walls(&cluster, 4_000);
+    reboot(&mut cluster, 4_000 + HOUR_MS).await;
+
+    let passed = Duration::from_millis(log_time(&cluster, 0, "after").await.0 - before.0);
+    let real = Duration::from_secs(3_600) + started.elapsed().mul_f64(1.05);
+    assert!(passed <= real && passed > Duration::from_secs(3_590), "{passed:?} in {real:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_cannot_save_its_lag_stores_nothing_until_it_can() {
+    let mut cluster = Cluster::form_with(Setup { on_disk: true, ..one_shard(1) }).await;
+    let Storage::Real(dir) = &cluster.homes[0].storage else { panic!("it is on disk") };
+    let obstacle = dir.join("clocks.held");
+    std::fs::create_dir(&obstacle).unwrap();
+    set_walls(&cluster, 2 * HOUR_MS);
+    let state = cluster.node(0).node.replicas().running().into_iter().find(|it| it.placement().shard == 0);
+    state.unwrap().state().note_lag();
+
+    let reply = ask_node(cluster.node(0), claim("refused", 1, 0), 1_000).await.reply;
+    assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
+    let says_why =
+        |it: &Cluster| it.node(0).node.troubles().iter().any(|(_, why)| why.contains("clocks.held"));
+    cluster.wait("the node says why", says_why).await;
+
+    std::fs::remove_dir(&obstacle).unwrap();
+    cluster.wait_ready().await;
+    token_of(&cluster.ask(0, claim_for("held", 2, 0, Some(600_000))).await);
+    reboot(&mut cluster, 2 * HOUR_MS).await;
+    let reply = cluster.ask(0, claim("held", 3, 0)).await.reply;
+    assert!(matches!(reply, Reply::InFlight(_)), "{reply:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

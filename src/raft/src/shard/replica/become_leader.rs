@@ -24,7 +24,7 @@ use crate::shard::consensus::state_machine::RaftGroup;
 use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;
 use futures_util::future::join_all;
-use hapax_core::LogTime;
+use hapax_core::{Lag, LogTime};
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
@@ -209,7 +209,8 @@ async fn set_clock(
     let start = if last == LogTime::ZERO {
         shard.clock.lock().cold_start(last, median, boot_ms)
     } else if may_jump(context, placement, shard, &voters, &answers, read_ms) {
-        let lag_ms = shard.held.lag_ms(placement.shard);
+        // A smaller lag is not noted, so there may have been one.
+        let lag_ms = shard.held.lag_ms(placement.shard).max(Lag::HELD_MIN_MS);
         shard.clock.lock().cold_start(last, median.saturating_sub(lag_ms), boot_ms)
     } else {
         shard.clock.lock().hold(last, boot_ms)
@@ -252,7 +253,7 @@ fn log_cold_start(shard: &ReplicaState, index: u64, start: ColdStart) {
             return;
         }
         ColdStart::TooLong { asked_ms } => format!("the wall clocks require a jump of {asked_ms} ms"),
-        ColdStart::Held => "a quorum may have run since the last entry".to_owned(),
+        ColdStart::Held => "a quorum may have run since the last entry, or its lag is unknown".to_owned(),
     };
     tracing::error!(shard = shard.shard, why, index, "log time is held: it continues from the last entry");
     shard.observer.anomaly(shard.shard, Anomaly::JumpHeld);
