@@ -133,7 +133,7 @@ macro_rules! plain_member {
     };
 }
 plain_member!(
-    String: "is not a string",
+    String: "is not a string in double quotes",
     Vec<String>: "is not a list of strings",
     BTreeMap<String, String>: "is not an object of strings",
     bool: "is not true or false",
