@@ -13,6 +13,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::{FuturesUnordered, iter};
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
+use hapax_core::Lag;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
@@ -21,7 +22,7 @@ use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -33,8 +34,6 @@ use tokio::time::{Instant, sleep};
 const EXPORT_BACKOFF: Duration = Duration::from_millis(250);
 /// Rounds over a shard's replicas that are made even if they take longer than the timeout.
 const ROUNDS_MIN: u32 = 3;
-/// Log time that seems less far behind is not taken for held: this machine's clock may be ahead.
-const HELD_MIN_MS: u64 = 60_000;
 
 /// Save all records and policies of a running cluster
 ///
@@ -89,7 +88,8 @@ impl BackupArgs {
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
-        let held_ms = held_ms(&session, &shards, map.founded_shards(), began_ms).await;
+        let held = held_ms(&session, &shards, map.founded_shards(), began_ms).await;
+        let held_ms = held.iter().map(|it| (it.shard, it.ms)).collect();
         copies.look_again(&session).await;
         let manifest = backup
             .finish(&map, founding, began_ms, shards, copies.all(), held_ms)
@@ -103,6 +103,7 @@ impl BackupArgs {
         let text = format!("{saved}: all that was acknowledged before {}{but}\n", utc(began_ms));
         screen.show(&serde_json::to_value(&manifest)?, &text)?;
         screen.warn(&shortfalls)?;
+        screen.warn(&held.iter().filter_map(Held::warning).collect::<Vec<_>>())?;
         if let Some(keep) = self.keep.filter(|_| copies.are_known()) {
             let pruned = series::prune(&self.dir, began_ms, keep).context("the new backup is complete")?;
             say("deleted", &pruned.deleted)?;
@@ -112,10 +113,27 @@ impl BackupArgs {
     }
 }
 
+/// A shard whose log time is behind.
+struct Held {
+    shard: u32,
+    ms: u64,
+    /// Whether it has said so; otherwise it may only have been idle.
+    is_known: bool,
+}
+
+impl Held {
+    fn warning(&self) -> Option<String> {
+        let (shard, seconds) = (self.shard, self.ms / 1000);
+        (!self.is_known).then(|| {
+            format!("shard {shard} did not tell its log time: after a restore, its records may last {seconds} s too long")
+        })
+    }
+}
+
 /// The shards whose log time is behind this machine's clock, and by how much. An old last entry may only be that of an idle shard, which
 /// a listing shows; a shard that gives none counts as held.
-async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> BTreeMap<u32, u64> {
-    let is_held = |ms: &u64| *ms >= HELD_MIN_MS;
+async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> Vec<Held> {
+    let is_held = |ms: &u64| *ms >= Lag::HELD_MIN_MS;
     let of_shard = async |file: &ShardFile| {
         let saved_ms = Some(began_ms.saturating_sub(file.log_time_ms)).filter(is_held)?;
         let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));
@@ -123,7 +141,7 @@ async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms
         let answer = session.call(Ask::List(ListAsk { limit: 1, ..ListAsk::of_all_tenants(shard) })).await;
         let witness = answer.ok().and_then(|answer| answer.witness);
         let held_ms = witness.map_or(saved_ms, |it| asked_ms.saturating_sub(it.time.0));
-        is_held(&held_ms).then_some((file.shard, held_ms))
+        is_held(&held_ms).then_some(Held { shard: file.shard, ms: held_ms, is_known: witness.is_some() })
     };
     iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).filter_map(async |held| held).collect().await
 }

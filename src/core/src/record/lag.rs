@@ -27,6 +27,15 @@ impl Lag {
         Some(self.ms).filter(|ms| *ms >= Self::HELD_MIN_MS)
     }
 
+    /// The greatest lag that a shard that was not held may have had when the wall clocks showed `then`. Absent once all
+    /// deadlines that it moves have passed, at `now`.
+    #[must_use]
+    pub fn unnoticed(then: LogTime, now: LogTime) -> Option<Self> {
+        let ms = Self::HELD_MIN_MS - 1;
+        let lag = Self { now: LogTime(then.0.saturating_sub(ms)), ms };
+        (lag.left_at(LogTime(now.0.saturating_sub(ms))) > 0).then_some(lag)
+    }
+
     /// What is left of the lag when log time reaches `end`: it gains 1 ms in each 21 of its own.
     fn left_at(self, end: LogTime) -> u64 {
         self.ms.saturating_sub(end.left_at(self.now) / 21)

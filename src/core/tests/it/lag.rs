@@ -94,3 +94,10 @@ fn a_doubt_that_a_held_standby_exports_can_be_imported() {
     let import = crate::imports::prepared(ask, &hapax_core::Policy::default()).unwrap();
     assert_eq!(World::new().run(NOW, &import), hapax_core::Reply::Imported(StateKind::InDoubt));
 }
+
+#[test]
+fn an_unnoticed_lag_counts_until_its_shard_would_have_caught_up() {
+    let after = |ms| Lag::unnoticed(LogTime(NOW), LogTime(NOW + ms));
+    assert_eq!(after(0), Some(Lag { now: LogTime(NOW - 4_999), ms: 4_999 }));
+    assert_eq!([after(21 * 4_999 - 1), after(21 * 4_999)], [after(0), None]);
+}

@@ -157,6 +157,7 @@ impl Restore<'_> {
         let source = slice.and_then(|slice| saved.find(|it| it.includes(slice)));
         let held_ms = source.and_then(|source| self.manifest.held_ms.get(&source.shard()).copied());
         let lag = held_ms.map(|ms| Lag { now: LogTime(self.manifest.began_ms.saturating_sub(ms)), ms });
+        let lag = lag.or_else(|| source.and(Lag::unnoticed(LogTime(self.manifest.began_ms), now)));
         async move {
             let seed = seed.context("a restored shard has a seed")?;
             let writer = blocking(|| SeedWriter::begin(&log, &records, shard, seed))?;

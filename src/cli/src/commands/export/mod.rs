@@ -41,7 +41,7 @@ pub(super) struct ExportArgs {
     /// Export only this state: completed, spent, in_doubt, or open
     #[arg(long, value_name = "STATE", value_parser = state)]
     state: Option<StateKind>,
-    /// Export only records that were completed, or came into their state, within this time, such as 7d
+    /// Export only records that were completed, or came into their state, within this time, such as 7d, plus 5 %
     #[arg(long, value_name = "SPAN", value_parser = values::duration)]
     since: Option<Duration>,
     /// Write CSV for a spreadsheet; it has less detail, and is not meant to be imported

@@ -53,15 +53,12 @@ fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
 }
 
 fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Portable)>, Refusal> {
-    let lag = shard.lag().filter(|lag| lag.held_ms().is_some());
-    let since = ask.since.map(|since| LogTime(since.0.saturating_sub(lag.map_or(0, |lag| lag.ms))));
+    let lag = shard.lag().unwrap_or_default();
+    let since = ask.since.map(|since| LogTime(since.0.saturating_sub(lag.ms)));
 
     // Not by the index of doubts: a running claim is exported as one long before it is in doubt.
     rows(shard, &ask.list, false, |address, record, now| {
-        let portable = match lag {
-            Some(lag) => record.settle(now)?.into_owned().by_wall_clock(lag).portable(now)?,
-            None => record.portable(now)?,
-        };
+        let portable = record.settle(now)?.into_owned().by_wall_clock(lag).portable(now)?;
         let is_wanted = ask.list.state.is_none_or(|wanted| wanted == portable.state.kind())
             && since <= Some(portable.state.since());
         is_wanted.then(|| (portable_bytes(address, &portable), (address.clone(), portable)))
