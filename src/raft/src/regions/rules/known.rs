@@ -159,10 +159,11 @@ impl KnownRoute {
         entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
     }
 
-    /// How far this region's copy is behind, ms; `None` while it has no whole copy.
+    /// How far this region's copy is behind, ms; `None` until the ledger says that it is whole, since only then could it
+    /// take over after a restart.
     pub(crate) fn lag_ms(&self, entry: &Entry, now: LogTime) -> Option<u64> {
         let reached = self.reached(entry);
-        (reached > LogTime::ZERO).then(|| now.left_at(reached))
+        (reached > LogTime::ZERO && !entry.copy.is_partial).then(|| now.left_at(reached))
     }
 
     /// The checksum of the other data region's policies, as it or the witness has heard it last.

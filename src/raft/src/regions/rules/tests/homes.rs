@@ -2,6 +2,7 @@
 
 use super::world::{ACME, AP, BETA, EU, HORIZON_MS, SKEW_MS, US, World, with_witness};
 use crate::regions::rules::entry::{Cause, Entry, Phase};
+use crate::regions::rules::known::{FeedProgress, KnownRoute};
 use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::plan::step;
 use crate::regions::rules::{Event, Known};
@@ -251,6 +252,18 @@ fn a_standby_serves_only_once_its_first_copy_is_whole() {
     (world.are_feeds_stuck, world.grants) = (true, BTreeMap::new());
     world.add_route(ACME, EU, true);
     assert_serves_only_with_a_whole_copy(world);
+}
+
+#[test]
+fn a_copy_is_reported_whole_only_once_a_restart_would_know_that() {
+    let mut entry = with_witness().entry(US, ACME).clone();
+    let fed = FeedProgress { copy: entry.copy.number, sealed: 0, reached: LogTime(u64::MAX) };
+    let known = KnownRoute { fed: Some(fed), ..KnownRoute::default() };
+    let lags = [true, false].map(|is_partial| {
+        entry.copy.is_partial = is_partial;
+        known.lag_ms(&entry, fed.reached)
+    });
+    assert_eq!(lags, [None, Some(0)]);
 }
 
 #[test]
