@@ -13,10 +13,10 @@ use futures_util::StreamExt as _;
 use futures_util::stream::{FuturesUnordered, iter};
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
-use hapax_core::Lag;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
+use hapax_core::{Lag, LogTime};
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
@@ -133,17 +133,23 @@ impl Held {
 /// The shards whose log time is behind this machine's clock, and by how much. An old last entry may only be that of an idle shard, which
 /// a listing shows; a shard that gives none counts as held.
 async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> Vec<Held> {
-    let is_held = |ms: &u64| *ms >= Lag::HELD_MIN_MS;
     let of_shard = async |file: &ShardFile| {
-        let saved_ms = Some(began_ms.saturating_sub(file.log_time_ms)).filter(is_held)?;
-        let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));
+        // Not by the backup's start: the time of a shard that was saved later would hide its lag.
         let asked_ms = session.wall_ms();
+        let most_ms = lag_at_start(began_ms, asked_ms, file.log_time_ms)?;
+        let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));
         let answer = session.call(Ask::List(ListAsk { limit: 1, ..ListAsk::of_all_tenants(shard) })).await;
         let witness = answer.ok().and_then(|answer| answer.witness);
-        let held_ms = witness.map_or(saved_ms, |it| asked_ms.saturating_sub(it.time.0));
-        is_held(&held_ms).then_some(Held { shard: file.shard, ms: held_ms, is_known: witness.is_some() })
+        let ms = witness.map_or(Some(most_ms), |it| lag_at_start(began_ms, asked_ms, it.time.0))?;
+        Some(Held { shard: file.shard, ms, is_known: witness.is_some() })
     };
     iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).filter_map(async |held| held).collect().await
+}
+
+/// The lag at `began_ms` of a shard that has `log_time_ms` at `asked_ms`, if it is held then. It has gained 5 % in between.
+fn lag_at_start(began_ms: u64, asked_ms: u64, log_time_ms: u64) -> Option<u64> {
+    let lag = Lag { now: LogTime(log_time_ms), ms: asked_ms.saturating_sub(log_time_ms) };
+    Some(lag.held_ms()? + asked_ms.saturating_sub(began_ms) / 20)
 }
 
 /// The shards of a backup, while they are saved.
@@ -280,4 +286,16 @@ fn is_temporary(error: &anyhow::Error) -> bool {
         code,
         Some(ErrorCode::NotLeader | ErrorCode::Unavailable | ErrorCode::Deadline | ErrorCode::Overloaded)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_backup_hides_no_lag() {
+        let (began_ms, asked_ms) = (1_000_000, 1_600_000);
+        let lags = [60_000, 4_999].map(|lag_ms| lag_at_start(began_ms, asked_ms, asked_ms - lag_ms));
+        assert_eq!(lags, [Some(90_000), None]);
+    }
 }
