@@ -1,20 +1,27 @@
-//! What a cluster writes while its log time is far behind lasts as long in each place that it is copied to.
+//! What a cluster writes while its log time is behind lasts as long in each place that it is copied to.
 
 use crate::backup::restored;
-use crate::charges::{charge, claim, keep, kept};
-use anyhow::{Result, ensure};
-use hapax_client::{ClaimReply, Client};
+use crate::charges::{charge, claim, complete, granted, keep, kept};
+use anyhow::{Context as _, Result, ensure};
+use hapax_client::request::{CompleteAsk, GetAsk};
+use hapax_client::{ClaimReply, Client, GetReply, LogTime};
 use hapax_tests::{Spec, TestCluster, program};
 use std::fs;
 use std::time::Duration;
 
 /// More than retention and memory together.
 const LAG_MS: i64 = 30 * 86_400_000;
+/// Too little for log time to count as held.
+const SMALL_LAG_MS: i64 = 4_900;
 
 /// Starts a faulty cluster of one node with its clock in the past, and then corrects that.
 pub(crate) async fn launch_behind(cluster: &TestCluster) -> Result<()> {
+    launch_behind_by(cluster, LAG_MS).await
+}
+
+async fn launch_behind_by(cluster: &TestCluster, lag_ms: i64) -> Result<()> {
     fs::create_dir_all(cluster.node_dir(0).join("faults"))?;
-    cluster.order(0, |orders| orders.clock.offset_ms = -LAG_MS)?;
+    cluster.order(0, |orders| orders.clock.offset_ms = -lag_ms)?;
     cluster.launch_all()?;
     cluster.all_ready().await?;
     cluster.order_now(0, |orders| orders.clock.offset_ms = 0).await
@@ -63,5 +70,53 @@ async fn an_export_has_its_deadlines_and_its_span_by_the_wall_clock() -> Result<
     let new = TestCluster::start(program!(), Spec::nodes(1)).await?;
     new.command().succeeds(&["import", &file.display().to_string()]).await?;
     kept(&new.client().await?, "paid").await?;
+    new.finish().and(old.finish())
+}
+
+/// A cluster with a small lag, and a result that expires before it has caught up.
+async fn written_just_behind() -> Result<(TestCluster, LogTime)> {
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
+    launch_behind_by(&cluster, SMALL_LAG_MS).await?;
+    let (client, address) = (cluster.client().await?, charge("paid")?);
+    let ask = complete(&address, granted(&client, &address).await?, "paid");
+    client.complete(CompleteAsk { retention_ms: Some(60_000), ..ask }).await?;
+
+    let expiry = expiry(&cluster).await?;
+    Ok((cluster, expiry))
+}
+
+async fn expiry(cluster: &TestCluster) -> Result<LogTime> {
+    let get = GetAsk { address: charge("paid")?, fingerprint: None, wait_ms: 0, stale: false };
+    let GetReply::State(view) = cluster.client().await?.get(get).await?.reply;
+    view.until.context("the record is gone")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_allows_for_a_small_lag_at_the_end_of_a_long_backup() -> Result<()> {
+    let (old, before) = written_just_behind().await?;
+    let (backup, file) = (old.path("backup").display().to_string(), old.path("backup/manifest.json"));
+    old.command().succeeds(&["backup", &backup]).await?;
+
+    // As if it had taken ten minutes.
+    let mut manifest: serde_json::Value = serde_json::from_slice(&fs::read(&file)?)?;
+    manifest["began_ms"] = (manifest["began_ms"].as_u64().context("began_ms")? - 600_000).into();
+    fs::write(&file, manifest.to_string())?;
+
+    let new = restored(&backup, Spec::nodes(1).shards(1)).await?;
+    let after = expiry(&new).await?;
+    ensure!(after > before, "{after:?} after {before:?}");
+    new.finish().and(old.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_carries_a_small_lag() -> Result<()> {
+    let new = TestCluster::start(program!(), Spec::nodes(1)).await?;
+    let (old, before) = written_just_behind().await?;
+    let file = old.path("export.jsonl");
+    fs::write(&file, old.command().succeeds(&["export"]).await?.text())?;
+
+    new.command().succeeds(&["import", &file.display().to_string()]).await?;
+    let after = expiry(&new).await?;
+    ensure!(after > before, "{after:?} after {before:?}");
     new.finish().and(old.finish())
 }

@@ -17,6 +17,7 @@ use hapax_core::regions::Prefix;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
 use hapax_core::{Lag, LogTime};
+use hapax_server::backup::lags::Lags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, ShardFile, series};
 use hapax_server::text::times::utc;
@@ -88,11 +89,12 @@ impl BackupArgs {
             Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
-        let held = held_ms(&session, &shards, map.founded_shards(), began_ms).await;
-        let held_ms = held.iter().map(|it| (it.shard, it.ms)).collect();
+        let held = held(&session, &shards, map.founded_shards()).await;
+        let lags =
+            Lags { at_ms: session.wall_ms(), held_ms: held.iter().map(|it| (it.shard, it.ms)).collect() };
         copies.look_again(&session).await;
         let manifest = backup
-            .finish(&map, founding, began_ms, shards, copies.all(), held_ms)
+            .finish(&map, founding, began_ms, shards, copies.all(), lags)
             .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
@@ -132,24 +134,17 @@ impl Held {
 
 /// The shards whose log time is behind this machine's clock, and by how much. An old last entry may only be that of an idle shard, which
 /// a listing shows; a shard that gives none counts as held.
-async fn held_ms(session: &Session, shards: &[ShardFile], founded: u32, began_ms: u64) -> Vec<Held> {
+async fn held(session: &Session, shards: &[ShardFile], founded: u32) -> Vec<Held> {
+    // The clock is read after the log time is known, so that a slow answer hides no lag.
+    let held_ms = |now: LogTime| Lag { now, ms: session.wall_ms().saturating_sub(now.0) }.held_ms();
     let of_shard = async |file: &ShardFile| {
-        // Not by the backup's start: the time of a shard that was saved later would hide its lag.
-        let asked_ms = session.wall_ms();
-        let most_ms = lag_at_start(began_ms, asked_ms, file.log_time_ms)?;
+        let saved = Some(LogTime(file.log_time_ms)).filter(|time| held_ms(*time).is_some())?;
         let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));
         let answer = session.call(Ask::List(ListAsk { limit: 1, ..ListAsk::of_all_tenants(shard) })).await;
-        let witness = answer.ok().and_then(|answer| answer.witness);
-        let ms = witness.map_or(Some(most_ms), |it| lag_at_start(began_ms, asked_ms, it.time.0))?;
-        Some(Held { shard: file.shard, ms, is_known: witness.is_some() })
+        let told = answer.ok().and_then(|answer| answer.witness).map(|witness| witness.time);
+        Some(Held { shard: file.shard, ms: held_ms(told.unwrap_or(saved))?, is_known: told.is_some() })
     };
     iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).filter_map(async |held| held).collect().await
-}
-
-/// The lag at `began_ms` of a shard that has `log_time_ms` at `asked_ms`, if it is held then. It has gained 5 % in between.
-fn lag_at_start(began_ms: u64, asked_ms: u64, log_time_ms: u64) -> Option<u64> {
-    let lag = Lag { now: LogTime(log_time_ms), ms: asked_ms.saturating_sub(log_time_ms) };
-    Some(lag.held_ms()? + asked_ms.saturating_sub(began_ms) / 20)
 }
 
 /// The shards of a backup, while they are saved.
@@ -286,16 +281,4 @@ fn is_temporary(error: &anyhow::Error) -> bool {
         code,
         Some(ErrorCode::NotLeader | ErrorCode::Unavailable | ErrorCode::Deadline | ErrorCode::Overloaded)
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_long_backup_hides_no_lag() {
-        let (began_ms, asked_ms) = (1_000_000, 1_600_000);
-        let lags = [60_000, 4_999].map(|lag_ms| lag_at_start(began_ms, asked_ms, asked_ms - lag_ms));
-        assert_eq!(lags, [Some(90_000), None]);
-    }
 }

@@ -6,6 +6,7 @@
 //!
 //! The files' slices have each address exactly once. They need not fit the map, since shards may split while they are saved.
 
+pub mod lags;
 pub mod parallel;
 pub mod routes;
 pub mod series;
@@ -19,10 +20,10 @@ use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
 use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
+use lags::Lags;
 use routes::RouteCopy;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -52,9 +53,8 @@ pub struct Manifest {
     /// What it has of each region route. For their tenants, this takes the place of `began_ms`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteCopy>,
-    /// The shards whose log time was held, and how far behind `began_ms`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub held_ms: BTreeMap<u32, u64>,
+    #[serde(default)]
+    lags: Lags,
 }
 
 impl Manifest {
@@ -193,14 +193,14 @@ impl Backup {
         began_ms: u64,
         shards: Vec<ShardFile>,
         routes: Vec<RouteCopy>,
-        held_ms: BTreeMap<u32, u64>,
+        lags: Lags,
     ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
         let format = if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT };
-        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, held_ms };
+        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, lags };
         ensure!(
             manifest.slices(map.founded_shards()).is_some(),
             "the saved shards do not have each key once"

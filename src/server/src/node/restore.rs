@@ -14,7 +14,7 @@ use crate::backup::{Backup, Manifest, ShardFile, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::split::{ShardSplit, Slice};
-use hapax_core::{Lag, LogTime, META_SHARD, shard_name};
+use hapax_core::{LogTime, META_SHARD, shard_name};
 use hapax_host::env::blocking;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;
@@ -155,9 +155,7 @@ impl Restore<'_> {
         let slice = Slice::new(shard, self.shards()).ok();
         let mut saved = self.manifest.shards.iter().filter_map(|file| file.slice(founded));
         let source = slice.and_then(|slice| saved.find(|it| it.includes(slice)));
-        let held_ms = source.and_then(|source| self.manifest.held_ms.get(&source.shard()).copied());
-        let lag = held_ms.map(|ms| Lag { now: LogTime(self.manifest.began_ms.saturating_sub(ms)), ms });
-        let lag = lag.or_else(|| source.and(Lag::unnoticed(LogTime(self.manifest.began_ms), now)));
+        let lag = source.and_then(|source| self.manifest.lag(source.shard(), now));
         async move {
             let seed = seed.context("a restored shard has a seed")?;
             let writer = blocking(|| SeedWriter::begin(&log, &records, shard, seed))?;
