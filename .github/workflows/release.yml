@@ -1,4 +1,4 @@
-# For a tag such as v0.3.0: builds the files of a release, installs each, and attaches them to a draft. A person publishes the
+# For a tag such as v0.4.0: builds the files of a release, installs each, and attaches them to a draft. A person publishes the
 # draft, and nothing goes to a registry. Started by hand, it only builds and checks.
 name: release
 

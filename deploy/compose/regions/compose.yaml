@@ -3,7 +3,7 @@
 name: hapax-regions
 
 x-hapax: &hapax
-  image: ${HAPAX_IMAGE:-localhost/hapax:0.3.0}
+  image: ${HAPAX_IMAGE:-localhost/hapax:0.4.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges]

@@ -4,7 +4,7 @@
 
   <groupId>hapax</groupId>
   <artifactId>hapax-client</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>Hapax for Java</name>
   <description>Runs an operation once per key, and gives every retry the first result</description>
   <licenses>

@@ -4,7 +4,7 @@
 
   <groupId>hapax</groupId>
   <artifactId>hapax-spring-boot-starter</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>Hapax for Spring Boot</name>
   <description>Runs methods, requests and messages of Spring Boot 3 and 4 once per key</description>
   <licenses>

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/twmb/franz-go v1.22.3
-	hapax v0.3.0
+	hapax v0.4.0
 )
 
 require (

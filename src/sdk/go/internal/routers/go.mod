@@ -5,8 +5,8 @@ go 1.25.0
 require (
 	github.com/gin-gonic/gin v1.12.0
 	github.com/go-chi/chi/v5 v5.5.0
-	hapax v0.3.0
-	hapax/hapaxgin v0.3.0
+	hapax v0.4.0
+	hapax/hapaxgin v0.4.0
 )
 
 require (

@@ -15,14 +15,14 @@
   <repositories>
     <repository>
       <id>hapax</id>
-      <url>${project.baseUri}hapax-maven-0.3.0</url>
+      <url>${project.baseUri}hapax-maven-0.4.0</url>
     </repository>
   </repositories>
   <dependencies>
     <dependency>
       <groupId>hapax</groupId>
       <artifactId>hapax-spring-boot-starter</artifactId>
-      <version>0.3.0</version>
+      <version>0.4.0</version>
     </dependency>
   </dependencies>
 
