@@ -32,11 +32,7 @@ usage() {
 
 # Prints `GROUP PHASE [&]` for the phases that these names choose, or for all, in the order of the plan.
 choose() {
-    local name names=' ' line group phase
-    for name in "$@"; do
-        names+="${aliases["${name:-?}"]:-$name} "
-    done
-
+    local names=" $* " line group phase
     for line in "${plan[@]}"; do
         group=${line%% *}
         for phase in ${line#* }; do

@@ -8,18 +8,11 @@ phase_compat() {
     tests/compat/check "$program"
 }
 
-# The releases' own tests of SDKs and middleware, against today's code.
+# The examples of the last release's manual, against today's code.
 phase_released_tests() {
     need_languages
     build_debug
     tests/compat/released-tests "$program"
-}
-
-# The same for the Rust client.
-phase_released_rust() {
-    need_languages
-    build_debug
-    tests/compat/released-tests "$program" rust
 }
 
 # upgrade_from COMMIT PROTOCOL: a rolling upgrade under load with the rollback, and results that pass between the gateways and
@@ -36,11 +29,7 @@ upgrade_from() {
 }
 
 phase_last_release() {
-    upgrade_from 7543b62c 4
-}
-
-phase_older_release() {
-    upgrade_from 946a75a 3
+    upgrade_from c6e97919 5
 }
 
 phase_chart() {

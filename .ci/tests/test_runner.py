@@ -12,7 +12,6 @@ from pathlib import Path
 
 RUN = """set -euo pipefail
 plan=('change first second' 'night beside& last')
-declare -A aliases=([former]=last)
 optional=(second)
 source .ci/runner.sh
 main "$@"
@@ -153,7 +152,6 @@ class Runner(unittest.TestCase):
             self.assertEqual(self.ran(*wrong, status=2), set())
         self.ran("full", SEED="x", status=2)
         self.ran("full", FUZZ_SECONDS="0", status=2)
-        self.assertEqual(self.ran("full", "former"), {"last"})
 
     def test_the_last_line_counts_each_test_once(self):
         self.ran(

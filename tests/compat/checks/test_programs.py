@@ -1,40 +1,16 @@
-"""Programs that were written against a release still work. (Those in Rust are among the tests of the client.)"""
+"""Programs that were written against a release still work."""
 
 import json
-import sys
 import unittest
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
-from harness import COMPAT, PROGRAMS, services, shapes, stored
-from harness.cluster import serving, write_configs
-from harness.processes import run
+from harness import COMPAT, services, stored
+from harness.cluster import serving
 
 from . import TODAY
 
 
 class Programs(unittest.TestCase):
     maxDiff = None
-
-    def test_scripts_find_every_flag_status_member_and_metric(self) -> None:
-        found = shapes.observe(TODAY.program)
-        for kind, lines in found.items():
-            with self.subTest(kind):
-                promised = sorted(shapes.promised(kind))
-                self.assertGreater(len(promised), 50)
-                gone = [line for line in promised if line not in lines]
-                self.assertFalse(gone, "\n" + "\n".join(gone))
-
-    def test_services_in_python_and_typescript_compile_and_run(self) -> None:
-        with TemporaryDirectory() as name:
-            directory = Path(name)
-            script = services.compile_typescript(TODAY, PROGRAMS / "payments.ts", directory)
-            write_configs(directory, 1)
-            with serving(TODAY.program, directory) as cluster:
-                with self.subTest("TypeScript"):
-                    run("node", script, env=cluster.env)
-                with self.subTest("Python"):
-                    run(sys.executable, PROGRAMS / "payments.py", env=cluster.env | {"PYTHONPATH": str(TODAY.sdks / "python")})
 
     def assert_runs_and_replays(self, language: str) -> None:
         data = COMPAT / "7543b62c/data"

@@ -19,22 +19,12 @@ mod losing;
 mod marking;
 mod model;
 mod once;
-#[cfg(all(feature = "testing", feature = "tower"))]
-#[rustfmt::skip]
-#[allow(warnings, clippy::all, clippy::restriction, clippy::pedantic, reason = "a fixture that is never edited")]
-#[path = "../../../../tests/compat/7543b62c/rust/mod.rs"]
-mod release_7543b62c;
-#[cfg(all(feature = "testing", feature = "tower"))]
-#[rustfmt::skip]
-#[allow(warnings, clippy::all, clippy::restriction, clippy::pedantic, reason = "a fixture that is never edited")]
-#[path = "../../../../tests/compat/946a75a/rust/mod.rs"]
-mod release_946a75a;
 #[cfg(feature = "testing")]
 mod recovering;
-mod released_bytes;
 #[cfg(feature = "testing")]
 mod revisions;
 mod routing;
+mod stored_forms;
 #[cfg(feature = "testing")]
 mod testing;
 mod traces;

@@ -1,1 +1,0 @@
-"""Runs the tests of a release, taken from the history, against today's code."""
