@@ -8,14 +8,12 @@ pub mod faulty_shop;
 pub mod inject;
 #[cfg(feature = "long")]
 pub mod power;
-pub mod previous;
 pub mod proxy;
 pub mod regions;
 #[cfg(feature = "long")]
 pub mod rot;
 pub mod shop;
 pub mod subject;
-pub mod upgrade;
 pub mod workload;
 
 pub use hapax_nodes::{
