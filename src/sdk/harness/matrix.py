@@ -19,7 +19,7 @@ from .bank import Bank
 from .cluster import Cluster, cluster_in_memory
 from .json_http import BROKEN, RESPONSE_TIMEOUT_S, connect, fetch, serving
 from .languages import Languages
-from .matrix_cells import CONTROLS, INTERRUPTIONS, LAX_CELL, PLACES, Cell, all_cells, sample
+from .matrix_cells import CONTROLS, INTERRUPTIONS, PLACES, Cell, all_cells, sample
 from .matrix_judge import Evidence, verdict
 from .matrix_script import MatrixScript, Order
 from .processes import WAIT_TIMEOUT_S, Result, Server, free_ports
@@ -35,8 +35,6 @@ GATEWAY_FILE = """listen = "127.0.0.1:{port}"
 metrics = "127.0.0.1:{metrics}"
 backend = "http://127.0.0.1:{backend}"
 caller = "one"
-strict = true
-route = [{{ match = "POST /lax/orders", strict = false }}, {{ match = "POST /{{*path}}" }}]
 """
 
 
@@ -56,22 +54,18 @@ class Trial:
     def cells(self, is_sample: bool) -> list[Cell]:
         places = set(fetch(self.front.port, "/places")[1])
         assert PLACES_MIN <= places <= set(PLACES), f"{self.name} has the places {places}"
-        # The backend of a gateway cannot set a mark.
-        cells = [it for it in all_cells() if it.place in places and not (it.is_marked and self.name.startswith("gateway"))]
+        cells = [it for it in all_cells() if it.place in places]
         if is_sample:
             cells = sample(cells, f"{os.environ.get('SEED', 0)} {self.name}", SAMPLE_CELLS)
         return [*(it for it in CONTROLS if it.place in places), *cells]
 
     def run(self, is_sample: bool) -> list[Result]:
-        orders = [self._fail(cell, cell.path) for cell in self.cells(is_sample)]
-        lax = self._fail(LAX_CELL, "/lax/orders")
+        orders = [self._fail(cell) for cell in self.cells(is_sample)]
 
         verdicts: Counter[str] = Counter()
         results = [self._result(order, verdicts) for order in orders]
         print(f"{self.name}: {len(orders)} orders; {', '.join(f'{n} {it}' for it, n in sorted(verdicts.items()))}", flush=True)
 
-        charges = self._retry(lax).charges
-        results.append(Result(f"{self.name}: without strict, {LAX_CELL}", None if charges == 2 else f"{charges} charges, not 2"))
         if any(it.failure for it in results):
             print(f"the end of the log of {self.name}:\n{self.front.tail()}", flush=True)
         return results
@@ -89,13 +83,13 @@ class Trial:
         assert order.cell not in CONTROLS or ending == "replayed", f"nothing failed, but it ended as: {ending}"
         return ending
 
-    def _fail(self, cell: Cell, path: str) -> Order:
+    def _fail(self, cell: Cell) -> Order:
         """The first try."""
         name = f"o-{len(self.script.orders)}"
-        order = self.script.orders[name] = Order(name, cell, path)
+        order = self.script.orders[name] = Order(name, cell)
         with contextlib.closing(connect(self.front.port)) as connection, contextlib.suppress(*BROKEN):
             try:
-                connection.request("POST", path, json.dumps({"order": name}), _headers(order))
+                connection.request("POST", cell.path, json.dumps({"order": name}), _headers(order))
                 if cell.how in INTERRUPTIONS:
                     order.arrived.wait(RESPONSE_TIMEOUT_S)
                 if cell.how == "hang-up":
@@ -130,7 +124,7 @@ class Trial:
         deadline = time.monotonic() + WAIT_TIMEOUT_S
         while True:
             runs = order.runs
-            status, body = fetch(self.front.port, order.path, {"order": order.name}, _headers(order))
+            status, body = fetch(self.front.port, order.cell.path, {"order": order.name}, _headers(order))
             is_transient = isinstance(body, dict) and body.get("reply") in ("in_flight", "unavailable", "ended")
             has_timed_out = order.cell.how == "timeout" and status >= 408 and order.runs > runs
             if not (is_transient or has_timed_out) or time.monotonic() > deadline:

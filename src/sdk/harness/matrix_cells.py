@@ -1,14 +1,10 @@
 """The cells of the matrix: where an order fails, crossed with how. README.md has the instructions that a shop obeys."""
 
 import random
-import re
 from dataclasses import dataclass
 
-from .languages import SDK
 from .script import Json
 
-#: The page that names the cells which no middleware can get right.
-MANUAL = SDK.parents[1] / "docs/guides/middleware.md"
 PLACES = ("before", "after", "commit", "hook", "stream-before", "stream-after", "answered")
 #: Where a failure can still choose the status.
 _BEFORE_THE_STATUS = ("before", "after", "commit", "hook")
@@ -23,11 +19,9 @@ class Cell:
     place: str
     how: str
     status: int | None = None
-    #: Whether the handler sets its own mark before the effect.
-    is_marked: bool = False
 
     def __str__(self) -> str:
-        return f"{self.place}: {self.how}{f' {self.status}' if self.status else ''}{', marked' if self.is_marked else ''}"
+        return f"{self.place}: {self.how}{f' {self.status}' if self.status else ''}"
 
     @property
     def path(self) -> str:
@@ -41,11 +35,9 @@ class Cell:
 
 
 CONTROLS = (Cell("after", "nothing"), Cell("stream-after", "nothing"))
-#: Without `strict`, this one must be charged twice.
-LAX_CELL = Cell("after", "returns", 404)
 
 
-def _crossed() -> list[Cell]:
+def all_cells() -> list[Cell]:
     cells = [Cell(place, how) for place in PLACES for how in ("exception", *INTERRUPTIONS)
              if how != "timeout" or place in _BEFORE_THE_STATUS]
     cells += (Cell(place, "caught as", status) for place in _BEFORE_THE_STATUS for status in _CAUGHT)
@@ -53,19 +45,6 @@ def _crossed() -> list[Cell]:
     cells += (Cell(place, "returns", status) for place in ("before", "after", "hook") for status in _RETURNED
               if status >= 400 or place == "before")
     return [*cells, Cell("commit", "violation")]
-
-
-def beyond_reach() -> set[str]:
-    """The names of the cells in the manual."""
-    names = set(re.findall(rf"`((?:{'|'.join(PLACES)}): [^`]+)`", MANUAL.read_text()))
-    assert names and names <= set(map(str, _crossed())), f"{MANUAL} names cells that do not exist: {names}"
-    return names
-
-
-def all_cells() -> list[Cell]:
-    """A cell that is beyond reach is taken with the manual's remedy, the handler's own mark."""
-    listed = beyond_reach()
-    return [Cell(it.place, it.how, it.status, str(it) in listed) for it in _crossed()]
 
 
 def sample(cells: list[Cell], seed: str, count: int) -> list[Cell]:

@@ -25,7 +25,6 @@ class Order:
 
     name: str
     cell: Cell
-    path: str
     runs: int = 0
     rows: int = 0
     arrived: threading.Event = field(default_factory=threading.Event)
@@ -61,13 +60,11 @@ class MatrixScript:
 
     @staticmethod
     def _instruct(order: Order, place: str) -> Json:
-        begins = place in ("before", "stream-before")
-        order.runs += begins
-        instruction: Json = {"mark": True} if begins and order.cell.is_marked else {}
+        order.runs += place in ("before", "stream-before")
         if order.runs != 1 or place != order.cell.place or order.arrived.is_set():
-            return instruction
+            return {}
 
         order.arrived.set()
         if order.cell.how in INTERRUPTIONS:
             order.go_on.wait(RESPONSE_TIMEOUT_S)
-        return {**instruction, **order.cell.instruction}
+        return order.cell.instruction

@@ -14,6 +14,7 @@ from .cluster import Cluster
 from .json_http import BROKEN, RESPONSE_TIMEOUT_S, connect
 from .languages import SDK
 from .script import Json, Scene, Script, bytes_of, lines_of
+from .signatures import FORGERS_SECRET, signed
 
 TABLE = json.loads((SDK / "http-cases.json").read_text())
 TENANT = "cases"
@@ -43,7 +44,7 @@ def variants(case: Json) -> list[Json]:
 
 
 def route_of(case: Json) -> Json:
-    path = case.get("path", "/charges")
+    path = case.get("path", "/charges").partition("?")[0]
     route: Json = TABLE["routes"].get(path) or TABLE["routes"].get(path.rpartition("/")[0] + "/{id}", {})
     return route
 
@@ -107,21 +108,32 @@ class Run:
         is_held = step.keys() & {"meanwhile", "duplicates", "hang_up"}
         return Scene(instructions, "handle" if is_held else "more" if step.get("streams") else None)
 
+    def _message(self, name: str, step: Json) -> tuple[Json, bytes]:
+        """The headers and the body of a step's request."""
+        route = route_of(self._case)
+        request = {**self._case, **step}
+        key = {} if route.keys() & {"key_from", "webhook"} else {"idempotency-key": self._key}
+        headers = {**REQUEST_HEADERS, "x-step": name, **key, **self._case.get("headers", {}), **step.get("headers", {})}
+        body = bytes_of(request.get("body", '{"amount": 1234}'))
+        if "signature" not in step:
+            return headers, body
+
+        secret = route["secret"] if step["signature"] == "good" else FORGERS_SECRET
+        return signed(route["webhook"], secret, request["path"], headers, body)
+
     def _send(self, stack: contextlib.ExitStack, port: int, step: Json) -> tuple[Scene, http.client.HTTPConnection]:
         name, scene, request = uuid.uuid4().hex, self._scene(step), {**self._case, **step}
-        body = bytes_of(request.get("body", '{"amount": 1234}'))
+        headers, body = self._message(name, step)
         self._script.scenes[name] = scene
         self._scenes.append(({**step, "sha256": hashlib.sha256(body).hexdigest()}, scene))
         stack.callback(scene.go_on.set)
-        headers = {**REQUEST_HEADERS, "x-step": name, "content-length": str(len(body) + step.get("missing_bytes", 0))}
-        if not route_of(self._case).keys() & {"key_from", "webhook"}:
-            headers["idempotency-key"] = self._key
+        headers["content-length"] = str(len(body) + step.get("missing_bytes", 0))
         if step.get("chunked"):
             del headers["content-length"]
             headers["transfer-encoding"], body = "chunked", b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body)
         connection = stack.enter_context(contextlib.closing(connect(port)))
         connection.putrequest(request.get("method", "POST"), request.get("path", "/charges"), True, True)
-        for line in lines_of({**headers, **self._case.get("headers", {}), **step.get("headers", {})}):
+        for line in lines_of(headers):
             connection.putheader(*line)
         connection.endheaders(body)
         if "missing_bytes" in step:

@@ -36,7 +36,7 @@ def _gateway_file(port: int, backend: int) -> str:
         options["key"] = "required" if route.get("required", True) else "optional"
         methods = route.get("methods", ["POST"] if "webhook" in route else ["POST", "PATCH"])
         routes += ({"match": f"{method} {path}", **options} for method in methods)
-        if route.get("strict") and not route.keys() & {"methods", "webhook"}:
+        if not route.keys() & {"methods", "webhook"}:
             routes += ({"match": f"{method} {path}", **options, "key": "optional"} for method in ("PUT", "DELETE"))
     config = {"listen": f"127.0.0.1:{port}", "metrics": f"127.0.0.1:{port + 1}", "backend": f"http://127.0.0.1:{backend}",
               "caller": "header:x-caller", "warn": True, "route": routes}
