@@ -160,6 +160,8 @@ fn claim(key: u64) -> Command {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     };
     command(key, Verb::Claim(claim))
 }

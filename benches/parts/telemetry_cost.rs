@@ -123,6 +123,8 @@ fn claim(random: u64) -> Result<Claim> {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     })
 }
 

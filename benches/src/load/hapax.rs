@@ -78,8 +78,11 @@ impl Hapax {
             value: None,
             revision: None,
             mark: not_after.is_some(),
+            resumable: true,
+            dated: None,
+            is_lasting: false,
         };
-        let answer = self.client.send(Request { not_after, ask: Ask::Claim(ask) }).await;
+        let answer = self.client.call(Request { not_after, ask: Ask::Claim(ask) }).await;
         Ok(match answer.map_err(|error| failure(&error))?.reply {
             Reply::Granted(granted) if granted.marked => Claimed::Marked(granted.token),
             Reply::Granted(granted) => Claimed::Granted(granted.token),

@@ -49,7 +49,7 @@ impl Importing {
     }
 
     async fn send(&self, ask: ImportAsk) -> Result<Reply, Error> {
-        Ok(self.0.client.send(Request { not_after: None, ask: Ask::Import(ask) }).await?.reply)
+        Ok(self.0.client.call(Request { not_after: None, ask: Ask::Import(ask) }).await?.reply)
     }
 }
 

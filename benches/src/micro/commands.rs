@@ -86,6 +86,8 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     }
 }
 

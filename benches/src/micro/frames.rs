@@ -50,6 +50,9 @@ fn claim(n: u64) -> Request {
         value: None,
         revision: None,
         mark: false,
+        resumable: false,
+        dated: None,
+        is_lasting: false,
     };
     Request { not_after: None, ask: Ask::Claim(ask) }
 }

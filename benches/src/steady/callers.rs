@@ -125,13 +125,16 @@ impl Load {
             value: None,
             revision: None,
             mark: false,
+            resumable: true,
+            dated: None,
+            is_lasting: false,
         };
         Some((address, Ask::Claim(claim), key.name.bytes().cycle().take(RESULT_BYTES).collect()))
     }
 
     async fn send(&self, ask: Ask) -> Option<Reply> {
         for _ in 0..TRIES_MAX {
-            match Box::pin(self.client.send(Request { not_after: None, ask: ask.clone() })).await {
+            match Box::pin(self.client.call(Request { not_after: None, ask: ask.clone() })).await {
                 Ok(answer) => return Some(answer.reply),
                 Err(_) => sleep(CALL_BACKOFF).await,
             }

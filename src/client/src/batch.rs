@@ -15,17 +15,7 @@ impl Client {
     ///
     /// # Errors
     /// `too_large`, definite, for more than 1024 verbs; nothing was sent. Otherwise each verb has its own result.
-    pub async fn batch(&self, asks: Vec<crate::Ask>) -> Result<Vec<Result<crate::Answer, Error>>, Error> {
-        let answers = self.send_batch(asks.into_iter().map(Into::into).collect()).await?;
-        Ok(answers.into_iter().map(|answer| answer.map(Into::into)).collect())
-    }
-
-    /// For Hapax's own programs: [`Client::batch`] with the core's types, which change with the protocol.
-    ///
-    /// # Errors
-    /// As for [`Client::batch`].
-    #[doc(hidden)]
-    pub async fn send_batch(&self, asks: Vec<Ask>) -> Result<Vec<Result<Answer, Error>>, Error> {
+    pub async fn batch(&self, asks: Vec<Ask>) -> Result<Vec<Result<Answer, Error>>, Error> {
         if asks.len() > limits::BATCH_VERBS {
             return Err(Error::too_large("batch", limits::BATCH_VERBS));
         }

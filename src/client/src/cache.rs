@@ -33,10 +33,18 @@ struct Kept {
     changed: Option<Instant>,
 }
 
+/// What a claim must have in common with the one whose result is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CachedRequest {
+    pub(crate) forms: Forms,
+    /// The digest of its types.
+    pub(crate) types: Option<[u8; 32]>,
+}
+
 struct Entry {
     number: u64,
     bytes: usize,
-    forms: Forms,
+    forms: CachedRequest,
     until: Instant,
     replayed: Replayed,
     witness: Option<Witness>,
@@ -51,7 +59,7 @@ impl Cache {
     pub(crate) fn get(
         &self,
         address: &Address,
-        forms: Option<Forms>,
+        forms: Option<CachedRequest>,
         now: Instant,
     ) -> Option<(Replayed, Option<Witness>)> {
         self.bounds?;
@@ -69,7 +77,7 @@ impl Cache {
     pub(crate) fn put(
         &self,
         address: &Address,
-        forms: Option<Forms>,
+        forms: Option<CachedRequest>,
         replayed: &Replayed,
         witness: Option<Witness>,
         asked: Instant,
@@ -175,8 +183,14 @@ mod tests {
         Some(Witness { shard: 0, index: 1, position: 0, time: LogTime(time), basis: hapax_core::Basis::Read })
     }
 
-    fn print(byte: u8) -> Option<Forms> {
-        Some(Forms { fingerprint: hapax_core::Fingerprint { algorithm: 1, digest: [byte; 32] }, exact: None })
+    fn print(byte: u8) -> Option<CachedRequest> {
+        Some(CachedRequest {
+            forms: Forms {
+                fingerprint: hapax_core::Fingerprint { algorithm: 1, digest: [byte; 32] },
+                exact: None,
+            },
+            types: None,
+        })
     }
 
     fn cache(entries: usize, bytes: usize) -> (Cache, Instant) {
@@ -191,7 +205,8 @@ mod tests {
         assert_eq!(cache.get(&address("a"), print(1), now).map(|(r, _)| r), Some(replayed("r", 90_000)));
         assert!(cache.get(&address("a"), print(2), now).is_none());
         assert!(cache.get(&address("a"), None, now).is_none());
-        let rounded_alike = print(1).map(|forms| Forms { exact: Some([2; 16]), ..forms });
+        let rounded_alike =
+            print(1).map(|it| CachedRequest { forms: Forms { exact: Some([2; 16]), ..it.forms }, ..it });
         assert!(cache.get(&address("a"), rounded_alike, now).is_none());
         assert!(cache.get(&address("b"), print(1), now).is_none());
         cache.forget(&address("a"), now);

@@ -1,5 +1,6 @@
 //! The builder of a claim, and the claim verb.
 
+use crate::cache::CachedRequest;
 use crate::client::Client;
 use crate::env::{self, Instant};
 use crate::error::Error;
@@ -9,7 +10,8 @@ use crate::reply::{ClaimReply, Replied};
 use crate::verbs::typed;
 use hapax_core::request::ClaimAsk;
 use hapax_core::{
-    Address, Ask, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Reply, Revision, Trace, Witness,
+    Address, Ask, Dated, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Reply, Revision, Trace,
+    Witness,
 };
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -50,10 +52,13 @@ pub struct ClaimRequest {
     pub(crate) revision: Option<Revision>,
     /// Only with a nonce that this library drew, and a client with `not_after`.
     pub(crate) mark: bool,
+    pub(crate) resumable: bool,
+    pub(crate) dated: Option<Dated>,
+    pub(crate) is_lasting: bool,
 }
 
 impl ClaimRequest {
-    /// A claim on `address` without any optional field.
+    /// A claim on `address` without any optional field. If its lease lapses, the key is in doubt.
     #[must_use]
     pub fn new(address: Address) -> Self {
         Self {
@@ -70,6 +75,9 @@ impl ClaimRequest {
             value: None,
             revision: None,
             mark: false,
+            resumable: false,
+            dated: None,
+            is_lasting: false,
         }
     }
 
@@ -120,6 +128,22 @@ impl ClaimRequest {
         self
     }
 
+    /// The timestamp that a broker has for this request. If it is older than the cluster's memory and the key has no record,
+    /// the key is in doubt.
+    #[must_use]
+    pub fn queued_at(mut self, time: LogTime) -> Self {
+        self.dated = Some(Dated::Queued(time));
+        self
+    }
+
+    /// Says that the holder sets the mark with [`Client::renew`] before any effect. If the lease lapses before that, the next
+    /// caller takes over.
+    #[must_use]
+    pub fn manual_mark(mut self) -> Self {
+        self.resumable = true;
+        self
+    }
+
     /// Free text for operators.
     #[must_use]
     pub fn label(mut self, label: Label) -> Self {
@@ -143,10 +167,10 @@ impl ClaimRequest {
     }
 
     /// The request under which the cache has its result. A revision has none: a later one ends its replays at any time.
-    fn cached_forms(&self) -> Option<Forms> {
-        self.fingerprint
-            .filter(|_| self.revision.is_none())
-            .map(|fingerprint| Forms::of(fingerprint, &self.fields))
+    fn cached_forms(&self) -> Option<CachedRequest> {
+        let types = self.fields.types().map(|field| field.digest);
+        let fingerprint = self.fingerprint.filter(|_| self.revision.is_none())?;
+        Some(CachedRequest { forms: Forms::of(fingerprint, &self.fields), types })
     }
 
     pub(crate) fn ask(&self, nonce: Nonce) -> ClaimAsk {
@@ -164,19 +188,16 @@ impl ClaimRequest {
             value: self.value,
             revision: self.revision,
             mark: self.mark,
+            resumable: self.resumable,
+            dated: self.dated,
+            is_lasting: self.is_lasting,
         }
     }
 }
 
 /// Converts the protocol's own structure. Its wait may exceed the 60 s that a node lets a call wait.
-impl From<crate::request::ClaimAsk> for ClaimRequest {
-    fn from(ask: crate::request::ClaimAsk) -> Self {
-        Self::of(ask.into())
-    }
-}
-
-impl ClaimRequest {
-    pub(crate) fn of(ask: ClaimAsk) -> Self {
+impl From<ClaimAsk> for ClaimRequest {
+    fn from(ask: ClaimAsk) -> Self {
         let ClaimAsk {
             address,
             fingerprint,
@@ -190,6 +211,9 @@ impl ClaimRequest {
             value,
             revision,
             mark,
+            resumable,
+            dated,
+            is_lasting,
         } = ask;
         Self {
             address,
@@ -205,6 +229,9 @@ impl ClaimRequest {
             value,
             revision,
             mark,
+            resumable,
+            dated,
+            is_lasting,
         }
     }
 }

@@ -213,30 +213,7 @@ impl Client {
     ///
     /// # Errors
     /// The error returned by the node, or a timeout error.
-    pub async fn call(&self, request: crate::Request) -> Result<crate::Answer, Error> {
-        self.send(request.into()).await.map(Into::into)
-    }
-
-    /// For Hapax's own programs: like [`Client::send`], but claims and gets wait as long as the typed verbs do.
-    ///
-    /// # Errors
-    /// As for [`Client::call`].
-    #[doc(hidden)]
-    pub async fn send_waiting(&self, ask: hapax_core::Ask) -> Result<Answer, Error> {
-        let replied = match ask {
-            hapax_core::Ask::Claim(ask) => self.claim_reply(crate::ClaimRequest::of(ask)).await?,
-            hapax_core::Ask::Get(ask) => self.get_reply(ask).await?,
-            ask => return self.send(Request { not_after: self.not_after, ask }).await,
-        };
-        Ok(Answer { reply: replied.reply, witness: replied.witness })
-    }
-
-    /// For Hapax's own programs: [`Client::call`] with the core's types, which change with the protocol.
-    ///
-    /// # Errors
-    /// As for [`Client::call`].
-    #[doc(hidden)]
-    pub async fn send(&self, request: Request) -> Result<Answer, Error> {
+    pub async fn call(&self, request: Request) -> Result<Answer, Error> {
         let wait = Duration::from_millis(match &request.ask {
             hapax_core::Ask::Claim(ask) => ask.wait_ms,
             hapax_core::Ask::Get(ask) => ask.wait_ms,
@@ -244,6 +221,20 @@ impl Client {
         });
         let until = self.until(self.inner().env.now(), wait.min(NODE_WAIT_MAX));
         self.inner().call(self.traced(request), until, &mut false).await.map(|answer| self.shown(answer))
+    }
+
+    /// For Hapax's own programs: like [`Client::call`], but claims and gets wait as long as the typed verbs do.
+    ///
+    /// # Errors
+    /// As for [`Client::call`].
+    #[doc(hidden)]
+    pub async fn send_waiting(&self, ask: hapax_core::Ask) -> Result<Answer, Error> {
+        let replied = match ask {
+            hapax_core::Ask::Claim(ask) => self.claim_reply(crate::ClaimRequest::from(ask)).await?,
+            hapax_core::Ask::Get(ask) => self.get_reply(ask).await?,
+            ask => return self.call(Request { not_after: self.not_after, ask }).await,
+        };
+        Ok(Answer { reply: replied.reply, witness: replied.witness })
     }
 
     /// The latest known table of the shards that the cluster was founded with. Each stands for all that it has split into.

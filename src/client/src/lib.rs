@@ -96,7 +96,6 @@ pub mod layer;
 mod link;
 mod listing;
 mod pool;
-mod released;
 mod reply;
 mod revised;
 mod routes;
@@ -124,18 +123,15 @@ pub use reply::{
 };
 pub use revised::{Revised, RevisionClaim};
 
-pub use hapax_core::limits;
 pub use hapax_core::{
-    Address, Basis, Blob, ErrorCode, FieldDigest, Fields, Fingerprint, Invalid, Key, Label, LogTime,
-    Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Reason, Refusal, Revision,
-    Revisions, StateKind, Tenant, Token, Trace, TraceParent, Witness,
+    Address, Answer, Ask, Basis, Blob, Dated, ErrorCode, FieldDigest, Fields, Fingerprint, Invalid, Key,
+    Label, LogTime, Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Reason,
+    Refusal, Reply, Request, Revision, Revisions, StateKind, Tenant, Token, Trace, TraceParent, View,
+    Witness,
 };
+pub use hapax_core::{command, limits, reply as replies, request, view};
 pub use hapax_wire::client::{ShardTable, admin};
 pub use hapax_wire::{ClusterId, map, status};
-pub use released::replies::{Answer, Reply};
-pub use released::request::{Ask, Request};
-pub use released::view::View;
-pub use released::{command, replies, request, view};
 
 /// A placeholder for a result that is not stored: its length and SHA-256, which identify the result if it is stored
 /// elsewhere.

@@ -85,8 +85,8 @@ impl Revised<RevisionClaim> {
             (Reply::Superseded(it), _) => Self::Superseded { current: it.current },
             (Reply::RevisionConflict(it), _) => Self::RevisionConflict { current: it.current },
             (Reply::Mismatch(it), _) if it.revision => Self::WithoutRevisions,
-            (Reply::InFlight(it), Some(revision)) => Self::OtherInFlight { revision, in_flight: it.into() },
-            (Reply::InDoubt(it), Some(revision)) => Self::OtherInDoubt { revision, doubt: it.into() },
+            (Reply::InFlight(it), Some(revision)) => Self::OtherInFlight { revision, in_flight: it },
+            (Reply::InDoubt(it), Some(revision)) => Self::OtherInDoubt { revision, doubt: it },
             (reply, _) => return own(reply),
         })
     }

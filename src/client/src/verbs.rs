@@ -155,7 +155,7 @@ pub(crate) fn check_outcome(outcome: &Outcome) -> Result<(), Error> {
 
 /// A reply as the type of its verb's replies.
 pub(crate) fn typed<T: TryFrom<crate::Reply, Error = crate::Reply>>(reply: Reply) -> Result<T, Error> {
-    T::try_from(reply.into()).map_err(|reply| unexpected_reply(reply.into()))
+    T::try_from(reply).map_err(unexpected_reply)
 }
 
 /// The error for a reply that belongs to another verb: it is unknown whether the node did anything.

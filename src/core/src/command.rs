@@ -5,6 +5,7 @@
 
 use crate::address::Address;
 use crate::bytes::Blob;
+use crate::dated::Dated;
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::money::Money;
 use crate::nonce::Nonce;
@@ -29,11 +30,12 @@ use bincode::{Decode, Encode};
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
 /// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen; the steps of a [split](crate::split) |
+/// | 5 | a claim that says nothing about the mark lapses into doubt; the digests of a request's types decide; a new key that [lacks its id](crate::missing_id) is refused; a claim may be [dated](crate::Dated) otherwise than by `first_sent` |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
 /// proposes a format only when every node of the cluster supports it.
-pub const FORMAT: u8 = 4;
+pub const FORMAT: u8 = 5;
 /// The oldest command format, known to every version.
 pub const FORMAT_OLDEST: u8 = 1;
 
@@ -96,6 +98,8 @@ tagged!(Verb {
     11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
     16 => ResolveSeen(Box<IfUnchanged<Resolve>>),
 } extended {
+    18 => Claim(Claim).lacks_id + dated + forgotten_at + on_gap + mark + revision,
+    17 => Claim(Claim).dated + forgotten_at + on_gap + mark + revision,
     14 => Claim(Claim).forgotten_at + on_gap + mark + revision, 13 => Claim(Claim).on_gap + mark + revision,
     10 => Claim(Claim).mark + revision, 8 => Claim(Claim).revision,
 });
@@ -121,6 +125,7 @@ impl Verb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
+            Self::Claim(Claim { dated: Some(_), .. } | Claim { lacks_id: true, .. }) => 5,
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
             Self::Claim(Claim { forgotten_at: Some(_), .. }) | Self::ResolveSeen(_) => 4,
             Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
@@ -169,10 +174,14 @@ pub struct Claim {
     pub on_gap: Option<OnGap>,
     /// From when on a [shorter memory](crate::past::memories) may have ended its record.
     pub forgotten_at: Option<LogTime>,
+    /// What else is known about the age of the request.
+    pub dated: Option<Dated>,
+    /// Whether its key [lacks its id](crate::missing_id), and so must not get a new record.
+    pub lacks_id: bool,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision, mark, on_gap, forgotten_at);
+} revision, mark, on_gap, forgotten_at, dated, lacks_id);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -16,7 +16,7 @@ pub struct Invalid {
 impl Invalid {
     /// An error about `field`.
     #[must_use]
-    pub fn new(field: &'static str, why: &'static str) -> Self {
+    pub const fn new(field: &'static str, why: &'static str) -> Self {
         Self { field, why }
     }
 }

@@ -66,6 +66,9 @@ impl Fields {
     /// The name that is reserved for the exact form.
     pub const EXACT: &str = "hapax:exact";
 
+    /// The start of the name that is reserved for the digest of a request's types. The name of a language follows.
+    pub const TYPES: &str = "hapax:types:";
+
     /// Checks count and names.
     ///
     /// # Errors
@@ -93,6 +96,37 @@ impl Fields {
         self.0.truncate(limits::FIELDS - 1);
         self.0.push(FieldDigest { name: Self::EXACT.to_owned(), digest });
         self
+    }
+
+    /// Adds or replaces the digest of the request's type names and hidden fields, as this language sees them. It takes a slot
+    /// as the exact form does.
+    ///
+    /// # Errors
+    /// [`Invalid`] names `types` unless the language is 1 to 16 lower-case letters.
+    pub fn with_types(mut self, language: &str, digest: [u8; 32]) -> Result<Self, Invalid> {
+        if !(1..=16).contains(&language.len()) || !language.bytes().all(|it| it.is_ascii_lowercase()) {
+            return Err(Invalid::new("types", "names no language of 1 to 16 lower-case letters"));
+        }
+
+        self.0.retain(|field| !field.name.starts_with(Self::TYPES));
+        if self.0.len() == limits::FIELDS {
+            self.0.remove(self.as_slice().len() - 1);
+        }
+        // It comes first, since the last field gives way to the exact form.
+        self.0.insert(0, FieldDigest { name: format!("{}{language}", Self::TYPES), digest });
+        Ok(self)
+    }
+
+    /// The digest of the request's types, if there is one.
+    #[must_use]
+    pub fn types(&self) -> Option<&FieldDigest> {
+        self.0.first().filter(|field| field.name.starts_with(Self::TYPES))
+    }
+
+    /// Whether both have a digest of their types from one language, and these differ.
+    pub(crate) fn has_other_types(&self, other: &Self) -> bool {
+        let both = self.types().zip(other.types());
+        both.is_some_and(|(ours, theirs)| ours.name == theirs.name && ours.digest != theirs.digest)
     }
 
     /// The digest of the request's exact form, if there is one.

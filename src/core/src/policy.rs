@@ -3,7 +3,6 @@
 //! The leader looks the policy up when a request arrives and puts its values into the command. Apply looks nothing up,
 //! so replicas cannot diverge through their configuration.
 
-pub mod released;
 mod table;
 mod weaker;
 

@@ -10,14 +10,18 @@ use crate::command::{Verb, Verdict, VerdictComplete};
 use crate::error::{Invalid, Refusal};
 use crate::fingerprint::Fingerprint;
 use crate::limits;
+use crate::missing_id::lacks_id;
 use crate::outcome::{Outcome, OutcomeClass};
-use crate::policy::{FingerprintRule, FirstSentRule, Mode, Policies, Policy};
+use crate::policy::{
+    DURATION_MAX_MS, FingerprintRule, FirstSentRule, Mode, OnLapse, Policies, Policy, Terms,
+};
 use crate::quota::QuotaLimits;
 use crate::reply::Reply;
 use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
 use crate::request::{Request, ResolveAsk};
 use crate::seen_doubt::IfUnchanged;
 use crate::text::Principal;
+use crate::time::LogTime;
 use crate::verbs::claim::shadow;
 
 /// A checked request, with its policy applied.
@@ -67,6 +71,7 @@ pub fn prepare_request(
     policies: &Policies,
     format: u8,
 ) -> Result<Prepared, Refusal> {
+    let request = request.in_format(format);
     request.ask.check_format(format)?;
     let policy = |address: &Address| policies.find(address.tenant(), address.operation());
     let verb = match &request.ask {
@@ -79,10 +84,10 @@ pub fn prepare_request(
                 Ok(fingerprint) => Verb::Claim(Claim {
                     // Before that format a cluster has no routes.
                     on_gap: policy.on_gap.filter(|_| format >= crate::regions::FORMAT),
-                    ..claim(ask, fingerprint, policy)
+                    ..claim(ask, fingerprint, policy, format)
                 }),
                 Err(invalid) if policy.mode == Mode::Observe => {
-                    let claim = claim(ask, Fingerprint::EMPTY, policy);
+                    let claim = claim(ask, Fingerprint::EMPTY, policy, format);
                     return Ok(Prepared::Answer(shadow(&claim, Some(Reply::Error(invalid.into())))));
                 }
                 Err(invalid) => return Err(invalid.into()),
@@ -153,7 +158,9 @@ fn fingerprint_of(ask: &ClaimAsk, policy: &Policy) -> Result<Fingerprint, Invali
     }
 }
 
-fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
+fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) -> Claim {
+    // A record from before the key was lasting has ended with the policy's memory.
+    let usual_end = |sent: LogTime| sent.after(policy.retention_success_ms).after(policy.memory_ms);
     Claim {
         fingerprint,
         fields: ask.fields.clone(),
@@ -164,12 +171,29 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy) -> Claim {
         trace: ask.trace.clone(),
         value: ask.value,
         name_fields: policy.name_fields,
-        terms: policy.terms(),
+        terms: terms(ask, policy, format),
         revision: ask.revision,
         mark: ask.mark,
         on_gap: None,
-        forgotten_at: None,
+        forgotten_at: ask.first_sent.filter(|_| ask.is_lasting).map(usual_end),
+        dated: ask.dated,
+        lacks_id: format >= 5 && lacks_id(ask.address.key()),
     }
+}
+
+fn terms(ask: &ClaimAsk, policy: &Policy, format: u8) -> Terms {
+    let mut terms = policy.terms();
+
+    // A missing mark proves that nothing happened only if the holder has said that it sets one.
+    let knows_mark = ask.mark || ask.resumable;
+    if format >= 5 && !knows_mark && terms.on_lapse == OnLapse::TakeoverUnlessMarked {
+        terms.on_lapse = OnLapse::AlwaysInDoubt;
+    }
+
+    if ask.is_lasting && policy.memory_ms == Policy::default().memory_ms {
+        terms.memory_ms = DURATION_MAX_MS;
+    }
+    terms
 }
 
 fn renew(ask: &RenewAsk, policy: &Policy) -> Result<Renew, Refusal> {

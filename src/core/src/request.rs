@@ -3,6 +3,7 @@
 use crate::address::{Address, Operation, Tenant};
 use crate::bytes::Blob;
 use crate::command::{FORMAT_OLDEST, ForgetMode};
+use crate::dated::Dated;
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::limits;
@@ -18,6 +19,7 @@ use crate::token::Token;
 use crate::view::StateKind;
 use crate::{fields_except, tagged};
 use bincode::{Decode, Encode};
+use std::borrow::Cow;
 
 /// One verb as sent by a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -26,6 +28,22 @@ pub struct Request {
     pub not_after: Option<LogTime>,
     /// The verb and its arguments.
     pub ask: Ask,
+}
+
+impl Request {
+    /// The request for nodes that know command formats up to `format`. Until all nodes know format 5, a cluster decides as
+    /// format 4 does, and a claim goes without the members that only format 5 reads.
+    #[must_use]
+    pub fn in_format(&self, format: u8) -> Cow<'_, Self> {
+        match &self.ask {
+            Ask::Claim(ask) if format < 5 && self.ask.format() >= 5 => {
+                let ask =
+                    Ask::Claim(ClaimAsk { resumable: false, dated: None, is_lasting: false, ..ask.clone() });
+                Cow::Owned(Self { not_after: self.not_after, ask })
+            }
+            _ => Cow::Borrowed(self),
+        }
+    }
 }
 
 /// The verbs. The tags are frozen.
@@ -65,7 +83,11 @@ tagged!(Ask {
     5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
     9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk), 12 => Import(ImportAsk), 13 => Export(ExportAsk),
     15 => GiveUp(GiveUpAsk), 16 => ResolveSeen(Box<IfUnchanged<ResolveAsk>>),
-} extended { 14 => Claim(ClaimAsk).mark + revision, 11 => Claim(ClaimAsk).revision });
+} extended {
+    19 => Claim(ClaimAsk).is_lasting + dated + resumable + mark + revision,
+    18 => Claim(ClaimAsk).dated + resumable + mark + revision, 17 => Claim(ClaimAsk).resumable + mark + revision,
+    14 => Claim(ClaimAsk).mark + revision, 11 => Claim(ClaimAsk).revision,
+});
 
 impl Ask {
     /// The stable name of the verb.
@@ -121,6 +143,7 @@ impl Ask {
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
             Self::List(ask) if ask.is_of_all_tenants() => 3,
+            Self::Claim(ask) if ask.resumable || ask.dated.is_some() || ask.is_lasting => 5,
             Self::Claim(ClaimAsk { revision: Some(_), .. } | ClaimAsk { mark: true, .. }) => 3,
             Self::Import(_) | Self::Export(_) | Self::GiveUp(_) => 3,
             Self::ResolveSeen(_) => 4,
@@ -183,10 +206,17 @@ pub struct ClaimAsk {
     /// Whether the grant of a first attempt sets the no-return mark, unless the call has waited. Needs `not_after`, and a
     /// caller that [gives up](GiveUpAsk).
     pub mark: bool,
+    /// Whether its holder sets the mark before any effect, so that another caller may take over until then. Without this or
+    /// `mark`, a lapse leaves the claim in doubt, unless the policy says `always_takeover`.
+    pub resumable: bool,
+    /// What else is known about the age of the request.
+    pub dated: Option<Dated>,
+    /// Whether the key is remembered for as long as possible, unless the policy has a memory of its own.
+    pub is_lasting: bool,
 }
 fields_except!(ClaimAsk {
     address, fingerprint, fields, nonce, lease_ms, wait_ms, first_sent, label, trace, value,
-} revision, mark);
+} revision, mark, resumable, dated, is_lasting);
 
 /// Extend a claim, move its recovery point, set its mark.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

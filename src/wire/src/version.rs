@@ -10,6 +10,7 @@
 //! | 3 | the map of the cluster |
 //! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
 //! | 5 | command format 4; a region [describes](crate::region::Description) itself, and lists the routes that name another; nodes exchange their [past](hapax_core::past); splits; a verdict on a doubt as it was seen; the `tracestate` of a forwarded call |
+//! | 6 | command format 5 |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -19,7 +20,7 @@ use hapax_core::command::FORMAT_OLDEST;
 use hapax_core::{ErrorCode, Refusal};
 
 /// The version that this code writes.
-pub const VERSION: u16 = 5;
+pub const VERSION: u16 = 6;
 /// The first version whose nodes follow a map of the cluster.
 pub const VERSION_OF_MAPS: u16 = 3;
 /// The first version whose replicas compare their stored records.
@@ -97,7 +98,8 @@ pub fn format_of(version: u16) -> u8 {
         ..2 => FORMAT_OLDEST,
         2 | 3 => 2,
         4 => 3,
-        5.. => 4,
+        5 => 4,
+        6.. => 5,
     }
 }
 

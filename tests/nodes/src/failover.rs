@@ -187,6 +187,7 @@ async fn claim(shard: u32, key: u32, client: &Client, probes: &Probes) -> Result
     loop {
         let asked = Instant::now();
         let request = ClaimRequest::new(probes.ledger.address(key)?)
+            .manual_mark()
             .fingerprint(Ledger::fingerprint(key))
             .nonce(nonce)
             .lease(LEASE);

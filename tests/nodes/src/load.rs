@@ -301,6 +301,7 @@ async fn claim(
     ledger: &Ledger,
 ) -> Result<Result<ClaimReply, Error>> {
     let request = ClaimRequest::new(ledger.address(key)?)
+        .manual_mark()
         .fingerprint(Ledger::fingerprint(key))
         .nonce(nonce)
         .lease(LEASE)

@@ -148,7 +148,8 @@ async fn store_old_records(cluster: &TestCluster) -> Result<()> {
     let client = &cluster.client().await?;
     let store = |n: usize| async move {
         let address = address("old", "orders.ship", format!("order-{n}"))?;
-        let request = ClaimRequest::new(address.clone()).fingerprint(fingerprint::bytes(b"ship"));
+        let request =
+            ClaimRequest::new(address.clone()).manual_mark().fingerprint(fingerprint::bytes(b"ship"));
         let ClaimReply::Granted(granted) = client.claim(request).await?.reply else { bail!("{n} is taken") };
         let outcome =
             Outcome { class: OutcomeClass::Success, result: "sent".into(), metadata: Metadata::default() };

@@ -142,7 +142,8 @@ async fn ask(client: Client, shard: u32, served: Arc<Vec<Mutex<Vec<Instant>>>>) 
     let place = usize::try_from(shard).unwrap_or_default();
     let mut keys = (0u64..).filter_map(|n| address("probe", "probe.serve", format!("{n}")).ok());
     while let Some(address) = keys.find(|address| address.shard(shards) == shard) {
-        let claim = ClaimRequest::new(address).fingerprint(fingerprint::bytes(b"probe")).lease(LEASE);
+        let claim =
+            ClaimRequest::new(address).manual_mark().fingerprint(fingerprint::bytes(b"probe")).lease(LEASE);
         if let Ok(replied) = client.claim(claim).await
             && let ClaimReply::Granted(_) = replied.reply
         {

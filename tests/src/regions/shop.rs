@@ -137,7 +137,8 @@ impl Shop {
         let mut nonce = [1; 16];
         nonce[..8].copy_from_slice(&(order as u64).to_le_bytes());
         (nonce[8], nonce[9]) = (copy, nonces[usize::from(copy)]);
-        let mut claim = ClaimRequest::new(self.address(order)?).fingerprint(fingerprint::bytes(b"1 EUR"));
+        let mut claim =
+            ClaimRequest::new(self.address(order)?).manual_mark().fingerprint(fingerprint::bytes(b"1 EUR"));
         claim = claim.lease(LEASE).nonce(Nonce::try_from(nonce)?);
         if self.sends_first_sent {
             claim = claim.first_sent(first_sent);

@@ -47,6 +47,9 @@ pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> Claim
         value: Money::new(1234, *b"EUR").ok().filter(|_| rng.chance(500)),
         revision,
         mark: false,
+        resumable: true,
+        dated: None,
+        is_lasting: false,
     }
 }
 

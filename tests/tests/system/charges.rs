@@ -11,7 +11,7 @@ pub(crate) fn charge(key: &str) -> Result<Address> {
 }
 
 pub(crate) fn claim(address: &Address) -> ClaimRequest {
-    ClaimRequest::new(address.clone()).fingerprint(fingerprint::bytes(b"x"))
+    ClaimRequest::new(address.clone()).manual_mark().fingerprint(fingerprint::bytes(b"x"))
 }
 
 pub(crate) async fn granted(client: &Client, address: &Address) -> Result<Token> {

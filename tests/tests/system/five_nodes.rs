@@ -61,6 +61,9 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
         value: None,
         revision: None,
         mark: false,
+        resumable: true,
+        dated: None,
+        is_lasting: false,
     });
     let (mut raw, _) = Raw::greeted(addr).await?;
     let answer = raw.ask_all(&[ask], 3000).await?.remove(0);

@@ -122,7 +122,7 @@ async fn one_payment(api: &Api) -> Result<()> {
         );
     }
     // The Rust client makes the same fingerprint, and is given the same bytes.
-    let claim = ClaimRequest::new(address("default", "payments.charge", "order-1")?);
+    let claim = ClaimRequest::new(address("default", "payments.charge", "order-1")?).manual_mark();
     let claim = claim.fingerprint(fingerprint::json(br#"{"amount":1234}"#)?);
     match api.0.client().await?.claim(claim).await?.reply {
         ClaimReply::Replayed(it) => ensure!(it.result == result.into(), "{it:?}"),
@@ -234,7 +234,7 @@ async fn exact_amounts(api: &Api) -> Result<()> {
     let client = api.0.client().await?;
     for (amount, expected) in [("1.000000000000000001", "in_flight"), ("1.0", "mismatch")] {
         let request = fingerprint::json(format!(r#"{{"amount":{amount}}}"#).as_bytes())?;
-        let claim = ClaimRequest::new(address("default", "exact", "a")?).fingerprint(request);
+        let claim = ClaimRequest::new(address("default", "exact", "a")?).manual_mark().fingerprint(request);
         let reply = client.claim(claim).await?.into_answer().reply;
         ensure!(reply.name() == expected, "{amount}: {reply:?}");
     }

@@ -139,6 +139,9 @@ fn claim(client: &Client) -> Result<Ask> {
         value: None,
         revision: None,
         mark: false,
+        resumable: true,
+        dated: None,
+        is_lasting: false,
     };
     Ok(Ask::Claim(claim))
 }

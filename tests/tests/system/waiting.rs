@@ -18,8 +18,10 @@ const WOKEN_WITHIN: Duration = Duration::from_millis(250);
 type Ended = (ClaimReply, Instant);
 
 async fn claim(client: Client, wait: Duration) -> Result<Ended> {
-    let claim =
-        ClaimRequest::new(charge("order-991")?).fingerprint(fingerprint::bytes(b"12.34 EUR")).wait(wait);
+    let claim = ClaimRequest::new(charge("order-991")?)
+        .manual_mark()
+        .fingerprint(fingerprint::bytes(b"12.34 EUR"))
+        .wait(wait);
     let replied = client.claim(claim).await?;
     Ok((replied.reply, Instant::now()))
 }
@@ -129,10 +131,11 @@ async fn a_waiter_takes_over_when_the_lease_lapses() -> Result<()> {
     let lease = Duration::from_secs(2);
     let key = charge("order-992")?;
     let print = fingerprint::bytes(b"1 EUR");
-    let first = client.claim(ClaimRequest::new(key.clone()).fingerprint(print).lease(lease)).await?;
+    let first =
+        client.claim(ClaimRequest::new(key.clone()).manual_mark().fingerprint(print).lease(lease)).await?;
     ensure!(matches!(first.reply, ClaimReply::Granted(_)), "{:?}", first.reply);
     let begun = Instant::now();
-    let waiting = ClaimRequest::new(key).fingerprint(print).wait(Duration::from_secs(30));
+    let waiting = ClaimRequest::new(key).manual_mark().fingerprint(print).wait(Duration::from_secs(30));
     let second = client.claim(waiting).await?;
     let ClaimReply::Granted(granted) = second.reply else { anyhow::bail!("{:?}", second.reply) };
     ensure!(granted.attempt == 2 && granted.takeover, "{granted:?}");

@@ -14,7 +14,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
     ("src/host/src", &["net", "listener"]),
     ("src/host/src/listener", &["handshake_limit", "arrivals"]),
-    ("src/client/src", &["released", "fingerprint", "link", "execute", "http_rules", "layer", "testing"]),
+    ("src/client/src", &["fingerprint", "link", "execute", "http_rules", "layer", "testing"]),
     (
         "src/raft/src",
         &[

@@ -76,6 +76,9 @@ impl ClaimArgs {
             value: self.value,
             revision: self.revision.checked()?,
             mark: false,
+            resumable: false,
+            dated: None,
+            is_lasting: false,
         }))
     }
 

@@ -58,7 +58,7 @@ impl PolicyArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
         let map = session.client().map(Vec::new()).await?;
-        let (version, current) = (map.policies_version(), map.whole_policy_table()?);
+        let (version, current) = (map.policies_version(), map.policy_table()?);
         match &self.command {
             PolicyCommand::Show => {
                 let text = current.as_ref().map_or_else(|| format!("# {NEVER_SET}\n"), policies::to_toml);
@@ -110,7 +110,7 @@ async fn differing_regions(session: &Session) -> Vec<String> {
 fn read(file: &Path, screen: Screen) -> anyhow::Result<(PolicyTable, PackedPolicies)> {
     let name = || file.display().to_string();
     let (table, warnings) = policies::from_toml(config::read(file)?).with_context(name)?;
-    let packed = PackedPolicies::pack_whole(&table).with_context(name)?;
+    let packed = PackedPolicies::pack(&table).with_context(name)?;
     screen.warn(&warnings)?;
     Ok((table, packed))
 }

@@ -104,7 +104,7 @@ pub(crate) fn is_outage(client: &Client, error: &Error) -> bool {
 }
 
 async fn release(client: &Client, ask: &GiveUpAsk) -> Result<Answer, Error> {
-    client.send(Request { not_after: None, ask: Ask::GiveUp(ask.clone()) }).await
+    client.call(Request { not_after: None, ask: Ask::GiveUp(ask.clone()) }).await
 }
 
 /// Gives up the claim when dropped, which also happens when its caller is cancelled.

@@ -120,7 +120,7 @@ impl Client {
     /// # }
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
-        let claim = ClaimRequest::new(address).fingerprint(print).wait(DEFAULT_WAIT_TIMEOUT);
+        let claim = ClaimRequest::new(address).fingerprint(print).manual_mark().wait(DEFAULT_WAIT_TIMEOUT);
         Execute { client: self.clone(), claim, retention: None, marks_first: false, runs_in_outage: false }
     }
 }

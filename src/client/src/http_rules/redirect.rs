@@ -78,7 +78,7 @@ impl Redirect {
     }
 
     async fn claim(&self, calls: &impl Calls) -> Result<Reply, Error> {
-        let claim = ClaimRequest::new(self.address.clone()).fingerprint(self.fingerprint);
+        let claim = ClaimRequest::new(self.address.clone()).manual_mark().fingerprint(self.fingerprint);
         let mut answer = calls.ask(Ask::Claim(claim.ask(calls.nonce()?))).await;
         if answer.as_ref().is_err_and(is_required_by) {
             // This record guards no effect, so each claim of it is a new request.

@@ -64,7 +64,7 @@ impl Claim {
 
         let Some(Recovery { after, lookup }) = &settings.recovery else { return Ok(first) };
         let Decision::Answer(Reply::InDoubt(reply), witness) = &first else { return Ok(first) };
-        let doubt = Doubt::of_reply(address, &reply.clone().into());
+        let doubt = Doubt::of_reply(address, reply);
         if !doubt.is_due(*after, *witness) {
             return Ok(first);
         }
@@ -132,9 +132,7 @@ impl Claimant for Local<'_> {
         };
         Ok(match acquired {
             Acquired::Ours(claim) => Decision::Run(claim),
-            Acquired::Not(replied) => {
-                Decision::Answer(crate::Reply::from(replied.reply).into(), replied.witness)
-            }
+            Acquired::Not(replied) => Decision::Answer(replied.reply.into(), replied.witness),
         })
     }
 

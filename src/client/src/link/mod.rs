@@ -33,6 +33,7 @@ use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS, VERSION_OF_TRACES};
 use pending::{Pending, Waiting};
+use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -100,6 +101,10 @@ impl Link {
     /// # Errors
     /// Definite if the call was not passed to the socket, indefinite otherwise.
     pub(crate) async fn call(&self, call: &Arc<Call>, deadline: Instant) -> Result<Answer, Error> {
+        let call = &match call.request.in_format(self.format) {
+            Cow::Borrowed(_) => Arc::clone(call),
+            Cow::Owned(request) => Arc::new(Call { request, trace: call.trace }),
+        };
         if call.request.ask.format() > self.format {
             let text = "the node runs an older version that does not support this call";
             return Err(Error::definite(ErrorCode::Version, text));

@@ -30,7 +30,7 @@
 mod model;
 mod node;
 
-pub use hapax_core::policy::released::{Policy, PolicyTable};
+pub use hapax_core::policy::{Policy, PolicyTable};
 pub use hapax_core::{Mode, OnLapse, PolicyError};
 
 use crate::client::Client;
@@ -88,7 +88,7 @@ impl Cluster {
     /// # Errors
     /// Names the invalid rule and field.
     pub fn with_policies(policies: &PolicyTable) -> Result<Self, PolicyError> {
-        Ok(Self::of(Policies::new(&policies.into())?))
+        Ok(Self::of(Policies::new(policies)?))
     }
 
     fn of(policies: Policies) -> Self {

@@ -190,7 +190,7 @@ async fn a_shadow_runs_and_leaves_nothing_behind() {
     let Executed::Fresh(fresh) = execute(&client).run(work).await.expect("ran") else {
         unreachable!("a shadow is always fresh")
     };
-    assert_eq!((fresh.token, fresh.shadow_of), (Token::NONE, Some(would.into())));
+    assert_eq!((fresh.token, fresh.shadow_of), (Token::NONE, Some(would)));
     assert_eq!(verbs(&world), ["claim"]);
 }
 

@@ -120,6 +120,9 @@ async fn a_middleware_gets_that_400_ready_to_send() {
         value: None,
         revision: None,
         mark: false,
+        resumable: false,
+        dated: None,
+        is_lasting: false,
     };
     let response = route.claim(&client, &ask, &keyed.context).await.response.expect("a response");
     assert_refused(response.status().as_u16(), response.body(), "first_sent", "is required");

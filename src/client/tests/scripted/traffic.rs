@@ -253,7 +253,7 @@ async fn a_batch_sends_nothing_behind_a_verb_in_doubt() {
     let definite: Vec<bool> =
         answers.iter().map(|answer| answer.as_ref().expect_err("refused").is_definite()).collect();
     assert_eq!(definite, [false, true]);
-    assert!(world.calls().iter().all(|seen| seen.request.ask == release(1).into()));
+    assert!(world.calls().iter().all(|seen| seen.request.ask == release(1)));
 }
 
 #[tokio::test(start_paused = true)]

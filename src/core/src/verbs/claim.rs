@@ -6,6 +6,7 @@
 use crate::bytes::Blob;
 use crate::command::Claim;
 use crate::forms::Forms;
+use crate::missing_id;
 use crate::policy::Mode;
 use crate::record::{
     Claimed, Completed, History, InDoubt, Matching, Open, OpenCause, Prior, Record, Spent, State,
@@ -30,7 +31,10 @@ pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
     }
     let found = scene.found.filter(|record| !gives_way(record, claim, scene));
     let forgotten = || may_be_forgotten(claim, found, scene).then_some(Reply::TooOld);
-    match answer(claim, found, scene).or_else(forgotten) {
+    // A key that has a record keeps it.
+    let without_id =
+        || (claim.lacks_id && scene.found.is_none()).then(|| Reply::Error(missing_id::REFUSAL.into()));
+    match answer(claim, found, scene).or_else(forgotten).or_else(without_id) {
         Some(reply @ Reply::Granted(_)) => Transition::keep(reply),
         Some(reply) if claim.terms.mode == Mode::Observe => Transition::keep(shadow(claim, Some(reply))),
         Some(reply @ Reply::Spent(_)) => match found.and_then(|record| remember(record, scene)) {
@@ -70,6 +74,8 @@ fn current_revision(record: &Record) -> Option<u64> {
 pub(crate) fn is_same_request(record: &Record, claim: &Claim, format: u8) -> bool {
     if matches!(record.imported, Some(Matching::Unknown | Matching::Any)) {
         true
+    } else if format >= 5 && record.fields.has_other_types(&claim.fields) {
+        false
     } else if format >= 3 {
         record.forms().is_same(&forms(claim))
     } else {

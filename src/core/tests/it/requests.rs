@@ -60,6 +60,9 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         value: None,
         revision: None,
         mark: false,
+        resumable: false,
+        dated: None,
+        is_lasting: false,
     }
 }
 

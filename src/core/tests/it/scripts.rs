@@ -167,6 +167,8 @@ impl Script {
             mark: args.next_pos() == Some("mark"),
             on_gap: self.policy.on_gap,
             forgotten_at: args.take_key("forgotten_at").map(duration).transpose()?.map(LogTime),
+            dated: None,
+            lacks_id: false,
         })
     }
 

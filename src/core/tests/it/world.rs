@@ -178,6 +178,8 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

@@ -23,7 +23,7 @@ pub struct ActivePolicies {
 
 impl ActivePolicies {
     pub(super) fn of(map: &Map, configured: &PolicyTable) -> Result<Self, MapError> {
-        let set = map.whole_policy_table()?;
+        let set = map.policy_table()?;
         let table = set.as_ref().unwrap_or(configured);
         let mut all = table.rules.iter().map(|rule| &rule.policy).chain([&table.default]);
         let index = Policies::new(table).map_err(|error| MapError::Rule(format!("policies.{error}")))?;

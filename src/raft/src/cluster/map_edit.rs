@@ -207,6 +207,9 @@ async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
         value: None,
         revision: None,
         mark: false,
+        resumable: false,
+        dated: None,
+        is_lasting: false,
     };
     match ask(router, Ask::Claim(claim)).await.reply {
         Reply::Granted(grant) => {

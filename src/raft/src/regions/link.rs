@@ -113,9 +113,9 @@ impl Link {
         self.exchange(RequestBody::Route(Box::new(request)), within).await
     }
 
-    /// Connects, unless it is connected.
-    pub(super) async fn connect(&self) -> Result<(), Refusal> {
-        self.connection().await.map(drop)
+    /// Connects, unless it is connected, and returns the version that both sides speak.
+    pub(super) async fn connect(&self) -> Result<u16, Refusal> {
+        Ok(self.connection().await?.version)
     }
 
     /// Checks that a node of the region answers.

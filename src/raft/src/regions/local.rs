@@ -94,7 +94,7 @@ impl LocalRegion {
 
     /// The policies under a prefix; `None` if they are too many to send.
     pub(super) fn policies(&self, prefix: &Prefix) -> Option<PackedPolicies> {
-        PackedPolicies::pack_whole(&self.context().map.policies().index.under(prefix)).ok()
+        PackedPolicies::pack(&self.context().map.policies().index.under(prefix)).ok()
     }
 
     /// What the other regions hear of this one.

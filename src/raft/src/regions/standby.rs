@@ -16,6 +16,7 @@ use hapax_core::{
 use hapax_host::env::aside;
 use hapax_store::records::Look;
 use hapax_wire::region::{RegionAsk, RegionCall, RegionReply, RequestBody, RouteRequest};
+use hapax_wire::version::format_of;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,14 +184,14 @@ impl Frame {
         let link = &self.region.links_to(home, &route.prefix)?.calls;
         let first_deadline =
             |calls: &BTreeMap<u32, Call>| calls.values().map(|call| self.deadline(call)).min();
+        let connected = timeout_at(first_deadline(calls).unwrap_or(self.arrived), link.connect()).await;
+        let version = connected.unwrap_or_else(|_| Err(unavailable("it cannot be reached")))?;
         let forwarded = |call: &Call| RegionCall {
             principal: self.caller.principal().clone(),
             deadline_ms: u32::try_from(millis(self.deadline(call) - Instant::now())).unwrap_or(u32::MAX),
-            request: call.request.clone(),
+            request: call.request.in_format(format_of(version)).into_owned(),
             trace: call.trace.map(|trace| trace.to_string()),
         };
-        let connected = timeout_at(first_deadline(calls).unwrap_or(self.arrived), link.connect()).await;
-        connected.unwrap_or_else(|_| Err(unavailable("it cannot be reached")))?;
         let ask = RegionAsk::Calls(calls.values().map(forwarded).collect());
         let request = RouteRequest {
             route: route.id,

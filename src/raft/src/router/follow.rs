@@ -172,6 +172,9 @@ mod tests {
             value: None,
             revision: None,
             mark: true,
+            resumable: true,
+            dated: None,
+            is_lasting: false,
         });
 
         let mut request = Request { not_after, ask };

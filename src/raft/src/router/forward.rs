@@ -17,6 +17,7 @@ use crate::router::{Router, no_leader};
 use crate::shard::serve::payload_memory::{self, Share};
 use crate::transport::link::{ForwardNumber, ForwardStream};
 use crate::transport::link_error::LinkError;
+use hapax_core::command::FORMAT;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Forward, Forwarded, ForwardedAnswer};
@@ -169,7 +170,7 @@ fn send(
     let link = router.context().links.get(to);
     let format = link.as_ref().and_then(|link| link.format());
     // The other node would refuse a call that it cannot read as invalid, which is permanent.
-    let unknown = |call: &Out| call.request.ask.check_format(format?).err();
+    let unknown = |call: &Out| call.request.in_format(format?).ask.check_format(format?).err();
     if let Some(refusal) = calls.iter().find_map(unknown) {
         unsent.push((calls.extract_if(.., |call| unknown(call).is_some()).collect(), refusal));
     }
@@ -195,7 +196,8 @@ fn body(calls: &[Out], format: Option<u8>) -> Forward {
     let forwarded = |(id, out): (u64, &Out)| {
         let left = out.deadline.saturating_duration_since(now);
         let deadline_ms = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
-        let (request, trace) = (out.request.clone(), out.trace.filter(|_| has_context));
+        let request = out.request.in_format(format.unwrap_or(FORMAT)).into_owned();
+        let trace = out.trace.filter(|_| has_context);
         let call = hapax_wire::client::Call { id, deadline_ms, request, trace };
         let from = out.caller.origin().from.filter(|_| has_context).map(|from| from.ip());
         let trace_state = out.caller.trace_state().filter(|_| has_states).map(str::to_owned);

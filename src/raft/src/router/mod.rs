@@ -291,7 +291,8 @@ impl Router {
                 }
                 if let (Verb::Claim(claim), 4..) = (&mut command.verb, format) {
                     let forgotten_at = |sent| known.forgotten_at(&command.address, sent, policies);
-                    claim.forgotten_at = claim.first_sent.and_then(forgotten_at);
+                    let earlier = claim.first_sent.and_then(forgotten_at);
+                    claim.forgotten_at = earlier.into_iter().chain(claim.forgotten_at).min();
 
                     let wall = || LogTime(self.context().env.clock.wall_ms());
                     if claim.first_sent.is_some()

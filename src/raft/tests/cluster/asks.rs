@@ -134,6 +134,9 @@ pub(crate) fn claim_for(key: &str, n: u64, wait_ms: u64, lease_ms: Option<u64>) 
         value: None,
         revision: None,
         mark: false,
+        resumable: true,
+        dated: None,
+        is_lasting: false,
     })
 }
 

@@ -178,7 +178,7 @@ async fn a_leader_that_still_counts_refuses_only_new_keys_under_a_quota() {
 /// Sets the policies, and waits until every replica has a ledger if they have a quota, and none otherwise.
 async fn set_quota(cluster: &Cluster, replaces: u64, max_records: Option<u64>) {
     let table = PolicyTable { default: Policy { max_records, ..Policy::default() }, rules: vec![] };
-    let change = Change::Policies { replaces, table: PackedPolicies::pack_whole(&table).unwrap() };
+    let change = Change::Policies { replaces, table: PackedPolicies::pack(&table).unwrap() };
     cluster.node(0).node.edit(&[change], Duration::from_secs(20)).await.unwrap();
     cluster
         .wait("all follow", |it| (0..3).all(|i| is_counted(it, i).is_some() == max_records.is_some()))

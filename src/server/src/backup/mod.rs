@@ -238,7 +238,7 @@ impl Backup {
         let bytes = read_file(&RealDisk, &self.0.join(MAP), MAP_BYTES_MAX).context(MAP)?;
         ensure!(sha256(&bytes) == manifest.map_sha256, "the file {MAP} does not match {MANIFEST}");
         let map = Map::from_bytes(&bytes)?;
-        map.whole_policy_table()?;
+        map.policy_table()?;
         ensure!(manifest.slices(map.founded_shards()).is_some(), "{MANIFEST} does not list every shard");
         Ok((manifest, map))
     }

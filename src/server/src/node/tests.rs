@@ -100,7 +100,8 @@ async fn ready(addr: std::net::SocketAddr) {
 async fn claim(addr: &str) -> ClaimReply {
     let client = Client::connect(ClientConfig::from_list(addr)).await.unwrap();
     let address = hapax_client::address("acme", "pay", "k").unwrap();
-    let claim = ClaimRequest::new(address.clone()).fingerprint(hapax_client::fingerprint::bytes(b""));
+    let claim =
+        ClaimRequest::new(address.clone()).manual_mark().fingerprint(hapax_client::fingerprint::bytes(b""));
     let reply = client.claim(claim).await.unwrap().reply;
     if let ClaimReply::Granted(granted) = &reply {
         let outcome = Outcome {
@@ -305,7 +306,11 @@ async fn a_lone_node_with_damaged_records_refuses_to_start_and_leaves_them() {
         for n in 0.. {
             let address = hapax_client::address("acme", "pay", format!("other-{n}")).unwrap();
             client
-                .claim(ClaimRequest::new(address).fingerprint(hapax_client::fingerprint::bytes(b"")))
+                .claim(
+                    ClaimRequest::new(address)
+                        .manual_mark()
+                        .fingerprint(hapax_client::fingerprint::bytes(b"")),
+                )
                 .await
                 .unwrap();
             let metrics = get(http, "/metrics").await;

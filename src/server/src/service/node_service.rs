@@ -239,12 +239,12 @@ where
 /// What new policies would change. The map keeps only the newest ones, so the audit log is their history.
 async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
     let new = changes.iter().rev().find_map(|change| match change {
-        Change::Policies { table, .. } => table.unpack_whole().ok(),
+        Change::Policies { table, .. } => table.unpack().ok(),
         _ => None,
     });
     let Some(new) = new else { return Vec::new() };
     let map = node.newest_map().await;
-    let old = map.whole_policy_table().ok().flatten();
+    let old = map.policy_table().ok().flatten();
     let all = differences(old.as_ref().unwrap_or(&node.context().config.policies), &new);
     let head = format!("differences from version {}: {}", map.policies_version(), all.len());
     std::iter::once(head).chain(all).collect()

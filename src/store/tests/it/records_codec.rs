@@ -479,6 +479,8 @@ fn filled(length: usize) -> Vec<Command> {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

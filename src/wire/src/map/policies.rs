@@ -8,7 +8,7 @@ use super::{CONFIG, Map, MapError, rule};
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
-use hapax_core::policy::{PolicyRule, released};
+use hapax_core::policy::{FirstSentRule, PolicyRule};
 use hapax_core::{Blob, Policies, Policy, PolicyTable};
 
 /// The maximum size of a packed table. The other three quarters of a map stay free for nodes and rows.
@@ -32,16 +32,7 @@ impl PackedPolicies {
     ///
     /// # Errors
     /// [`MapError::Rule`] if the table is invalid or too large.
-    pub fn pack(table: &released::PolicyTable) -> Result<Self, MapError> {
-        Self::pack_whole(&table.into())
-    }
-
-    /// The same for a table that may have the fields for regions.
-    ///
-    /// # Errors
-    /// As for [`PackedPolicies::pack`].
-    #[doc(hidden)]
-    pub fn pack_whole(table: &PolicyTable) -> Result<Self, MapError> {
+    pub fn pack(table: &PolicyTable) -> Result<Self, MapError> {
         Policies::new(table).map_err(|error| rule(format!("policies.{error}")))?;
         let mut sorted = table.clone();
         sorted.rules.sort_by(|a, b| (&a.tenant, &a.operation).cmp(&(&b.tenant, &b.operation)));
@@ -51,14 +42,6 @@ impl PackedPolicies {
         Ok(Self(bytes.into()))
     }
 
-    /// The table, with its rules by tenant and operation.
-    ///
-    /// # Errors
-    /// [`MapError`] unless the bytes are those of [`PackedPolicies::pack`].
-    pub fn unpack(&self) -> Result<released::PolicyTable, MapError> {
-        as_released(&self.unpack_whole()?)
-    }
-
     /// A checksum of the table, by which two clusters compare theirs.
     #[doc(hidden)]
     #[must_use]
@@ -66,24 +49,22 @@ impl PackedPolicies {
         crc32c::crc32c(self.0.as_slice())
     }
 
-    /// The table, which may have the fields for regions.
+    /// The table, with its rules by tenant and operation.
     ///
     /// # Errors
-    /// [`MapError`] unless the bytes are those of [`PackedPolicies::pack_whole`].
-    #[doc(hidden)]
-    pub fn unpack_whole(&self) -> Result<PolicyTable, MapError> {
+    /// [`MapError`] unless the bytes are those of [`PackedPolicies::pack`].
+    pub fn unpack(&self) -> Result<PolicyTable, MapError> {
         check_size(self.0.len())?;
         match bincode::decode_from_slice(self.0.as_slice(), CONFIG) {
-            Ok((Table(table), _)) if Self::pack_whole(&table)? == *self => Ok(table),
+            Ok((Table(table), _)) if Self::pack(&table)? == *self => Ok(table),
             _ => Err(rule("the policies do not decode")),
         }
     }
 }
 
-fn as_released(table: &PolicyTable) -> Result<released::PolicyTable, MapError> {
-    let why =
-        "the policies use on_gap or first_sent, which this type lacks: read them with `hapax policy show`";
-    released::PolicyTable::of(table).ok_or_else(|| rule(why))
+fn has_fields_for_regions(table: &PolicyTable) -> bool {
+    let mut policies = table.rules.iter().map(|rule| &rule.policy).chain([&table.default]);
+    policies.any(|policy| policy.on_gap.is_some() || policy.first_sent != FirstSentRule::Optional)
 }
 
 fn check_size(bytes: usize) -> Result<(), MapError> {
@@ -104,19 +85,10 @@ impl Map {
     ///
     /// # Errors
     /// [`MapError::Rule`] if they were withheld from this copy.
-    pub fn policy_table(&self) -> Result<Option<released::PolicyTable>, MapError> {
-        self.whole_policy_table()?.as_ref().map(as_released).transpose()
-    }
-
-    /// The same, with the fields for regions.
-    ///
-    /// # Errors
-    /// As for [`Map::policy_table`].
-    #[doc(hidden)]
-    pub fn whole_policy_table(&self) -> Result<Option<PolicyTable>, MapError> {
+    pub fn policy_table(&self) -> Result<Option<PolicyTable>, MapError> {
         let Some(policies) = &self.policies else { return Ok(None) };
         let withheld = || rule("reading the policies needs the role admin for the tenant .cluster");
-        policies.table.as_ref().ok_or_else(withheld)?.unpack_whole().map(Some)
+        policies.table.as_ref().ok_or_else(withheld)?.unpack().map(Some)
     }
 
     /// The copy for a client that may not read the policies: they name tenants and operations.
@@ -136,7 +108,7 @@ impl Map {
             )));
         }
         // A node of an earlier version could not read this map.
-        if as_released(&table.unpack_whole()?).is_err() {
+        if has_fields_for_regions(&table.unpack()?) {
             self.level = self.level.max(crate::version::VERSION_OF_REGIONS);
         }
         self.policies = Some(MapPolicies { version: version + 1, table: Some(table.clone()) });
@@ -250,7 +222,7 @@ mod tests {
     }
 
     fn set(replaces: u64, rules: usize) -> [Change; 1] {
-        [Change::Policies { replaces, table: PackedPolicies::pack_whole(&table(rules)).unwrap() }]
+        [Change::Policies { replaces, table: PackedPolicies::pack(&table(rules)).unwrap() }]
     }
 
     fn founded(nodes: u64, shards: usize) -> Map {
@@ -263,8 +235,8 @@ mod tests {
     fn a_table_is_read_back_in_order_and_a_broken_one_is_refused() {
         let mut reversed = table(3);
         reversed.rules.reverse();
-        let packed = PackedPolicies::pack_whole(&reversed).unwrap();
-        assert_eq!(packed.unpack_whole(), Ok(table(3)));
+        let packed = PackedPolicies::pack(&reversed).unwrap();
+        assert_eq!(packed.unpack(), Ok(table(3)));
         let mut invalid = table(1);
         invalid.default.lease_ms = 0;
         let cut = (0..packed.0.len()).map(|end| packed.0.as_slice()[..end].to_vec());
@@ -280,12 +252,12 @@ mod tests {
         assert_eq!(first.with(&set(0, 1)), Ok(None));
         assert!(first.with(&set(0, 2)).is_err() && first.with(&set(2, 2)).is_err());
         let second = first.with(&set(1, 2)).unwrap().unwrap();
-        assert_eq!((second.policies_version(), second.whole_policy_table()), (2, Ok(Some(table(2)))));
+        assert_eq!((second.policies_version(), second.policy_table()), (2, Ok(Some(table(2)))));
     }
 
     #[test]
     fn the_largest_table_leaves_room_to_move_every_shard_of_the_largest_cluster() {
-        assert!(PackedPolicies::pack_whole(&table(2_430)).is_err());
+        assert!(PackedPolicies::pack(&table(2_430)).is_err());
         let mut map = founded(256, 1024).with(&set(0, 2_420)).unwrap().unwrap();
         let site = Site { zone: "z".repeat(64), peer_addr: "p".repeat(80), client_addr: "c".repeat(80) };
         map.nodes.iter_mut().for_each(|node| node.site = Some(site.clone()));

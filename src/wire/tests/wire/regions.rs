@@ -3,7 +3,7 @@
 use crate::samples::{Sample, address, answer, call, outcome, refusal};
 use hapax_core::command::{Claim, FORMAT};
 use hapax_core::past::{Memories, Past, SharedTenants};
-use hapax_core::policy::{FirstSentRule, OnGap, PolicyRule, released};
+use hapax_core::policy::{FirstSentRule, OnGap, PolicyRule};
 use hapax_core::record::{InDoubt, State};
 use hapax_core::regions::orders::{
     LastingGap, RegionStatus, RouteChange, RouteRole, RouteStatus, VoterStatus,
@@ -257,7 +257,7 @@ fn past() -> Past {
 }
 
 fn description() -> Description {
-    let policies = PackedPolicies::pack_whole(&PolicyTable::default()).ok();
+    let policies = PackedPolicies::pack(&PolicyTable::default()).ok();
     Description { format: 4, policies, remembered: past().remembered }
 }
 
@@ -325,6 +325,8 @@ fn record() -> Record {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     };
     let (principal, verb) = (Principal::default(), Verb::Claim(claim));
     let command = Command { format: FORMAT, principal, not_after: None, address: address(), verb };
@@ -395,21 +397,20 @@ fn policies(default: Policy, policy: Policy) -> PolicyTable {
 fn map_with(table: &PolicyTable) -> Map {
     let node = NodeId::from_u64(1 << 48);
     let founded = Map::founded(ClusterId([1; 16]), 1, &[(node, "node-1".into())], &[vec![node.replica(0)]]);
-    let table = PackedPolicies::pack_whole(table).unwrap();
+    let table = PackedPolicies::pack(table).unwrap();
     founded.with(&[Change::Policies { replaces: 0, table }]).unwrap().unwrap()
 }
 
 fn packed_bytes(table: &PolicyTable) -> Vec<u8> {
-    bincode::encode_to_vec(PackedPolicies::pack_whole(table).unwrap(), bincode::config::standard()).unwrap()
+    bincode::encode_to_vec(PackedPolicies::pack(table).unwrap(), bincode::config::standard()).unwrap()
 }
 
 #[test]
-fn policies_without_the_fields_for_gaps_keep_the_level_and_the_released_type() {
+fn policies_without_the_fields_for_gaps_keep_the_level() {
     let table = policies(Policy::default(), Policy { lease_ms: 5_000, ..Policy::default() });
-    let (map, old) = (map_with(&table), released::PolicyTable::of(&table).unwrap());
+    let map = map_with(&table);
     assert_eq!(map.level, VERSION_OF_MAPS);
-    assert_eq!(PackedPolicies::pack(&old), PackedPolicies::pack_whole(&table));
-    assert_eq!(map.policy_table(), Ok(Some(old)));
+    assert_eq!(map.policy_table(), Ok(Some(table)));
 }
 
 #[test]
@@ -422,9 +423,7 @@ fn a_field_for_gaps_raises_the_level_and_is_never_dropped_silently() {
         let table = policies(default, rule);
         let map = map_with(&table);
         assert_eq!(map.level, VERSION_OF_REGIONS);
-        assert_eq!(map.whole_policy_table(), Ok(Some(table.clone())));
-        assert!(map.policy_table().unwrap_err().to_string().contains("on_gap or first_sent"));
-        assert!(PackedPolicies::pack_whole(&table).unwrap().unpack().is_err());
+        assert_eq!(map.policy_table(), Ok(Some(table.clone())));
     }
 }
 

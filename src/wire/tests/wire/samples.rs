@@ -573,6 +573,9 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         value: Some(Money::new(1_234, *b"EUR").unwrap()),
         revision: None,
         mark: false,
+        resumable: false,
+        dated: None,
+        is_lasting: false,
     }
 }
 

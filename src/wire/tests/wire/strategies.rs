@@ -116,6 +116,9 @@ fn claim() -> impl Strategy<Value = Ask> {
             value,
             revision: None,
             mark: false,
+            resumable: false,
+            dated: None,
+            is_lasting: false,
         })
     })
 }

@@ -110,6 +110,8 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             mark: false,
             on_gap: None,
             forgotten_at: None,
+            dated: None,
+            lacks_id: false,
         }),
     )
 }

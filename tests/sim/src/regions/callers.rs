@@ -238,7 +238,7 @@ impl Caller {
         let not_after = marks.then(|| LogTime(ClientClock.wall_ms() + MARK_WITHIN_MS));
         for _ in 0..2 {
             let request = Request { not_after, ask: ask.clone() };
-            let answer = Box::pin(self.clients[self.region].send(request)).await;
+            let answer = Box::pin(self.clients[self.region].call(request)).await;
             tracing::debug!(target: "shop", region = self.region, ?order, verb = ask.name(), ?answer);
             let answer = match answer {
                 Ok(answer) => answer,
@@ -282,7 +282,8 @@ impl Caller {
             value: None,
             revision: order.revision.and_then(|number| Revision::new(number, None).ok()),
             mark: self.random.permille(400),
-        };
+resumable: true, dated: None, is_lasting: false,
+};
         match self.call(order, Ask::Claim(ask)).await {
             Some((Reply::Granted(granted), span, _)) => self.hold(order, &granted, span).await,
             Some((Reply::Replayed(replayed), span, is_stale)) => {

@@ -239,7 +239,7 @@ impl Site {
 
     /// Orders these policies in a region.
     pub fn set_policies(&mut self, region: usize, policies: Policies) {
-        let table = PackedPolicies::pack_whole(&callers::policies(policies)).expect("they are valid");
+        let table = PackedPolicies::pack(&callers::policies(policies)).expect("they are valid");
         let counts = self.counts.clone();
         self.spawn(region, |node| async move {
             let change = Change::Policies { replaces: node.map().policies_version(), table };

@@ -197,6 +197,9 @@ impl Field {
                 value: None,
                 revision: None,
                 mark: false,
+                resumable: true,
+                dated: None,
+                is_lasting: false,
             });
             sent += u64::from(raw.send(&call(1, 5000, ask)?).await.is_ok());
         }
@@ -270,7 +273,7 @@ async fn persist<T, F: Future<Output = Result<Replied<T>, Error>>>(call: impl Fn
 async fn claim_until_granted(client: &Client, address: &Address) -> Result<Token> {
     for _ in 0..CLAIMS {
         let nonce = client.env().nonce()?;
-        let claim = ClaimRequest::new(address.clone()).fingerprint(print()).nonce(nonce);
+        let claim = ClaimRequest::new(address.clone()).manual_mark().fingerprint(print()).nonce(nonce);
         match persist(|| client.claim(claim.clone())).await? {
             ClaimReply::Granted(granted) => return Ok(granted.token),
             // Its own grant was lost on the way, and lapsed before it was asked again.

@@ -244,6 +244,9 @@ async fn grants_nothing(twin: &Twin) -> Result<()> {
         value: None,
         revision: None,
         mark: false,
+        resumable: true,
+        dated: None,
+        is_lasting: false,
     });
     let answers = raw.ask_all(&[ask], ANSWERED_WITHIN_MS).await?;
     ensure!(matches!(answers[0].reply, Reply::Error(_)), "the copy has answered a claim: {answers:?}");

@@ -115,7 +115,8 @@ async fn store_results(client: &Client, shard: u32, shards: u32) -> Result<Vec<C
         if address.shard(shards) != shard {
             continue;
         }
-        let request = ClaimRequest::new(address.clone()).fingerprint(fingerprint::bytes(b"ballast"));
+        let request =
+            ClaimRequest::new(address.clone()).manual_mark().fingerprint(fingerprint::bytes(b"ballast"));
         let ClaimReply::Granted(grant) = client.claim(request.clone()).await?.reply else {
             bail!("a new key was not granted");
         };

@@ -73,6 +73,8 @@ impl History {
             mark: false,
             on_gap: None,
             forgotten_at: None,
+            dated: None,
+            lacks_id: false,
         };
         self.apply(shard, 1, keys.clone(), |_| Verb::Claim(claim.clone()))?;
         self.apply(shard, 1, keys, |token| {

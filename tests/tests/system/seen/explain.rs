@@ -17,7 +17,7 @@ async fn claim(client: &Client, amount: u8) -> Result<ClaimReply> {
     let field = |name: &str, byte| FieldDigest { name: name.to_owned(), digest: [byte; 32] };
     let fields = Fields::new(vec![field("amount", amount), field("currency", 0)])?;
     let print = fingerprint::Print { fingerprint: fingerprint::bytes(&[amount]), fields };
-    Ok(client.claim(ClaimRequest::new(charge(KEY)?).fingerprint(print)).await?.reply)
+    Ok(client.claim(ClaimRequest::new(charge(KEY)?).manual_mark().fingerprint(print)).await?.reply)
 }
 
 /// The explanation, once so many nodes have their part in it.

@@ -13,7 +13,7 @@ const SHARDS: u32 = 3;
 const SEEN_TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn call(client: &Client, ask: Ask) -> Result<Reply> {
-    Ok(client.send(Request { not_after: None, ask }).await?.reply)
+    Ok(client.call(Request { not_after: None, ask }).await?.reply)
 }
 
 /// Claims with this lease, and sets the mark; again if the lease lapsed in between.

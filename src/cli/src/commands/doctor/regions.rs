@@ -28,7 +28,7 @@ impl Routes {
         let map = map.map_err(|error| format!("the policies cannot be read: {}", error.text()));
         Self {
             status: status.map_err(|error| format!("{error:#}")),
-            policies: map.and_then(|map| map.whole_policy_table().map_err(|error| error.to_string())),
+            policies: map.and_then(|map| map.policy_table().map_err(|error| error.to_string())),
         }
     }
 

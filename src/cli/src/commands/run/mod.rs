@@ -212,6 +212,9 @@ impl RunArgs {
                 value: self.value,
                 revision,
                 mark: false,
+                resumable: true,
+                dated: None,
+                is_lasting: true,
             };
             let answer = tokio::select! {
                 answer = run.session.call(Ask::Claim(claim)) => answer?,

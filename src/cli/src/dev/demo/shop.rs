@@ -61,7 +61,8 @@ async fn claim(client: &Client, order: &Order) -> Result<Option<(Address, Token)
     let address = address(line.tenant, line.operation, key.as_str())?;
     let body = serde_json::json!({ "order": key, "amount": amount }).to_string();
     let print = fingerprint::json_fields(body.as_bytes(), &[("order", "/order"), ("amount", "/amount")])?;
-    let mut request = ClaimRequest::new(address.clone()).fingerprint(print).lease(LEASE_TIMEOUT);
+    let mut request =
+        ClaimRequest::new(address.clone()).manual_mark().fingerprint(print).lease(LEASE_TIMEOUT);
     if let Some(currency) = line.currency {
         request = request.value(Money::new(*amount, currency)?);
     }

@@ -158,7 +158,7 @@ impl<'a> Sender<'a> {
             let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
             let begun = Instant::now();
             // Boxed, since this future is large, and the row's is moved several times.
-            let answer = Box::pin(self.client.send(Request { not_after: None, ask })).await;
+            let answer = Box::pin(self.client.call(Request { not_after: None, ask })).await;
             self.pace.borrow_mut().answered(begun.elapsed());
             counted = match answer {
                 Ok(answer) => self.of_reply(&answer.reply, &address, repeat),

@@ -382,5 +382,7 @@ fn claim(
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     }
 }

@@ -105,7 +105,7 @@ fn compare(
     }
 
     let last = theirs.filter(|packed| reported.is_none_or(|it| it == packed.checksum()));
-    let table = last.and_then(|packed| packed.unpack_whole().ok());
+    let table = last.and_then(|packed| packed.unpack().ok());
     match table.and_then(|table| Policies::new(&table).ok()) {
         Some(theirs) => {
             coordinator.region.context().map.policies().index.weaker_than(&theirs, &entry.route().prefix)

@@ -7,7 +7,7 @@ use super::encoding::Encoding;
 use super::revision_number::RevisionNumber;
 use super::shared_fields::{
     ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint,
-    nonce, outcome, token,
+    nonce, outcome, queued_at, token, with_types,
 };
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
@@ -74,6 +74,10 @@ bodies! {
         /// Instead of `request`: 64 hex digits of SHA-256, alone or after `json:` or `opaque:`.
         #[cfg_attr(test, schema(pattern = "^((sha256|json|opaque):)?[0-9a-fA-F]{64}$"))]
         fingerprint: Option<String>,
+        /// A language, a colon, and the SHA-256 in hex of the request's type names and hidden fields. It is compared only with one of
+        /// the same language.
+        #[cfg_attr(test, schema(pattern = "^[a-z]{1,16}:[0-9a-fA-F]{64}$"))]
+        types: Option<String>,
         /// A UUID of version 4 or 7, random for each call but the same for all its retries. Without it, a grant whose
         /// answer is lost cannot be recovered.
         #[cfg_attr(test, schema(
@@ -93,6 +97,9 @@ bodies! {
         first_sent_from: Option<String>,
         /// That time as a number that is not checked, ms since 1970.
         first_sent_ms: Option<u64>,
+        /// The timestamp that a broker has for this request, ms since 1970. A request without a record that is older than the
+        /// memory is in doubt.
+        queued_at_ms: Option<u64>,
         /// Text for operators, at most 256 bytes.
         #[cfg_attr(test, schema(max_length = 256))]
         label: Option<String>,
@@ -110,7 +117,9 @@ bodies! {
         #[cfg_attr(test, schema(inline))]
         expect: Option<RevisionNumber>,
         /// Sets the mark with the grant of a first attempt that needs no wait. Needs `nonce` and `not_after_ms`. A caller that may
-        /// have lost the grant must release by `nonce`, or the key ends in doubt.
+        /// have lost the grant must release by `nonce`, or the key ends in doubt. `false` says that the holder sets the mark
+        /// itself before any effect, so that another caller may take over until then. Without this member, a claim whose lease lapses
+        /// is in doubt.
         mark: Option<bool>,
         /// The call has no effect after this log time, ms since 1970.
         not_after_ms: Option<u64>,
@@ -351,6 +360,11 @@ impl Claim {
         let mut ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
             .ask(address, print, draw)?;
         (ask.revision, ask.mark) = (revision, mark);
+        ask.resumable = self.mark.is_some();
+        ask.dated = self.queued_at_ms.map(queued_at).transpose()?;
+        if let Some(text) = &self.types {
+            ask.fields = with_types(ask.fields, text)?;
+        }
         Ok(Asked { wait_ms: ask.wait_ms, ..at_once(Ask::Claim(ask), self.not_after_ms) })
     }
 }

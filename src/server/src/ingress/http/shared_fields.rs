@@ -7,8 +7,8 @@ use hapax_client::fingerprint::Print;
 use hapax_core::command::ForgetMode;
 use hapax_core::request::ClaimAsk;
 use hapax_core::{
-    Address, Key, Label, LogTime, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload,
-    Refusal, Tenant, Token, Trace, limits,
+    Address, Dated, Fields, Key, Label, LogTime, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass,
+    Payload, Refusal, Tenant, Token, Trace, limits,
 };
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -211,6 +211,9 @@ impl ClaimTerms {
                 .map_err(|_| invalid("value", no_money))?,
             revision: None,
             mark: false,
+            resumable: false,
+            dated: None,
+            is_lasting: false,
         })
     }
 }
@@ -258,6 +261,23 @@ pub(super) fn fingerprint(
             Print::json_fields(request.get().as_bytes(), &chosen).map(Some).map_err(named)
         }
     }
+}
+
+/// The fields with the digest of the request's types, which is given as `LANGUAGE:HEX`.
+pub(super) fn with_types(fields: Fields, text: &str) -> Result<Fields, Refusal> {
+    let parts = text.split_once(':').and_then(|(language, hex)| Some((language, values::hex::<32>(hex)?)));
+    let (language, digest) =
+        parts.ok_or_else(|| invalid("types", "is not a language, a colon and 64 hex digits"))?;
+    Ok(fields.with_types(language, digest)?)
+}
+
+/// A broker's timestamp. One in seconds would put every new request in doubt.
+pub(super) fn queued_at(time_ms: u64) -> Result<Dated, Refusal> {
+    const SEPTEMBER_2001_MS: u64 = 1_000_000_000_000;
+    if time_ms < SEPTEMBER_2001_MS {
+        return Err(invalid("queued_at_ms", "is before September 2001: give milliseconds since 1970"));
+    }
+    Ok(Dated::Queued(LogTime(time_ms)))
 }
 
 /// The outcome of an operation.

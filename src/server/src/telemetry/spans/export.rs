@@ -58,7 +58,7 @@ impl Exporter {
     pub(super) async fn run(self: Arc<Self>) {
         let (mut logged, mut quiet_until) = (Counts::default(), Instant::now());
         loop {
-            if !self.send_batch().await {
+            if !self.batch().await {
                 sleep(EXPORT_INTERVAL).await;
             }
             let counts = self.queue.lock().counts;
@@ -70,11 +70,11 @@ impl Exporter {
 
     /// Sends until the queue is empty.
     pub(super) async fn send_queued(&self) {
-        while self.send_batch().await {}
+        while self.batch().await {}
     }
 
     /// Sends the oldest spans, after the request that is under way. Returns whether more are waiting.
-    async fn send_batch(&self) -> bool {
+    async fn batch(&self) -> bool {
         let mut last_error = self.sending.lock().await;
         let (calls, has_more) = {
             let mut queue = self.queue.lock();

@@ -254,6 +254,8 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             mark: false,
             on_gap: None,
             forgotten_at: None,
+            dated: None,
+            lacks_id: false,
         }),
     )
 }

@@ -83,7 +83,10 @@ struct Order(Address, u64);
 
 impl Order {
     fn claim(&self, lease: Duration) -> ClaimRequest {
-        ClaimRequest::new(self.0.clone()).fingerprint(fingerprint::bytes(&self.1.to_be_bytes())).lease(lease)
+        ClaimRequest::new(self.0.clone())
+            .manual_mark()
+            .fingerprint(fingerprint::bytes(&self.1.to_be_bytes()))
+            .lease(lease)
     }
 }
 

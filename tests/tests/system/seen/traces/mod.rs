@@ -148,7 +148,7 @@ async fn the_current_span(receiver: &Receiver, client: &Client) -> Result<()> {
 
 async fn a_held_claim_and_an_error(receiver: &Receiver, client: &Client) -> Result<()> {
     let (waiting, refused) = (parent(5), parent(6));
-    let claim = ClaimRequest::new(charge("held")?).fingerprint(fingerprint::bytes(b"1"));
+    let claim = ClaimRequest::new(charge("held")?).manual_mark().fingerprint(fingerprint::bytes(b"1"));
     client.claim(claim.clone()).await?;
     // On a busy machine, a wait may be over before the claim is first looked at.
     let mut wait = Duration::from_millis(300);
@@ -161,7 +161,8 @@ async fn a_held_claim_and_an_error(receiver: &Receiver, client: &Client) -> Resu
     })
     .await?;
 
-    let without_fingerprint = client.with_trace(refused).claim(ClaimRequest::new(charge("refused")?)).await;
+    let without_fingerprint =
+        client.with_trace(refused).claim(ClaimRequest::new(charge("refused")?).manual_mark()).await;
     ensure!(without_fingerprint.is_err(), "{without_fingerprint:?}");
     let span = receiver.call(refused, "claim", "error").await?;
     ensure!(span.status.as_ref().is_some_and(|status| status.code() == StatusCode::Error), "{span:?}");

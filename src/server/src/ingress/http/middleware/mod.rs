@@ -222,6 +222,7 @@ async fn claim(
     };
     let mut terms = call.take_terms();
     let stated_first_sent = call.first_sent.take();
+    let resumable = call.mark.is_some();
     let identified = match identify(call, reserved).await? {
         Ok(identified) => identified,
         Err(problem) => return Ok(refused(problem)),
@@ -267,6 +268,7 @@ async fn claim(
     }
     let mut ask = terms.ask(Address::new(&tenant, &operation, &key), Some(print), &|| cluster.env.nonce())?;
     ask.mark = cluster.marks_until.is_some();
+    ask.resumable = resumable;
     let unseen = cluster.warn_of_unseen(&tenant, &operation, places);
     let step = route.claim(cluster, &ask, &context).await;
     log_warnings(&step, operation.as_str());

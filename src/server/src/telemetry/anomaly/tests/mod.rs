@@ -247,6 +247,8 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     }
 }
 

@@ -23,6 +23,8 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         mark: false,
         on_gap: None,
         forgotten_at: None,
+        dated: None,
+        lacks_id: false,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }

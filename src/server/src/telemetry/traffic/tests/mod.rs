@@ -138,6 +138,8 @@ impl Answered {
             mark: false,
             on_gap: None,
             forgotten_at: None,
+            dated: None,
+            lacks_id: false,
         };
         Self { claim: Some(claim), ..self }
     }

@@ -1,0 +1,46 @@
+//! Recognises a key that a program has made from a missing id, such as `m1:None`.
+//!
+//! All requests that lack their id would share such a key, and all but the first would get its result without running.
+//! Contract: a random key, in hex, base64 or raw bytes, is not taken for one.
+
+use crate::error::Invalid;
+
+/// What languages print for a missing value.
+const WORDS: [&str; 4] = ["undefined", "null", "None", "NaN"];
+/// These are too long or too odd to be part of anything else.
+const TEXTS: [&str; 3] = ["[object Object]", "<nil>", "00000000-0000-0000-0000-000000000000"];
+/// No alphabet of base64 has these between its digits.
+const SEPARATORS: [char; 9] = [':', '|', '#', ',', ';', '.', '=', '@', ' '];
+/// These join words, and are also digits of base64.
+const JOINERS: [char; 4] = ['-', '_', '/', '+'];
+
+/// The refusal of such a key.
+pub(crate) const REFUSAL: Invalid = Invalid::new(
+    "key",
+    "has a part that stands for a missing id (undefined, null, None, NaN, [object Object], <nil> or the nil UUID): \
+     pass the id, or spell a part that may be absent otherwise",
+);
+
+/// Whether the key, or a whole part of it, stands for a missing value.
+#[must_use]
+pub fn lacks_id(key: &[u8]) -> bool {
+    let Some(text) = str::from_utf8(key).ok().filter(|text| !text.contains(char::is_control)) else {
+        return false;
+    };
+    TEXTS.iter().any(|it| text.contains(it))
+        || (WORDS.iter().any(|it| text.contains(it)) && text.split(SEPARATORS).any(has_word))
+}
+
+/// `order-None` has one. `Zk3-null-x9Qa` may be random, so a joiner counts only between parts that a person would write.
+fn has_word(segment: &str) -> bool {
+    let is_word = |part: &str| WORDS.contains(&part);
+    segment.split(JOINERS).any(is_word) && segment.split(JOINERS).all(|part| is_word(part) || is_plain(part))
+}
+
+/// Whether it is hex, or letters in one case with an optional number after them.
+fn is_plain(part: &str) -> bool {
+    let letters = part.trim_end_matches(|it: char| it.is_ascii_digit());
+    part.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
+        || letters.chars().all(char::is_lowercase)
+        || letters.chars().all(char::is_uppercase)
+}
