@@ -48,8 +48,8 @@ pub const VERSION_OF_PASTS: u16 = 5;
 pub const VERSION_OF_SPLITS: u16 = 5;
 /// The last version whose nodes may be unable to read windows in their own data directory.
 pub const VERSION_BEFORE_WINDOWS: u16 = 4;
-/// The oldest version that this code speaks.
-pub const VERSION_OLDEST: u16 = 1;
+/// The oldest version that this code speaks: that of the last release, for a rolling upgrade.
+pub const VERSION_OLDEST: u16 = 5;
 
 /// The range of versions that one side supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Versions {
     /// Those of the versions that are spoken in a cluster whose map has this [level](crate::map::Map::level).
     #[must_use]
     pub fn at_level(self, level: Option<u16>) -> Self {
-        Self { min: level.unwrap_or(self.min), ..self }
+        Self { min: level.unwrap_or_default().max(self.min), ..self }
     }
 
     /// The highest version that both sides support.
@@ -78,7 +78,10 @@ impl Versions {
     pub fn agree(self, other: Self) -> Result<u16, Refusal> {
         let highest = self.max.min(other.max);
         if highest < self.min.max(other.min) {
-            let text = format!("no common version: {self} here, {other} there");
+            let text = format!(
+                "no common version: {self} here, {other} there; upgrade the older side, or end its hold by \
+                 `cluster.protocol_version`. From before 0.3.0, go through that release or stop all nodes"
+            );
             return Err(Refusal::definite(ErrorCode::Version, text));
         }
         Ok(highest)

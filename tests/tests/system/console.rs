@@ -1,12 +1,9 @@
 //! `hapax console`, by the calls that its page makes. `tests/page` has the page itself.
 
-use crate::charges::{charge, claim, granted};
 use crate::gateway_backends::exchange;
 use anyhow::{Context as _, Result, ensure};
-use hapax_client::ClaimReply;
-use hapax_client::request::ReleaseAsk;
 use hapax_tests::regions::WITHIN;
-use hapax_tests::{Spec, TestCluster, program, until};
+use hapax_tests::{TestCluster, until};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -61,35 +58,4 @@ impl Console {
         ensure!(ends[0]["end"] == expected, "{verdict}: {ends}");
         Ok(ends[0]["text"].clone())
     }
-}
-
-/// With the token as its only condition, a verdict could free a doubt that has gained a run since the console read it.
-#[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_settled_until_the_cluster_can_check_that_the_doubt_is_unchanged() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1))?;
-    let config = std::fs::read_to_string(cluster.config_file(0))?;
-    let held = config.replace("[cluster]\n", "[cluster]\nprotocol_version = 4\n");
-    std::fs::write(cluster.config_file(0), held)?;
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-
-    let client = cluster.client().await?;
-    let address = charge("doubt")?;
-    let token = granted(&client, &address).await?;
-    client.release_unknown(ReleaseAsk { address: address.clone(), token, reason: None }).await?;
-    let console = Console::start(&cluster).await?;
-    let rows = console.inbox(1, "[]").await?;
-    for verdict in ["nothing_happened", "happened", "refused"] {
-        let text = console.decide(verdict, &rows[0], "refused").await?;
-        ensure!(text.to_string().contains("finish the upgrade"), "{text}");
-    }
-    ensure!(matches!(client.claim(claim(&address)).await?.reply, ClaimReply::InDoubt(_)));
-
-    ensure!(cluster.stop(0).await?.success());
-    std::fs::write(cluster.config_file(0), config)?;
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    console.decide("nothing_happened", &console.inbox(1, "[]").await?[0], "settled").await?;
-    granted(&client, &address).await?;
-    cluster.finish()
 }

@@ -4,7 +4,6 @@ use crate::holder::{execute, hold, holding, verbs};
 use crate::world::{Act, World};
 use hapax_client::{ClaimRequest, Ending, Execute, Trace, TraceParent, address};
 use hapax_core::Ask;
-use hapax_wire::version::VERSION_OF_TRACES;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -51,14 +50,6 @@ async fn the_text_of_a_claim_comes_first_if_it_is_a_traceparent() {
         run(execute(&client.with_trace(parent(1))).trace(Trace::new(text).expect("short"))).await;
         assert_eq!(traces(&world), [Some(expected); 3]);
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_older_node_gets_the_calls_without_their_trace() {
-    let world = World::new(1, 1, hold);
-    *world.version.lock() = VERSION_OF_TRACES - 1;
-    run(execute(&world.default_client().await.with_trace(parent(1)))).await;
-    assert_eq!(traces(&world), [None; 3]);
 }
 
 #[cfg(feature = "otel")]

@@ -17,7 +17,7 @@ use hapax_wire::region::{
     Description, Memberships, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody,
     RouteRequest,
 };
-use hapax_wire::version::{VERSION_OF_DESCRIPTIONS, VERSION_OF_REGIONS, Versions};
+use hapax_wire::version::{VERSION_OF_DESCRIPTIONS, VERSION_OLDEST, Versions};
 use hapax_wire::{Decoder, Message, client, kind, limits};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// This node's first message.
 pub(super) fn hello(context: &Context) -> RegionHello {
     let region = context.config.region.as_ref().map(|it| it.name.clone()).unwrap_or_default();
-    let versions = Versions { min: VERSION_OF_REGIONS, max: context.config.protocol_version };
+    let versions = Versions { min: VERSION_OLDEST, max: context.config.protocol_version };
     RegionHello { versions, region, cluster: context.config.cluster }
 }
 

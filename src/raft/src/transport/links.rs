@@ -5,10 +5,10 @@ use crate::boot_record::BootRecords;
 use crate::transport::connection::Introduction;
 use crate::transport::link::PeerLink;
 use crate::transport::transfers::Transfers;
-use hapax_core::command::{FORMAT, FORMAT_OLDEST};
+use hapax_core::command::FORMAT;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapNode, Standing};
-use hapax_wire::version::{VERSION_OF_MAPS, format_of};
+use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OLDEST, format_of};
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl Links {
             transfers: Arc::default(),
             queue_bytes: config.limits.peer_queue_bytes,
             connect: Duration::from_millis(config.timing.connect_ms),
-            format: AtomicU8::new(FORMAT_OLDEST),
+            format: AtomicU8::new(format_of(VERSION_OLDEST)),
         })
     }
 
@@ -123,7 +123,7 @@ impl Links {
         if known == FORMAT {
             return known;
         }
-        let spoken = self.all().iter().map(|link| link.format().unwrap_or(FORMAT_OLDEST)).min();
+        let spoken = self.all().iter().map(|link| link.format().unwrap_or(known)).min();
         // A node without peers, too, may be held at an older version.
         self.note_format(spoken.unwrap_or(FORMAT).min(format_of(self.me.versions.max)))
     }

@@ -6,13 +6,11 @@ use crate::text::values::hex;
 use hapax_core::policy::{Policies, Policy, PolicyError, PolicyRule};
 use hapax_core::{PolicyTable, Tenant, limits};
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;
-use hapax_wire::version::{VERSION, VERSION_OF_MAPS};
+use hapax_wire::version::{VERSION, VERSION_OLDEST};
 use std::collections::HashSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
 
-/// The oldest protocol version to which a cluster can be pinned.
-const PINNED_VERSION_MIN: u16 = 2;
 /// The possible numbers of nodes in a fixed cluster.
 const NODE_COUNTS: [usize; 4] = [1, 3, 5, 7];
 
@@ -137,15 +135,9 @@ impl Config {
         if let Some(pinned) = self.cluster.protocol_version {
             let field = "cluster.protocol_version";
             errors.that(
-                (PINNED_VERSION_MIN..=VERSION).contains(&pinned),
+                (VERSION_OLDEST..=VERSION).contains(&pinned),
                 field,
-                format!("is not between {PINNED_VERSION_MIN} and {VERSION}"),
-            );
-            let may_join = pinned >= VERSION_OF_MAPS || self.cluster.join.is_empty();
-            errors.that(
-                may_join,
-                field,
-                "must not be combined with cluster.join: that version cannot join a cluster",
+                format!("is not between {VERSION_OLDEST} and {VERSION}: remove an older hold, or set it to {VERSION_OLDEST}"),
             );
         }
         for (i, address) in self.cluster.join.iter().enumerate() {

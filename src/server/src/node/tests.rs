@@ -9,9 +9,7 @@ use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply
 use hapax_core::request::CompleteAsk;
 use hapax_core::{Outcome, OutcomeClass, Payload, PolicyTable};
 use hapax_host::stop::StopFlag;
-use hapax_raft::cluster::map_edit::EditError;
 use hapax_wire::ids::NodeId;
-use hapax_wire::map::{Change, SettingsUpdate};
 use hapax_wire::peer::{BootRecord, BootReport, KnownBootRecord};
 use std::path::Path;
 use std::time::Duration;
@@ -234,27 +232,6 @@ async fn again(config: &Config) -> (Config, Ports) {
         region: None,
     };
     (config.clone(), ports)
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_is_held_at_the_previous_protocol_changes_no_map_and_cannot_return_to_it() {
-    let dir = tempfile::tempdir().unwrap();
-    let (config, ports) = node(dir.path()).await;
-    let mut held = config.clone();
-    held.cluster.protocol_version = Some(2);
-    let change = [Change::Set(SettingsUpdate { moves: Some(7), ..SettingsUpdate::default() })];
-    let within = Duration::from_secs(30);
-    let running = start(held.clone(), ports).await.unwrap();
-    assert!(matches!(running.node().edit(&change, within).await, Err(EditError::OldNode)));
-    running.stop().await.unwrap();
-
-    let (config, ports) = again(&config).await;
-    let running = start(config, ports).await.unwrap();
-    assert_eq!(running.node().edit(&change, within).await.unwrap().level, 3);
-    running.stop().await.unwrap();
-
-    let (held, ports) = again(&held).await;
-    assert!(refusal(held, ports).await.starts_with("cluster.protocol_version: the cluster has moved on"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

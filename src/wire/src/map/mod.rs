@@ -18,7 +18,7 @@ pub use settings::{Settings, SettingsUpdate};
 
 use crate::ids::{NodeId, ReplicaId};
 use crate::roster::{Roster, RosterNode, RosterShard};
-use crate::version::{VERSION, VERSION_OLDEST};
+use crate::version::VERSION;
 use crate::{ClusterId, limits};
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::{Decode, Encode};
@@ -31,6 +31,8 @@ const CONFIG: Configuration<LittleEndian, Varint, Limit<{ 16 * MAP_BYTES_MAX }>>
     bincode::config::standard().with_limit::<{ 16 * MAP_BYTES_MAX }>();
 /// The first byte of the encoding.
 const FORMAT: u8 = 2;
+/// The level of a map that has never changed.
+const LEVEL_FIRST: u16 = 1;
 /// That of a map in which no split was ordered. The other one has the splits after the same body.
 const FORMAT_UNSPLIT: u8 = 1;
 
@@ -194,7 +196,7 @@ impl Map {
             cluster,
             version: 1,
             recoveries: Vec::new(),
-            level: VERSION_OLDEST,
+            level: LEVEL_FIRST,
             settings,
             nodes,
             rows: rows.collect(),

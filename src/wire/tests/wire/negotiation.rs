@@ -39,6 +39,14 @@ fn this_code_speaks_its_own_version() {
 
 #[test]
 fn a_side_of_the_previous_version_is_spoken_to_in_its_own() {
-    assert_eq!(Versions::SPOKEN.agree(range(1, 1)), Ok(1));
-    assert_eq!(format_of(1), 1);
+    assert_eq!(Versions::SPOKEN.agree(range(1, 5)), Ok(5));
+    assert_eq!(format_of(5), 4);
+}
+
+#[test]
+fn an_older_side_is_refused_with_the_remedy_whatever_the_level_of_the_map() {
+    for level in [None, Some(1), Some(4)] {
+        let refusal = Versions::SPOKEN.at_level(level).agree(range(1, 4)).unwrap_err();
+        assert!(refusal.text.contains("upgrade the older side"), "{}", refusal.text);
+    }
 }

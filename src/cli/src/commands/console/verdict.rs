@@ -20,8 +20,6 @@ use std::time::Duration;
 
 const ITEMS_MAX: usize = 1000;
 const ITEMS_AT_ONCE: usize = 64;
-const NO_CONDITIONS: &str = "a node runs 0.2.0 or is held by cluster.protocol_version, so the cluster cannot check that \
-    the doubt is unchanged: finish the upgrade, or use `hapax resolve`";
 
 /// One verdict on some items.
 #[derive(Debug, Deserialize)]
@@ -187,9 +185,6 @@ impl Console {
                 End::Unknown("a new attempt has just begun".to_owned())
             }
             Ok(_) => changed(self.read_again(address).await.ok().flatten().as_ref()),
-            Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {
-                End::Refused(NO_CONDITIONS.to_owned())
-            }
             Err(error) => error.into(),
         })
     }
