@@ -17,6 +17,7 @@ mod imports;
 mod lag;
 mod late_retries;
 mod lost_log;
+mod missing_ids;
 mod model;
 mod omitted;
 mod policies;

@@ -1,15 +1,15 @@
 //! From requests to commands: bounds, clamps and defaults, each named when it is broken.
 
 use crate::world::*;
-use hapax_core::command::{Command, FORMAT, ForgetMode, Verb, Verdict};
-use hapax_core::policy::{FingerprintRule, Mode, PolicyRule};
+use hapax_core::command::{Claim, Command, FORMAT, ForgetMode, Verb, Verdict};
+use hapax_core::policy::{DURATION_MAX_MS, FingerprintRule, Mode, OnLapse, PolicyRule};
 use hapax_core::request::{
     Ask, ClaimAsk, CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, ListAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
 use hapax_core::{
-    Blob, ErrorCode, Fingerprint, LogTime, Metadata, Operation, Outcome, OutcomeClass, Policies, Policy,
-    PolicyTable, Prepared, Principal, QuotaLimits, ReadRights, Reason, Refusal, Reply, Request, Tenant,
-    Token, prepare_request,
+    Address, Blob, Dated, ErrorCode, Fingerprint, Key, LogTime, Metadata, Operation, Outcome, OutcomeClass,
+    Policies, Policy, PolicyTable, Prepared, Principal, QuotaLimits, ReadRights, Reason, Refusal, Reply,
+    Request, Tenant, Token, prepare_request,
 };
 
 fn policy() -> Policy {
@@ -84,7 +84,9 @@ pub(crate) fn complete_ask(class: OutcomeClass, retention_ms: Option<u64>) -> Co
 
 #[test]
 fn a_claim_carries_all_that_apply_needs() {
-    let resolved = prepare_with(policy(), "ann", Ask::Claim(ClaimAsk { wait_ms: 9, ..claim_ask() })).unwrap();
+    let resolved =
+        prepare_with(policy(), "ann", Ask::Claim(ClaimAsk { wait_ms: 9, resumable: true, ..claim_ask() }))
+            .unwrap();
     let Prepared::Command { command, wait_ms, quota } = resolved else { panic!() };
     assert_eq!((command.format, command.principal.as_str()), (FORMAT, "ann"));
     assert_eq!((command.not_after, command.address), (Some(LogTime(5)), address()));
@@ -98,6 +100,60 @@ fn a_claim_carries_all_that_apply_needs() {
     assert_eq!(claim.terms.memory_ms, policy().memory_ms);
     assert_eq!(claim.terms.abandoned_ms, policy().abandoned_ms);
     assert_eq!(claim.terms.retention_success_ms, policy().retention_success_ms);
+}
+
+fn claim_in(format: u8, policy: Policy, ask: ClaimAsk) -> Claim {
+    let policies = Policies::new(&PolicyTable { default: policy, rules: Vec::new() }).unwrap();
+    let request = Request { not_after: Some(LogTime(5)), ask: Ask::Claim(ask) };
+    match prepare_request(&request, &Principal::default(), ReadRights::READER, &policies, format).unwrap() {
+        Prepared::Command { command: Command { verb: Verb::Claim(claim), .. }, .. } => claim,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn only_a_claim_that_knows_the_mark_or_a_policy_allows_a_takeover() {
+    use OnLapse::{AlwaysInDoubt, AlwaysTakeover, TakeoverUnlessMarked};
+    for (on_lapse, mark, resumable, expected) in [
+        (TakeoverUnlessMarked, false, false, AlwaysInDoubt),
+        (TakeoverUnlessMarked, true, false, TakeoverUnlessMarked),
+        (TakeoverUnlessMarked, false, true, TakeoverUnlessMarked),
+        (AlwaysTakeover, false, false, AlwaysTakeover),
+        (AlwaysInDoubt, false, true, AlwaysInDoubt),
+    ] {
+        let claim =
+            claim_in(FORMAT, Policy { on_lapse, ..policy() }, ClaimAsk { mark, resumable, ..claim_ask() });
+        assert_eq!(claim.terms.on_lapse, expected, "{on_lapse:?} {mark} {resumable}");
+    }
+}
+
+#[test]
+fn a_lasting_key_gets_the_longest_memory_unless_the_policy_has_its_own() {
+    let lasting = || ClaimAsk { is_lasting: true, ..claim_ask() };
+    let claim = claim_in(FORMAT, policy(), lasting());
+    assert_eq!(claim.terms.memory_ms, DURATION_MAX_MS);
+    assert_eq!(
+        claim.forgotten_at,
+        Some(LogTime(3 + 8 * 86_400_000)),
+        "an earlier record had the usual memory"
+    );
+    assert_eq!(claim_in(FORMAT, Policy { memory_ms: 9_000, ..policy() }, lasting()).terms.memory_ms, 9_000);
+}
+
+#[test]
+fn until_all_nodes_know_format_5_a_claim_is_one_of_format_4() {
+    let address = Address::new(
+        &Tenant::new("acme").unwrap(),
+        &Operation::new("pay").unwrap(),
+        &Key::new("None").unwrap(),
+    );
+    let plain = ClaimAsk { address, ..claim_ask() };
+    let dated = Some(Dated::Queued(LogTime(2)));
+    let claim = claim_in(4, policy(), ClaimAsk { resumable: true, dated, is_lasting: true, ..plain.clone() });
+
+    assert_eq!(claim, claim_in(4, policy(), plain));
+    assert_eq!(claim.terms, policy().terms());
+    assert!(Verb::Claim(claim).format() <= 4);
 }
 
 #[test]
