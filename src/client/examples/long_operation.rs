@@ -59,7 +59,9 @@ async fn report(name: &str, dies: bool) -> Result<Executed<Report>> {
     };
     let address = address("demo", "reports.build", name)?;
     let lease = Duration::from_secs(1);
-    Ok(client.execute(address, fingerprint::bytes(name.as_bytes())).lease(lease).run(work).await?)
+    let execute = client.execute(address, fingerprint::bytes(name.as_bytes()));
+    // The work is safe to resume, so it never sets the mark.
+    Ok(execute.lease(lease).manual_mark().run(work).await?)
 }
 
 #[tokio::main]

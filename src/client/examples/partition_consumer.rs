@@ -28,7 +28,6 @@ async fn consume(client: &Client, partition: &Address, offset: u64, processed: &
     let work = |_| {
         let processed = Arc::clone(processed);
         async move {
-            // An effect that must not be repeated after a crash begins with `run.mark()`.
             processed.lock().await.push(offset);
             Ok::<_, Infallible>(Ending::Success(()))
         }

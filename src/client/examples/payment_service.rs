@@ -13,9 +13,7 @@ use anyhow::{Context, Result, bail};
 use common::{check, connect, fresh_name};
 use hapax_client::fingerprint::json_fields;
 use hapax_client::request::ResolveAsk;
-use hapax_client::{
-    Address, Client, Ending, Executed, Execution, HoldError, Money, OutcomeClass, Reason, address,
-};
+use hapax_client::{Address, Client, Ending, Executed, Execution, HoldError, Money, Reason, address};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -68,8 +66,7 @@ async fn pay(
     let print = json_fields(body.as_bytes(), &[("amount", "/amount"), ("source", "/source/id")])?;
     // The work owns its data, so it outlives its caller: a customer who disconnects is charged once and gets a receipt.
     let (charged, card) = (order.to_owned(), card.to_owned());
-    let work = |run: Execution| async move {
-        run.mark().await?;
+    let work = |_| async move {
         Ok::<_, HoldError>(match bank.charge(&charged, &card).await {
             Some(payment) => Ending::Success(Receipt { payment, amount }),
             None => Ending::Rejected(Receipt { payment: "declined".to_owned(), amount }),
@@ -79,7 +76,7 @@ async fn pay(
     Ok(client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).value(value).run(work).await?)
 }
 
-/// A worker that claims the payment and dies, before or after its mark.
+/// A worker that sets the mark itself, and dies before or after that.
 async fn doomed_worker(job: &str) -> Result<()> {
     let (when, order) = job.split_once(' ').context("a job is `when order`")?;
     let client = connect().await?;
@@ -94,7 +91,7 @@ async fn doomed_worker(job: &str) -> Result<()> {
         #[expect(unreachable_code, reason = "gives the work its result type")]
         Ok::<Ending<Receipt>, HoldError>(Ending::TryAgain(String::new()))
     };
-    client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).run(work).await?;
+    client.execute(payment(order)?, print).lease(LEASE_TIMEOUT).manual_mark().run(work).await?;
     bail!("the worker was to die")
 }
 
@@ -136,8 +133,7 @@ async fn decline(client: &Client, bank: &Arc<Bank>) -> Result<()> {
     let order = fresh_name(client, "order")?;
     let first = pay(client, Arc::clone(bank), &order, 50, "declined").await?;
     let second = pay(client, Arc::clone(bank), &order, 50, "declined").await?;
-    let rejected =
-        |paid: &Executed<Receipt>| paid.outcome().is_some_and(|(class, _)| class == OutcomeClass::Rejected);
+    let rejected = |paid: &Executed<Receipt>| matches!(paid, Executed::Rejected(_));
     check(rejected(&first) && rejected(&second), "a decline is as final as a success")?;
     check(bank.asked(&order).await == 1, "the bank was not asked again")
 }

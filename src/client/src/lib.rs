@@ -17,10 +17,7 @@
 //!
 //! let executed = client
 //!     .execute(charge, request)
-//!     .run(|run| async move {
-//!         run.mark().await?; // from here on it may have happened and must not be silently repeated
-//!         Ok::<_, Error>(Ending::Success(ask_the_bank(1234).await?))
-//!     })
+//!     .run(|_| async { Ok::<_, Error>(Ending::Success(ask_the_bank(1234).await?)) })
 //!     .await?;
 //!
 //! match executed {
@@ -68,7 +65,7 @@
 //!
 //! # Limits
 //! It cannot make the effect itself happen exactly once: a process may die between the effect and its completion.
-//! [`Execution::mark`] turns that case into a record in doubt instead of a second run, [`Execution::token`] lets the
+//! The mark turns that case into a record in doubt instead of a second run, [`Execution::token`] lets the
 //! target system reject a holder that was replaced, and [`Execution::checkpoint`] lets the next attempt continue where
 //! the last one stopped.
 
@@ -111,7 +108,7 @@ pub use config::{CACHE_KEEP_MAX, CacheConfig, ClientConfig};
 pub use error::Error;
 pub use execute::{
     AttachedExecute, Doubt, Ending, Execute, ExecuteError, Executed, Execution, Finding, Fresh, HoldError,
-    Raw, Reconcile, Reconciled, RecoveringExecute, Replay, RevisedExecute,
+    Raw, Reconcile, Reconciled, Recorded, RecoveringExecute, Replay, RevisedExecute,
 };
 #[doc(hidden)]
 #[doc(hidden)]

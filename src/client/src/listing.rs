@@ -101,7 +101,7 @@ impl Client {
 impl Listing {
     /// The next non-empty page; `None` at the end. After an error, that shard is skipped and the others continue.
     pub async fn next(&mut self) -> Option<Result<ShardPage, (u32, Error)>> {
-        Some(self.next_rows().await?.map(|(shard, witness, rows)| ShardPage { shard, witness, rows: rows }))
+        Some(self.next_rows().await?.map(|(shard, witness, rows)| ShardPage { shard, witness, rows }))
     }
 
     /// The same with the protocol's own rows, after their shard and witness.

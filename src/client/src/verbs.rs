@@ -73,15 +73,9 @@ impl Client {
         resolve: ResolveAsk,
         since: LogTime,
     ) -> Result<bool, Error> {
-        let request = self.request(seen_doubt::unless_later(resolve.clone(), Some(since)));
+        let request = self.request(seen_doubt::unless_later(resolve, Some(since)));
         let until = self.until(self.inner().env.now(), Duration::ZERO);
-
-        match self.inner().call(request, until, &mut false).await {
-            Err(error) if error.code() == ErrorCode::Version && error.is_definite() => {
-                Ok(self.resolve(resolve).await?.reply == ResolveReply::Resolved)
-            }
-            answer => Ok(answer?.reply == Reply::Resolved),
-        }
+        Ok(self.inner().call(request, until, &mut false).await?.reply == Reply::Resolved)
     }
 
     /// Replaces the wrong outcome of an earlier resolve. `replaces` is the [`Outcome::digest`] of the wrong one, as

@@ -12,8 +12,7 @@ async fn main() -> Result<(), Error> {
     let receipt = format!("receipt for {order}");
     let executed = client
         .execute(address("acme", "payments.charge", order)?, fingerprint::json(b"{}")?)
-        .run(|run| async move {
-            run.mark().await?;
+        .run(|_| async move {
             println!("charging");
             Ok::<_, Error>(Ending::Success(receipt))
         })

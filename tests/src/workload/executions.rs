@@ -108,7 +108,7 @@ impl Executor {
     async fn execute(&mut self, address: &Address) -> bool {
         let wait = Duration::from_millis(if self.rng.chance(500) { self.rng.between(20, 300) } else { 0 });
         let execute = self.client.execute(address.clone(), FINGERPRINT).wait(wait);
-        let execute = if self.marks_with_claim { execute.mark_with_claim() } else { execute };
+        let execute = if self.marks_with_claim { execute } else { execute.manual_mark() };
         let began = &OnceLock::new();
         let work = |execution: Execution| async move {
             execution.mark().await?;

@@ -51,6 +51,7 @@ impl Acquired {
     {
         match self {
             Self::Ours(claim) => {
+                claim.mark_first().await.map_err(ExecuteError::Claim)?;
                 let (execute, running, execution) = claim.begin();
                 execute.conclude(running, work(execution), payload).await
             }

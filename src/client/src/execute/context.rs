@@ -109,7 +109,7 @@ impl Execution {
         self.checkpoint(serde_json::to_vec(point).map_err(unlike)?).await
     }
 
-    /// Marks the point from which the effect may have happened. Returns only once the mark is stored. If the worker
+    /// For [`super::Execute::manual_mark`]: marks the point from which the effect may have happened. Returns only once the mark is stored. If the worker
     /// dies later, the record is in doubt instead of going to the next caller. Only completing, or ending with
     /// [`super::Ending::TryAgain`], takes the mark back.
     ///

@@ -25,10 +25,14 @@ pub enum Ending<T> {
 /// The result of an execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Executed<T> {
-    /// It ran here, and its outcome is stored.
+    /// It succeeded here, and its result is stored.
     Fresh(Fresh<T>),
-    /// It had run before; this is its result.
+    /// It had succeeded before; this is its result.
     Replayed(Replay<T>),
+    /// It was refused, here or before: the work returned [`Ending::Rejected`].
+    Rejected(Recorded<T>),
+    /// It failed, here or before: the work returned [`Ending::Error`].
+    Error(Recorded<T>),
     /// It had run before, and its result was not stored: it was too large or had no byte form.
     ReplayedWithoutResult(Replay<Omitted>),
     /// It did not complete: the work asked for a retry.
@@ -50,6 +54,38 @@ pub enum Executed<T> {
     Fenced(Fresh<T>),
     /// It ran here, but another outcome is stored (an operator resolved the record).
     Conflict(Fresh<T>),
+}
+
+/// A run whose outcome is stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Recorded<T> {
+    /// It ran here.
+    Fresh(Fresh<T>),
+    /// It had run before.
+    Replayed(Replay<T>),
+}
+
+impl<T> Recorded<T> {
+    /// What the work returned.
+    #[must_use]
+    pub fn value(&self) -> &T {
+        match self {
+            Self::Fresh(Fresh { value, .. }) | Self::Replayed(Replay { value, .. }) => value,
+        }
+    }
+}
+
+/// Only a success becomes [`Executed::Fresh`] or [`Executed::Replayed`].
+impl<T> From<Recorded<T>> for Executed<T> {
+    fn from(recorded: Recorded<T>) -> Self {
+        let (Recorded::Fresh(Fresh { class, .. }) | Recorded::Replayed(Replay { class, .. })) = recorded;
+        match (class, recorded) {
+            (OutcomeClass::Success, Recorded::Fresh(fresh)) => Self::Fresh(fresh),
+            (OutcomeClass::Success, Recorded::Replayed(replay)) => Self::Replayed(replay),
+            (OutcomeClass::Rejected, recorded) => Self::Rejected(recorded),
+            (OutcomeClass::Error, recorded) => Self::Error(recorded),
+        }
+    }
 }
 
 /// A run in this process.
@@ -101,11 +137,13 @@ impl<T> Executed<T> {
         match self {
             Self::Fresh(fresh) => Some((fresh.class, &fresh.value)),
             Self::Replayed(replay) => Some((replay.class, &replay.value)),
+            Self::Rejected(recorded) => Some((OutcomeClass::Rejected, recorded.value())),
+            Self::Error(recorded) => Some((OutcomeClass::Error, recorded.value())),
             _ => None,
         }
     }
 
-    /// Whether it ran here and its outcome is stored.
+    /// Whether it succeeded here and its result is stored.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
         matches!(self, Self::Fresh(_))
@@ -117,6 +155,8 @@ impl<T> Executed<T> {
         match self {
             Self::Fresh(_) => "fresh",
             Self::Replayed(_) => "replayed",
+            Self::Rejected(_) => "rejected",
+            Self::Error(_) => "error",
             Self::ReplayedWithoutResult(_) => "replayed_without_result",
             Self::TryAgain(_) => "try_again",
             Self::Unknown(_) => "unknown",

@@ -33,7 +33,6 @@ pub(super) struct Holding {
     shadow_of: Option<Reply>,
     lease_ms: Option<u64>,
     witness: Option<Witness>,
-    is_marked_by_claim: bool,
     /// Whether the work has asked for a mark or a checkpoint.
     pub(super) has_begun: AtomicBool,
     lease: Mutex<Lease>,
@@ -65,12 +64,12 @@ impl Holding {
     pub(super) fn begin(
         client: &Client,
         claim: &ClaimRequest,
-        (granted, is_marked_by_claim): (&Granted, bool),
+        granted: &Granted,
         (sent, suspended): (Instant, Duration),
         witness: Option<Witness>,
     ) -> Arc<Self> {
         let (act_until, beat_at) = times(sent + suspended, granted.lease_left_ms);
-        let mark = if is_marked_by_claim { Mark::Kept } else { Mark::Unset };
+        let mark = if granted.marked { Mark::Kept } else { Mark::Unset };
         Arc::new(Self {
             client: client.clone(),
             address: claim.address.clone(),
@@ -79,7 +78,6 @@ impl Holding {
             shadow_of: granted.shadow_of.as_deref().cloned(),
             lease_ms: claim.lease.map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
             witness,
-            is_marked_by_claim,
             has_begun: AtomicBool::new(false),
             lease: Mutex::new(Lease { act_until, beat_at, mark }),
             renewing: tokio::sync::Mutex::new(0),
@@ -187,12 +185,12 @@ impl Holding {
         if self.is_lost() { Err(HoldError::Lost) } else { renewed }
     }
 
-    /// Sets the mark, unless the claim has set it.
+    /// Sets the mark, unless it is stored.
     pub(super) async fn set_mark(&self) -> Result<(), HoldError> {
-        match self.is_marked_by_claim {
-            true if self.is_lost() => Err(HoldError::Lost),
-            true => Ok(()),
-            false => self.renew_in_time(None, true).await,
+        match self.mark() {
+            Mark::Kept if self.is_lost() => Err(HoldError::Lost),
+            Mark::Kept => Ok(()),
+            Mark::Unset | Mark::Asked => self.renew_in_time(None, true).await,
         }
     }
 

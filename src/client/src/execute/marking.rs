@@ -18,8 +18,8 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long claims ask for no mark after the cluster did not know it, or found this machine's clock to be behind.
-const UNSUPPORTED_BACKOFF: Duration = Duration::from_secs(60);
+/// How long claims ask for no mark after the cluster has found this machine's clock to be behind.
+const SLOW_CLOCK_BACKOFF: Duration = Duration::from_secs(60);
 /// The longest time in which a marking claim can be granted, whatever the client's timeout.
 const CLAIM_LIFE_MAX: Duration = Duration::from_secs(60);
 /// Added to the pause before a release that must come after a log time.
@@ -84,11 +84,8 @@ pub(super) async fn claim(
     }
     match replied {
         Ok(Replied { reply: Reply::InFlight(_), .. }) if !claim.wait.is_zero() => Ok(None),
-        Err(error)
-            if error.code() == ErrorCode::Version
-                || (error.code() == ErrorCode::TooLate && not_after == own_limit) =>
-        {
-            *marking.paused_until.lock() = Some(env::after(env.now(), UNSUPPORTED_BACKOFF));
+        Err(error) if error.code() == ErrorCode::TooLate && not_after == own_limit => {
+            *marking.paused_until.lock() = Some(env::after(env.now(), SLOW_CLOCK_BACKOFF));
             Ok(None)
         }
         replied => replied.map(Some),

@@ -8,6 +8,8 @@
 //! waits for such work with [`Client::drain`]. With [`Execute::cancel_with_caller`] the work is
 //! dropped with its caller instead.
 //!
+//! **The mark** is stored before the work is called, usually with the claim. With [`Execute::manual_mark`] the work sets it.
+//!
 //! **The record after an early end**
 //! - The work returned an error, panicked or was dropped before the mark: the claim is released,
 //!   and the next caller runs it.
@@ -45,7 +47,7 @@ pub use context::Execution;
 #[cfg(feature = "tower")]
 pub(crate) use doubt::resolve;
 pub use doubt::{Doubt, Finding};
-pub use ending::{Ending, ExecuteError, Executed, Fresh, HoldError, Replay};
+pub use ending::{Ending, ExecuteError, Executed, Fresh, HoldError, Recorded, Replay};
 pub(crate) use marking::Marking;
 #[cfg(feature = "tower")]
 pub(crate) use marking::is_outage;
@@ -95,7 +97,7 @@ pub struct Execute {
 
 impl Client {
     /// Prepares work that is to run once for `address`; a request with another fingerprint is a mismatch. Waits up to
-    /// 30 s for another run to end, unless set otherwise.
+    /// 30 s for another run to end, unless set otherwise. Work that fails or dies leaves the key in doubt.
     ///
     /// ```no_run
     /// use hapax_client::{Client, Ending, Executed, address, fingerprint};
@@ -105,11 +107,7 @@ impl Client {
     /// let address = address("acme", "payments.charge", "order-991")?;
     /// let executed = client
     ///     .execute(address, fingerprint::of(&("order-991", 1234))?)
-    ///     .run(|run| async move {
-    ///         // From here on the charge may have happened and must not be silently repeated.
-    ///         run.mark().await?;
-    ///         Ok::<_, Error>(Ending::Success(charge(1234).await?))
-    ///     })
+    ///     .run(|_| async { Ok::<_, Error>(Ending::Success(charge(1234).await?)) })
     ///     .await?;
     /// match executed {
     ///     Executed::Fresh(fresh) => println!("charged now: {}", fresh.value),
@@ -121,7 +119,7 @@ impl Client {
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
         let claim = ClaimRequest::new(address).fingerprint(print).manual_mark().wait(DEFAULT_WAIT_TIMEOUT);
-        Execute { client: self.clone(), claim, retention: None, marks_first: false, runs_in_outage: false }
+        Execute { client: self.clone(), claim, retention: None, marks_first: true, runs_in_outage: false }
     }
 }
 
@@ -176,14 +174,22 @@ impl Execute {
         self
     }
 
-    /// Asks for the mark with the claim, for work that calls [`Execution::mark`] before anything else. That call then
-    /// usually needs no round trip. The work must still make it: a takeover, a grant after a wait, and a cluster of an
-    /// earlier version give no mark with the claim.
-    ///
-    /// Work that fails before its own call of `mark` may now leave the record in doubt, and so does a process that dies while
-    /// its claim is under way.
+    /// The timestamp that a broker has for this request; see [`ClaimRequest::queued_at`].
+    pub fn queued_at(mut self, time: LogTime) -> Self {
+        self.claim = self.claim.queued_at(time);
+        self
+    }
+
+    /// Stores the mark before the work is called, usually with the claim. This is the default.
     pub fn mark_with_claim(mut self) -> Self {
         self.marks_first = true;
+        self
+    }
+
+    /// Leaves the mark to the work, which calls [`Execution::mark`] before any effect that must not be repeated. Until then, a
+    /// failure or a crash lets the next caller run the work.
+    pub fn manual_mark(mut self) -> Self {
+        self.marks_first = false;
         self
     }
 
@@ -281,7 +287,6 @@ impl Execute {
         for _ in 0..CLAIMS_MAX {
             let suspended = env.suspended();
             let Replied { reply, witness, cached, sent } = self.claim_once(&claimant, &slot).await?;
-            let is_marked = matches!(&reply, hapax_core::Reply::Granted(granted) if granted.marked);
             let RevisionClaim { reply, previous } = match Revised::of(reply, self.claim.revision)?.own() {
                 Ok(own) => own,
                 Err(other) => return Ok(other),
@@ -289,13 +294,8 @@ impl Execute {
             self.claim.wait = whole_wait.saturating_duration_since(env.now());
             match reply {
                 ClaimReply::Granted(granted) => {
-                    let holding = Holding::begin(
-                        &self.client,
-                        &self.claim,
-                        (&granted, is_marked),
-                        (sent, suspended),
-                        witness,
-                    );
+                    let holding =
+                        Holding::begin(&self.client, &self.claim, &granted, (sent, suspended), witness);
                     let running = Running::new(holding, Arc::clone(&slot));
                     match running.holding().freshen().await {
                         Ok(()) => {
@@ -370,7 +370,7 @@ impl Execute {
         };
         let mut fresh = holding.fresh(class, value);
         if holding.is_shadow() {
-            return Ok(Executed::Fresh(fresh));
+            return Ok(Recorded::Fresh(fresh).into());
         }
         let outcome = Conclusion::Outcome(self.complete(&holding, &fresh, payload));
         match conclusion::deliver(running, outcome).await {
@@ -382,9 +382,9 @@ impl Execute {
                     Reply::Completed(kept) => {
                         fresh.late = kept.late;
                         fresh.expires_at = Some(kept.expires_at);
-                        Executed::Fresh(fresh)
+                        Recorded::Fresh(fresh).into()
                     }
-                    _ => Executed::Fresh(fresh),
+                    _ => Recorded::Fresh(fresh).into(),
                 })
             }
             Err(error) => Err(ExecuteError::Unrecorded { fresh: Box::new(fresh), error }),
@@ -433,7 +433,10 @@ impl Acquired {
         F: Future<Output = Result<Ending<T>, E>> + Send + 'static,
     {
         match self {
-            Self::Ours(claim) => claim.run_apart(payload, work).await,
+            Self::Ours(claim) => {
+                claim.mark_first().await.map_err(ExecuteError::Claim)?;
+                claim.run_apart(payload, work).await
+            }
             Self::Not(replied) => not_granted(*replied, &payload),
         }
     }
@@ -470,6 +473,19 @@ impl OwnClaim {
         apart::run(execute, running, work(execution), payload).await
     }
 
+    /// Stores the mark if the work leaves that to the client. A takeover and a grant after a wait come without it.
+    async fn mark_first(&self) -> Result<(), Error> {
+        if !self.execute.marks_first {
+            return Ok(());
+        }
+        self.running.holding().set_mark().await.map_err(|error| match error {
+            HoldError::Lost => {
+                Error::definite(ErrorCode::Unavailable, "the lease lapsed before the work could begin")
+            }
+            HoldError::Call(error) => error,
+        })
+    }
+
     /// Hands the claim to the work.
     fn begin(self) -> (Execute, Running, Execution) {
         let Self { execute, granted, previous, mut running } = self;
@@ -488,7 +504,7 @@ fn not_granted<T, E>(
     Ok(match reply {
         ClaimReply::Replayed(replayed) => match &replayed.result {
             hapax_core::Payload::Kept(result) => match (payload.decode)(result, &replayed.metadata) {
-                Ok(value) => Executed::Replayed(replay(replayed, value, cached, witness)),
+                Ok(value) => Recorded::Replayed(replay(replayed, value, cached, witness)).into(),
                 Err(error) => return Err(ExecuteError::Undecoded { replayed: Box::new(replayed), error }),
             },
             hapax_core::Payload::Omitted(omitted) => {

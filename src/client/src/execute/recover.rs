@@ -45,10 +45,7 @@ impl Execute {
     ///         let found = find_charge(doubt.address.key()).await?;
     ///         Ok::<_, Error>(found.map_or(Finding::NothingHappened, Finding::Success))
     ///     })
-    ///     .run(|run| async move {
-    ///         run.mark().await?;
-    ///         Ok::<_, Error>(Ending::Success(charge().await?))
-    ///     })
+    ///     .run(|_| async { Ok::<_, Error>(Ending::Success(charge().await?)) })
     ///     .await?;
     /// # Ok(())
     /// # }

@@ -230,7 +230,9 @@ mod tests {
             respell(&value, &mut other);
             let plain = json(value.to_string().as_bytes())?;
             prop_assert_eq!(plain, json(other.as_bytes())?);
-            prop_assert_eq!(plain, super::super::of(&value)?);
+            if !value.is_null() {
+                prop_assert_eq!(plain, super::super::of(&value)?.fingerprint);
+            }
         }
 
         #[test]

@@ -127,8 +127,8 @@ fn choose(text: &[u8], chosen: &[(&str, &str)]) -> Result<(Digests, Fields), Inv
         if !pointer.is_empty() && !pointer.starts_with('/') {
             return Err(Invalid::new("fields", "a pointer does not begin with /"));
         }
-        if *name == Fields::EXACT {
-            return Err(Invalid::new("fields", "the name hapax:exact is reserved"));
+        if *name == Fields::EXACT || name.starts_with(Fields::TYPES) {
+            return Err(Invalid::new("fields", "the names hapax:exact and hapax:types:… are reserved"));
         }
         let value = document.pointer(pointer);
         // An absent field has the digest of no bytes; no value has an empty form.

@@ -17,6 +17,7 @@ mod decimal;
 pub(crate) mod exact;
 mod fields;
 mod finite;
+mod type_names;
 mod unique;
 
 pub use canonical::canonical;
@@ -27,7 +28,7 @@ pub(crate) use unique::parse;
 
 use crate::digest::sha256;
 use exact::Json;
-use hapax_core::{Fingerprint, Invalid};
+use hapax_core::{Fields, Fingerprint, Invalid};
 use serde::Serialize;
 
 /// Computes a fingerprint over raw bytes.
@@ -65,17 +66,33 @@ pub(crate) fn canonical_text(text: &[u8]) -> Result<Vec<u8>, Invalid> {
     canonical(&unique::parse(text)?)
 }
 
-/// Computes the fingerprint of a value's JSON, as [`json`] does.
+/// Computes the fingerprint of a value's JSON, as [`json`] does, and a digest of the names of its types. So `Debit(5)` is not
+/// `Credit(5)`. Those names are the ones that serde reports, and are compared only with a record that has them too.
 ///
 /// # Errors
-/// [`Invalid`] names `body` if the value has no JSON form, as NaN and infinities have none, or is nested too deep.
-pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Fingerprint, Invalid> {
+/// [`Invalid`] names `body` if the value has no JSON form, as NaN and infinities have none, is nested too deep, or is only
+/// `null`.
+pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Print, Invalid> {
     // A `Value` widens `f32`, as stored fingerprints do; only a text holds integers beyond 64 bits.
     let text = match serde_json::to_value(value) {
         Ok(value) => serde_json::to_vec(&value),
         Err(_) => serde_json::to_vec(value),
     };
-    json(&text.ok().filter(|_| is_finite(value)).ok_or(Invalid::new("body", "has no JSON form"))?)
+    let text = text.ok().filter(|_| is_finite(value)).ok_or(Invalid::new("body", "has no JSON form"))?;
+    let fingerprint = json(&text)?;
+
+    let fields = match type_names::digest(value) {
+        Some(digest) => Fields::default().with_types("rust", digest)?,
+        // A lookup that has missed would make all requests the same.
+        None if text == b"null" => {
+            return Err(Invalid::new(
+                "body",
+                "is null: pass the request, or a constant if there is nothing to compare",
+            ));
+        }
+        None => Fields::default(),
+    };
+    Ok(Print { fingerprint, fields })
 }
 
 /// The digests of the two [forms](hapax_core::forms) of a JSON value. They differ only if a double rounds one of its

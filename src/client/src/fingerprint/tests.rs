@@ -61,9 +61,9 @@ fn a_caller_with_the_first_form_alone_makes_the_same_request() {
 
 #[test]
 fn a_value_keeps_its_digits_or_is_refused() {
-    assert_eq!(of(&[1e16]), json(b"[10000000000000000]"));
-    assert_eq!(of(&u128::MAX), json(u128::MAX.to_string().as_bytes()));
-    assert_eq!(of(&0.1_f32), json(b"0.10000000149011612"));
+    assert_eq!(of(&[1e16]), json(b"[10000000000000000]").map(Print::from));
+    assert_eq!(of(&u128::MAX), json(u128::MAX.to_string().as_bytes()).map(Print::from));
+    assert_eq!(of(&0.1_f32), json(b"0.10000000149011612").map(Print::from));
     for number in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
         let nested = std::collections::BTreeMap::from([("a", vec![(1, Some(number))])]);
         assert_eq!(of(&nested).map_err(|invalid| invalid.field), Err("body"));

@@ -95,8 +95,8 @@ impl Local<'_> {
         let print = if compared == Compared::All { print.clone() } else { print.fingerprint.into() };
         let mut execute = self.client.execute(address.clone(), print).lease(LEASE_TIMEOUT);
 
-        if !self.settings.route.retries_failures() {
-            execute = execute.mark_with_claim();
+        if self.settings.route.retries_failures() {
+            execute = execute.manual_mark();
         }
         if let Some(ms) = self.settings.route.retention_ms() {
             execute = execute.retention(Duration::from_millis(ms));

@@ -6,6 +6,7 @@ use crate::world::{Act, Event, World};
 use hapax_client::{Ending, ExecuteError, Executed, Metadata, OutcomeClass, Raw, Token};
 use hapax_core::reply::{Ended, Granted, InDoubtReply, InFlight, Mismatch, Replayed, SpentReply};
 use hapax_core::{Ask, Blob, LogTime, Payload, Reply};
+use hapax_wire::version::{VERSION, VERSION_OLDEST};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -32,13 +33,24 @@ async fn each_ending_is_completed_under_its_class() {
             })
             .await
             .expect("ran");
-        assert!(executed.is_fresh());
+        assert_eq!(executed.is_fresh(), class == OutcomeClass::Success);
         assert_eq!(executed.outcome(), Some((class, &"gave".to_owned())));
         let complete = completes(&world).remove(0);
         assert_eq!((complete.token, complete.outcome.class), (Token::from(TOKEN), class));
         assert_eq!(complete.outcome.result, Payload::from("\"gave\""));
         assert_eq!(complete.outcome.metadata.content_type.as_deref(), Some("application/json"));
         assert_eq!(verbs(&world), ["claim", "complete"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_of_the_last_release_gets_a_claim_that_it_can_read() {
+    for (version, format) in [(VERSION_OLDEST, 1), (VERSION, 5)] {
+        let world = World::new(1, 1, hold);
+        *world.version.lock() = version;
+        let execute = execute(&world.default_client().await).queued_at(LogTime(1));
+        execute.run(|_| async { Done::Ok(Ending::Success(String::new())) }).await.expect("ran");
+        assert_eq!(world.calls()[0].request.ask.format(), format);
     }
 }
 

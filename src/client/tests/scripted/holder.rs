@@ -49,8 +49,9 @@ pub(crate) async fn holding(
     (world, client)
 }
 
+/// An execution whose work sets the mark.
 pub(crate) fn execute(client: &Client) -> Execute {
-    client.execute(address("t", "o", "k").expect("ok"), fingerprint::bytes(b"x"))
+    client.execute(address("t", "o", "k").expect("ok"), fingerprint::bytes(b"x")).manual_mark()
 }
 
 /// The verbs that arrived, by name.

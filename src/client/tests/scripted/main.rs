@@ -1,6 +1,8 @@
 //! The client against scripted nodes: what it sends, to whom, how often and when.
 
 mod concluding;
+#[cfg(feature = "testing")]
+mod defaults;
 mod examples;
 mod executing;
 #[cfg(feature = "tower")]

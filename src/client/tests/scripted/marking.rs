@@ -158,19 +158,17 @@ async fn a_marked_grant_whose_work_never_begins_is_released() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_earlier_cluster_and_a_slow_clock_get_the_mark_apart_and_are_asked_again_later() {
-    for code in [ErrorCode::Version, ErrorCode::TooLate] {
-        let refuses = move |seen: &Seen, _: &mut Model| {
-            matches!(&seen.request.ask, Ask::Claim(claim) if claim.mark).then(|| refuse(code, true))
-        };
-        let cluster = Cluster::new(refuses).await;
-        assert!(charge(cluster.client.clone()).await.expect("runs").is_fresh());
-        assert_eq!(verbs(&cluster.world), ["claim", "claim", "renew", "complete"]);
-        charge(cluster.client.clone()).await.expect("replayed");
-        sleep(LONG).await;
-        charge(cluster.client.clone()).await.expect("replayed");
-        assert_eq!(cluster.marks(), [true, false, false, true, false]);
-    }
+async fn a_slow_clock_gets_the_mark_apart_and_is_tried_again_later() {
+    let refuses = move |seen: &Seen, _: &mut Model| {
+        matches!(&seen.request.ask, Ask::Claim(claim) if claim.mark).then(|| refuse(ErrorCode::TooLate, true))
+    };
+    let cluster = Cluster::new(refuses).await;
+    assert!(charge(cluster.client.clone()).await.expect("runs").is_fresh());
+    assert_eq!(verbs(&cluster.world), ["claim", "claim", "renew", "complete"]);
+    charge(cluster.client.clone()).await.expect("replayed");
+    sleep(LONG).await;
+    charge(cluster.client.clone()).await.expect("replayed");
+    assert_eq!(cluster.marks(), [true, false, false, true, false]);
 }
 
 #[tokio::test(start_paused = true)]

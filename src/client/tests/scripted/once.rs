@@ -105,7 +105,10 @@ async fn a_worker_that_stalls_over_its_lease_is_told_and_what_it_writes_is_fence
     let (first, second) = (world.default_client().await, world.default_client().await);
     let lease = Duration::from_secs(3);
     let execute = |client: &Client| {
-        client.execute(address("t", "o", "k").expect("ok"), fingerprint::bytes(b"x")).lease(lease)
+        client
+            .execute(address("t", "o", "k").expect("ok"), fingerprint::bytes(b"x"))
+            .lease(lease)
+            .manual_mark()
     };
     // Whatever the workers write to keeps the highest token that it has seen.
     let fence = Arc::new(Mutex::new(Token::NONE));
@@ -163,7 +166,7 @@ async fn callers_that_drop_their_work_leave_no_key_running_twice_either() {
                     *effects.lock().entry(key).or_default() += 1;
                     Ok::<_, Infallible>(Ending::Success(key))
                 };
-                let execute = client.execute(address, fingerprint::of(&key).expect("json"));
+                let execute = client.execute(address, fingerprint::of(&key).expect("json")).manual_mark();
                 drop(tokio::time::timeout(patience, execute.cancel_with_caller().run(work)).await);
             });
         }

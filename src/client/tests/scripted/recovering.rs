@@ -49,7 +49,7 @@ fn outcome(executed: &Executed<String>) -> Option<(OutcomeClass, &str)> {
 async fn a_retry_gets_what_the_lookup_finds_once_the_doubt_is_old_enough() {
     for (found, name, expected) in [
         (success("found"), "replayed", Some((OutcomeClass::Success, "found"))),
-        (Ok(Finding::Rejected("declined".into())), "replayed", Some((OutcomeClass::Rejected, "declined"))),
+        (Ok(Finding::Rejected("declined".into())), "rejected", Some((OutcomeClass::Rejected, "declined"))),
         (success(&"x".repeat(300_000)), "replayed_without_result", None),
         (Ok(Finding::NothingHappened), "fresh", Some((OutcomeClass::Success, "again"))),
         (Ok(Finding::Unknown), "in_doubt", None),

@@ -46,7 +46,7 @@ async fn an_entity_only_moves_forwards_whatever_the_cache_has() {
     let revisions = client.revisions(entity()).await.expect("answered");
     assert_eq!(revisions, Some(Revisions { last: 8, current: Some(8), floor: Some(7) }));
     let plain = client.execute(entity(), fingerprint::bytes(b"change")).run(succeed).await.expect("answered");
-    assert!(matches!(plain, Executed::Mismatch(it) if it.fields == ["revision"]));
+    assert!(matches!(plain, Executed::Mismatch(it) if it.revision));
 }
 
 #[tokio::test]

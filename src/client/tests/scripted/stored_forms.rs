@@ -19,7 +19,7 @@ fn fingerprints_keep_their_values() {
     let found = [
         fingerprint::bytes(b"12.34 EUR"),
         fingerprint::json(body).unwrap(),
-        fingerprint::of(&(1234_u64, "EUR", 0.1_f64, Some(true))).unwrap(),
+        fingerprint::of(&(1234_u64, "EUR", 0.1_f64, Some(true))).unwrap().fingerprint,
         fingerprint::json_fields(body, &[("amount", "/amount"), ("currency", "/currency")])
             .unwrap()
             .fingerprint,
@@ -40,7 +40,7 @@ fn exact_fingerprints_keep_their_values() {
     let body = br#"{"amount": 1.000000000000000001, "id": 12345678901234567890123}"#;
     let prints = [Print::json(body).unwrap(), Print::json_fields(body, &[("amount", "/amount")]).unwrap()];
     let found: Vec<String> =
-        prints.iter().flat_map(|it| [it.fingerprint.clone(), it.to_get()]).map(printed).collect();
+        prints.iter().flat_map(|it| [it.fingerprint, it.to_get()]).map(printed).collect();
     let expected = [
         "2 c7dc6bef0a1d3082c179cfd590c65f16207f162a04ffdc2ddab3dc418e14af92",
         "2 c7dc6bef0a1d3082c179cfd590c65f16207f162a04ffdc2ddab3dc418e14af92",

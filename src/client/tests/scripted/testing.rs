@@ -19,7 +19,7 @@ fn claim() -> ClaimRequest {
 }
 
 fn claim_of(address: Address) -> ClaimRequest {
-    ClaimRequest::new(address).fingerprint(fingerprint::bytes(b"12.34 EUR"))
+    ClaimRequest::new(address).fingerprint(fingerprint::bytes(b"12.34 EUR")).manual_mark()
 }
 
 async fn granted(client: &Client) -> Token {

@@ -163,7 +163,7 @@ async fn every_node_is_asked_how_it_is() {
 async fn spans_without_end_do_not_overflow() {
     let (_world, client) = modelled().await;
     let client = client.within(Duration::MAX);
-    grant(&client, "k").await;
+    client.claim(claim("k").fingerprint(fingerprint::bytes(b"x")).manual_mark()).await.expect("granted");
     let replied = client.claim(claim("k").fingerprint(fingerprint::bytes(b"x")).wait(Duration::MAX)).await;
     assert!(
         matches!(replied.expect("answered").reply, ClaimReply::Granted(_)),

@@ -134,7 +134,10 @@ async fn worker() -> Result<()> {
         let event = ask(&mut stream, "next").await?;
         let (entity, revision) = event.split_once(' ').context("an event")?;
         let execute = client.execute(address("acme", "sync", entity)?, fingerprint::bytes(event.as_bytes()));
-        let execute = execute.lease(Duration::from_secs(3)).revision(Revision::new(revision.parse()?, None)?);
+        let execute = execute
+            .lease(Duration::from_secs(3))
+            .manual_mark()
+            .revision(Revision::new(revision.parse()?, None)?);
         let work = async |run: hapax_client::Execution| {
             ask(&mut stream, "begin").await?;
             run.mark().await?;

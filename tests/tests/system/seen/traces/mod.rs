@@ -44,7 +44,7 @@ fn get(key: &str) -> Result<GetAsk> {
 
 async fn execute(client: &Client, key: &str) -> Result<Executed<String>> {
     let work = |run: Execution| async move { run.mark().await.map(|()| Ending::Success(SECRET.to_owned())) };
-    let execute = client.execute(charge(key)?, fingerprint::bytes(b"12.34"));
+    let execute = client.execute(charge(key)?, fingerprint::bytes(b"12.34")).manual_mark();
     Ok(execute.run::<_, HoldError, _, _>(work).await?)
 }
 
