@@ -210,7 +210,10 @@ func (p *player) send(c *hapax.Client, verb string, m members) (reply string, an
 	switch a := p.address(m); verb {
 	case "claim":
 		wait := cmp.Or(m.Wait, new(millis)).duration()
-		claimed, err := c.Claim(bg, a, hapax.ClaimParams{Request: m.Request, Wait: wait, Revision: m.Revision, Expect: m.Expect})
+		claimed, err := c.Claim(bg, a, hapax.ClaimParams{
+			Request: m.Request, Wait: wait, Revision: m.Revision, Expect: m.Expect,
+			ManualMark: m.Mark != nil && !*m.Mark,
+		})
 		if claimed.Grant == nil {
 			return "replayed", nil, err
 		}
@@ -260,7 +263,11 @@ func (p *player) execute(s step) {
 		runs++
 		return p.work(ctx, run, m.Work, begun)
 	}
-	done, err := hapax.Execute(bg, p.client(m), operation, p.address(m).Key, p.value(m.Request), work, opts...)
+	request := p.value(m.Request)
+	if request == nil {
+		request = m.Request // A nil request is a mistake, so null is raw JSON.
+	}
+	done, err := hapax.Execute(bg, p.client(m), operation, p.address(m).Key, request, work, opts...)
 
 	testkit.Equal(t, runs, wantRuns)
 	if (err == nil) != (s.Error == "") {

@@ -32,7 +32,8 @@ var (
 	ErrRevisionConflict = errors.New("hapax: revision conflict")
 	// ErrTryAgain means that the work returned [NothingHappened].
 	ErrTryAgain = errors.New("hapax: try again")
-	// ErrUnavailable means that no node answered in time. From [Execute], it means that this call did not run the work.
+	// ErrUnavailable means that no node answered in time, or with the field "gap" that the key's record may be lost.
+	// From [Execute], it means that this call did not run the work.
 	ErrUnavailable = errors.New("hapax: unavailable")
 )
 
@@ -87,13 +88,13 @@ func (e *Error) Is(target error) bool {
 }
 
 // Reject returns the error with which work refuses for good, as for a declined card. Every caller then gets [ErrRejected]
-// with this result. It may be wrapped, but it does not count if it is joined with an error of another kind.
+// with this result. It may be wrapped, but it does not count inside a joined error.
 func Reject(result any) error {
 	return &ending.Rejection{Result: result}
 }
 
 // NothingHappened returns the error with which work vouches that it had no effect, so that the next caller runs it.
-// Operators see the reason. It may be wrapped, but it does not count if it is joined with an error of another kind.
+// Operators see the reason. It may be wrapped, but it does not count inside a joined error.
 func NothingHappened(reason string) error {
 	return &ending.NothingHappened{Reason: reason}
 }

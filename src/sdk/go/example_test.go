@@ -32,7 +32,7 @@ var (
 type Receipt struct{ Number int }
 
 func ExampleError() {
-	done, err := hapax.Execute(ctx, client, "payments.charge", order.ID, order, charge, hapax.ExactRequest())
+	done, err := hapax.Execute(ctx, client, "payments.charge", order.ID, order, charge)
 	var e *hapax.Error
 	switch {
 	case err == nil:
@@ -61,13 +61,12 @@ func ExampleRun_Checkpoint() {
 		}
 		return page, nil
 	}
-	done, err := hapax.Execute(ctx, client, "payments.refund", order.ID, order, refund, hapax.ExactRequest(), hapax.ManualMark())
+	done, err := hapax.Execute(ctx, client, "payments.refund", order.ID, order, refund, hapax.ManualMark())
 	log.Print(done.Value, err)
 }
 
 func ExampleRevision() {
-	_, err := hapax.Execute(ctx, client, "subscriptions.sync", event.Subscription, event, apply,
-		hapax.ExactRequest(), hapax.Revision(event.Sequence))
+	_, err := hapax.Execute(ctx, client, "subscriptions.sync", event.Subscription, event, apply, hapax.Revision(event.Sequence))
 	if errors.Is(err, hapax.ErrSuperseded) {
 		err = nil // The event came late: acknowledge it.
 	}
@@ -82,8 +81,7 @@ func ExampleRecover() {
 		}
 		return receipt, err
 	}
-	done, err := hapax.Execute(ctx, client, "payments.charge", order.ID, order, charge,
-		hapax.ExactRequest(), hapax.Recover(15*time.Minute, askBank))
+	done, err := hapax.Execute(ctx, client, "payments.charge", order.ID, order, charge, hapax.Recover(15*time.Minute, askBank))
 	log.Print(done.Value, err)
 }
 

@@ -20,15 +20,17 @@ const (
 
 // Executed is the result of [Execute].
 type Executed[T any] struct {
-	// Value is what the work returned. It is also set with ErrUnrecorded and ErrLostLease, if Error.Outcome is OutcomeSuccess.
+	// Value is what the work returned, with the JSON form in each interface, as in a replay.
+	// It is also set with ErrUnrecorded and ErrLostLease, if Error.Outcome is OutcomeSuccess.
 	Value T
-	// Replayed is true if the work did not run in this call.
+	// Replayed is true if the work has succeeded in an earlier call.
 	Replayed bool
 }
 
 // Execute runs work once for the key, or returns what it returned before. The same key with another request is [ErrMismatch].
 //
 // Request and result are a []byte, or values that encoding/json writes without loss. The key may hold any bytes.
+// The request must not be nil or empty. Its types and its fields with the tag `json:"-"` are compared too.
 //
 // Execute claims and marks the key, calls work on the calling goroutine, and records how it ended:
 //   - With a result or [Reject], the key is completed.
@@ -74,6 +76,9 @@ func Execute[T any](
 		held.Fail(reason)
 		return Executed[T]{}, &Error{Reply: "unrecorded", Detail: reason, Cause: success.err}
 	}
+	if success.result != nil && success.result.JSON {
+		value = exact.AsReplayed(value)
+	}
 	return Executed[T]{Value: value}, e.complete(held, success)
 }
 
@@ -92,15 +97,24 @@ func checkResultType(t reflect.Type, o *options) error {
 	return nil
 }
 
+const ranBefore = "it ran before"
+
+// refusalOf returns the error for a stored outcome, or nil for a success.
+func refusalOf(stored *wire.Reply) error {
+	if outcome := Outcome(stored.Outcome); outcome != OutcomeSuccess {
+		return &Error{Reply: "rejected", Detail: ranBefore, Outcome: outcome, Result: resultOf(stored)}
+	}
+	return nil
+}
+
 func replay[T any](stored *wire.Reply) (Executed[T], error) {
-	const detail = "it ran before"
-	outcome, result := Outcome(stored.Outcome), resultOf(stored)
-	if outcome != OutcomeSuccess {
-		return Executed[T]{Replayed: true}, &Error{Reply: "rejected", Detail: detail, Outcome: outcome, Result: result}
+	if err := refusalOf(stored); err != nil {
+		return Executed[T]{}, err
 	}
 	var value T
+	result := resultOf(stored)
 	if err := result.Decode(&value); err != nil {
-		return Executed[T]{Replayed: true}, &Error{Reply: "spent", Detail: detail, Outcome: outcome, Result: result, Cause: err}
+		return Executed[T]{Replayed: true}, &Error{Reply: "spent", Detail: ranBefore, Outcome: OutcomeSuccess, Result: result, Cause: err}
 	}
 	return Executed[T]{Value: value, Replayed: true}, nil
 }
@@ -118,6 +132,8 @@ func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, erro
 	if err != nil {
 		return nil, nil, err
 	}
+	lease.NoteClaim(ctx)
+
 	deadline := time.Now()
 	nested := lease.IsHeld(ctx, e.address)
 	if !nested {
@@ -180,11 +196,11 @@ func (e execution) fail(held *lease.Lease, err error) error {
 		held.Release(nothing.Reason)
 		return &Error{Reply: "try_again", Cause: err}
 	}
-	if ending.Matches[*ending.Rejection](err, e.rejected) {
+	if ending.Matches(err, e.rejected) {
 		return e.reject(held, map[string]string{"error": typeName(err), "message": wire.Clip(err.Error(), maxRefusalText)}, err)
 	}
 	reason := fmt.Sprintf("the work returned %T", err) // Not its text, which may hold secrets.
-	if ending.Matches[*ending.NothingHappened](err, e.retryable) {
+	if ending.Matches(err, e.retryable) {
 		held.Release(reason + ", which is retryable")
 		return err
 	}

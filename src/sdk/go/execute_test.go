@@ -110,7 +110,7 @@ func TestEndings(t *testing.T) {
 		state     hapax.State
 	}{
 		"wrapped":          {nil, fmt.Errorf("bank: %w", nothing), hapax.ErrTryAgain, hapax.StateOpen},
-		"joined, all":      {nil, errors.Join(nothing, nothing), hapax.ErrTryAgain, hapax.StateOpen},
+		"joined, all":      {nil, errors.Join(nothing, nothing), nothing, hapax.StateInDoubt},
 		"joined, one":      {nil, errors.Join(nothing, errBroken), errBroken, hapax.StateInDoubt},
 		"joined rejection": {nil, errors.Join(errBroken, hapax.Reject(1)), errBroken, hapax.StateInDoubt},
 		"long reason":      {nil, hapax.NothingHappened("\xff" + strings.Repeat("😀", 200)), hapax.ErrTryAgain, hapax.StateOpen},
@@ -180,4 +180,44 @@ func TestFieldsNameWhatDiffers(t *testing.T) {
 func TestTheZeroTimeIsNoFirstSent(t *testing.T) {
 	err := errorOf(execute(testkit.Client(t, hapax.Config{}), "k", 1, 7, nil, hapax.FirstSent(time.Time{})))
 	testkit.Equal(t, asError(t, err).Reply, "invalid")
+}
+
+func TestAKeyOfAMissingIDIsRefusedBeforeTheWork(t *testing.T) {
+	c, order := testkit.Client(t, hapax.Config{}), map[string]any{}
+	for _, key := range []string{"", "undefined", "m1:null", "00000000-0000-0000-0000-000000000000", fmt.Sprint("m1:", order["id"])} {
+		var bank ledger
+		err := bank.pay(c, key, 1, nil)
+		testkit.Equal(t, []any{key, bank.effects}, []any{key, 0})
+		testkit.Equal(t, asError(t, err).Fields, []string{"key"})
+	}
+}
+
+func TestAGapIsAnAnswer(t *testing.T) {
+	c, _, relay := relayed(t, hapax.Config{Timeout: 3 * time.Second}, func(*testkit.Call) *testkit.Answer {
+		return testkit.Problem(503, "unavailable", true).With("field", "gap").With("detail", "records may be lost")
+	})
+	err := asError(t, executeNothing(bg, t, c))
+	testkit.Equal(t, []any{err.Reply, err.Detail, err.Fields}, []any{"unavailable", "records may be lost", []string{"gap"}})
+	testkit.Equal(t, relay.Verbs(), []string{"claim+mark"})
+}
+
+func TestAMemberThatTheNodesDoNotKnowNamesTheUpgrade(t *testing.T) {
+	c, _, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
+		call.Body["of_a_later_release"] = 1
+		return call.Forward()
+	})
+	testkit.Equal(t, strings.Contains(executeNothing(bg, t, c).Error(), "upgrade the nodes first"), true)
+	testkit.Equal(t, relay.Verbs(), []string{"claim+mark"})
+}
+
+func TestAMessageThatIsOlderThanTheMemoryIsInDoubt(t *testing.T) {
+	var bank ledger
+	c, old := testkit.Client(t, hapax.Config{}), hapax.QueuedAt(time.Now().AddDate(0, -1, 0))
+	testkit.Is(t, bank.pay(c, "forgotten", 1, nil, old), hapax.ErrInDoubt)
+	testkit.Equal(t, bank.effects, 0)
+
+	testkit.Is(t, bank.pay(c, "new", 1, nil, hapax.QueuedAt(time.Now())), nil)
+	testkit.Is(t, bank.pay(c, "new", 1, nil, old), nil)
+	testkit.Is(t, bank.pay(c, "undated", 1, nil, hapax.QueuedAt(time.UnixMilli(-1))), nil)
+	testkit.Equal(t, bank.effects, 2)
 }

@@ -69,7 +69,7 @@ func TestACancelledCallerLeavesNoDoubt(t *testing.T) {
 					late.cancelled.Store(true)
 					return call.Forward()
 				case at == "in a mark apart" && call.Verb == "claim":
-					return testkit.Problem(http.StatusServiceUnavailable, "version", true)
+					return testkit.Problem(http.StatusConflict, "too_late", true)
 				case at != "before the grant":
 					testkit.Equal(t, call.Forward().Body["marked"], any(true))
 				}
@@ -239,7 +239,7 @@ func TestAReleaseIsRepeatedOnlyAfterATransientRefusal(t *testing.T) {
 		verbs  []string
 	}{
 		"forbidden": {http.StatusForbidden, hapax.StateClaimed, []string{"claim+mark", "release"}},
-		"version":   {http.StatusServiceUnavailable, hapax.StateOpen, []string{"claim+mark", "release", "release"}},
+		"quota":     {http.StatusTooManyRequests, hapax.StateOpen, []string{"claim+mark", "release", "release"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {

@@ -24,7 +24,7 @@ func (e aggregate) Error() string        { return "several errors" }
 func (e aggregate) Errors() []error      { return e }
 func (e aggregate) Is(target error) bool { return slices.Contains(e, target) }
 
-func TestAPredicateMustHoldForEveryJoinedError(t *testing.T) {
+func TestAPredicateDoesNotJudgeJoinedErrors(t *testing.T) {
 	errRefused, timeout := errors.New("refused"), context.DeadlineExceeded
 	match := func(err error) bool { return errors.Is(err, errRefused) || errors.As(err, new(invalidFields)) }
 	for state, opt := range map[hapax.State]hapax.Option{hapax.StateOpen: hapax.Retryable(match), hapax.StateCompleted: hapax.Rejected(match)} {
@@ -41,13 +41,41 @@ func TestAPredicateMustHoldForEveryJoinedError(t *testing.T) {
 			"older package":    {aggregate{errRefused, timeout}, hapax.StateInDoubt},
 			"parts, joined":    {errors.Join(invalidFields{errBroken}, timeout), hapax.StateInDoubt},
 			"wrapped":          {fmt.Errorf("pay: %w", errRefused), state},
-			"all match":        {errors.Join(errRefused, fmt.Errorf("fee: %w", errRefused)), state},
-			"with the SDK's":   {errors.Join(errRefused, own), state},
+			"all match":        {errors.Join(errRefused, fmt.Errorf("fee: %w", errRefused)), hapax.StateInDoubt},
+			"beside a success": {errors.Join(nil, errRefused), hapax.StateInDoubt},
+			"with the SDK's":   {errors.Join(errRefused, own), hapax.StateInDoubt},
 			"error with parts": {invalidFields{errBroken, errBroken}, state},
 		} {
 			execute(c, name, 1, 0, test.err, opt)
 			testkit.Equal(t, []any{name, record(t, c, name).State}, []any{name, test.want})
 		}
+	}
+}
+
+// firstOf joins errors, and unwraps to the first.
+type firstOf []error
+
+func (e firstOf) Error() string   { return "several errors" }
+func (e firstOf) Errors() []error { return e }
+func (e firstOf) Unwrap() error   { return e[0] }
+
+func TestOneStepDoesNotVouchForAnother(t *testing.T) {
+	c := testkit.Client(t, hapax.Config{})
+	var charged error
+	noFee := hapax.NothingHappened("the fee's bank is closed")
+	for name, err := range map[string]error{
+		"beside a success":  errors.Join(charged, noFee),
+		"wrapped":           fmt.Errorf("pay: %w", errors.Join(charged, noFee)),
+		"a refusal":         errors.Join(charged, hapax.Reject("no fee")),
+		"unwraps the first": firstOf{noFee, errBroken},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var bank ledger
+			bank.pay(c, name, 1, err)
+			retry := bank.pay(c, name, 1, nil)
+			testkit.Equal(t, bank.effects, 1)
+			testkit.Is(t, retry, hapax.ErrInDoubt)
+		})
 	}
 }
 

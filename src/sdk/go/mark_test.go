@@ -2,7 +2,6 @@ package hapax_test
 
 import (
 	"context"
-	"net/http"
 	"testing"
 
 	"hapax"
@@ -42,8 +41,9 @@ func TestAnExecutionIsTwoWrites(t *testing.T) {
 func TestManualMarkAndClaimAskForNoMark(t *testing.T) {
 	c, _, relay := relayed(t, hapax.Config{}, (*testkit.Call).Forward)
 	testkit.Is(t, errorOf(execute(c, "a", 1, 7, nil, hapax.ManualMark())), nil)
-	testkit.Is(t, errorOf(c.Claim(bg, hapax.Address{Operation: operation, Key: "b"}, hapax.ClaimParams{})), nil)
+	testkit.Is(t, errorOf(c.Claim(bg, hapax.Address{Operation: operation, Key: "b"}, hapax.ClaimParams{Request: 1})), nil)
 	testkit.Equal(t, relay.Verbs(), []string{"claim", "complete", "claim"})
+	testkit.Equal(t, []any{relay.Calls()[0].Body["mark"], relay.Calls()[2].Body["mark"]}, []any{false, nil})
 }
 
 func TestALostGrantIsRecoveredWithItsMark(t *testing.T) {
@@ -71,35 +71,19 @@ func TestAMarkedGrantWithLittleLeaseLeftIsRenewedBeforeTheWork(t *testing.T) {
 	testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "renew", "complete"})
 }
 
-func TestARefusedMarkIsSetApart(t *testing.T) {
-	for name, refuse := range map[string]func(*testkit.Call) *testkit.Answer{
-		"old nodes": func(*testkit.Call) *testkit.Answer {
-			return testkit.Problem(http.StatusBadRequest, "invalid", true).With("field", "mark")
-		},
-		"some old nodes": func(*testkit.Call) *testkit.Answer {
-			return testkit.Problem(http.StatusServiceUnavailable, "version", true)
-		},
-		"slow clock": func(call *testkit.Call) *testkit.Answer {
+func TestASlowClockMarksApart(t *testing.T) {
+	c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
+		if call.Verb == "claim" && call.Marks() {
 			call.Body["not_after_ms"] = call.Body["not_after_ms"].(float64) - 3_600_000
-			return call.Forward()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c, direct, relay := relayed(t, hapax.Config{}, func(call *testkit.Call) *testkit.Answer {
-				if call.Verb == "claim" && call.Marks() {
-					return refuse(call)
-				}
-				return call.Forward()
-			})
-			executeMarked(t, c, direct, "a")
-			executeMarked(t, c, direct, "b")
-			testkit.Is(t, c.Shutdown(bg), nil)
-			want := []string{"claim+mark", "claim", "renew+mark", "complete", "claim", "renew+mark", "complete"}
-			testkit.Equal(t, relay.Verbs(), want)
-			marking, plain := relay.Calls()[0].Body, relay.Calls()[1].Body
-			testkit.Equal(t, []any{plain["nonce"], plain["not_after_ms"]}, []any{marking["nonce"], nil})
-		})
-	}
+		}
+		return call.Forward()
+	})
+	executeMarked(t, c, direct, "a")
+	executeMarked(t, c, direct, "b")
+	testkit.Is(t, c.Shutdown(bg), nil)
+	testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "claim", "renew+mark", "complete", "claim", "renew+mark", "complete"})
+	marking, plain := relay.Calls()[0].Body, relay.Calls()[1].Body
+	testkit.Equal(t, []any{plain["nonce"], plain["mark"], plain["not_after_ms"]}, []any{marking["nonce"], false, nil})
 }
 
 func TestAWaiterMarksApart(t *testing.T) {
@@ -122,5 +106,5 @@ func TestAWaiterMarksApart(t *testing.T) {
 	executeMarked(t, c, direct, "k")
 	testkit.Equal(t, relay.Verbs(), []string{"claim+mark", "claim", "renew+mark", "complete"})
 	marking, plain := relay.Calls()[0].Body, relay.Calls()[1].Body
-	testkit.Equal(t, []any{plain["nonce"], plain["not_after_ms"], plain["wait_ms"]}, []any{marking["nonce"], nil, 5000.0})
+	testkit.Equal(t, []any{plain["nonce"], plain["not_after_ms"], plain["wait_ms"], plain["mark"]}, []any{marking["nonce"], nil, 5000.0, false})
 }

@@ -60,8 +60,8 @@ func ManualMark() Option { return func(o *options) { o.manualMark = true } }
 // Fields chooses the parts of the request that count, as names with a JSON pointer each.
 func Fields(pointers map[string]string) Option { return func(o *options) { o.claim.Fields = pointers } }
 
-// ExactRequest also compares what JSON leaves out of a request: the name of its type, those of the named types in its interfaces,
-// and fields that are tagged `json:"-"` but not also `hapax:"-"`. Keys that were claimed without it still match.
+// ExactRequest puts the request's types and hidden fields into its fingerprint. They are compared without it too, so no new program
+// needs it. One that has it must keep it while its keys are remembered: without it, their retries get [ErrMismatch].
 func ExactRequest() Option { return func(o *options) { o.claim.ExactRequest = true } }
 
 // Label describes the claim to operators, in at most 256 bytes.
@@ -80,12 +80,16 @@ func FirstSent(t time.Time) Option {
 // [Revision].
 func FirstSentFromKey() Option { return func(o *options) { o.claim.FirstSentFromKey = true } }
 
+// QueuedAt states when a broker took the message that asks for the work. If that is longer ago than the cluster remembers keys, and
+// the key has no record, it is in doubt. The zero time states nothing.
+func QueuedAt(t time.Time) Option { return func(o *options) { o.claim.QueuedAt = t } }
+
 // Rejected makes the work's errors that match final refusals. The stored result is {"error": type, "message": text}.
-// Of joined errors, each must match.
+// A match inside a joined error does not count.
 func Rejected(match func(error) bool) Option { return func(o *options) { o.rejected = match } }
 
 // Retryable names the work's errors that mean that nothing happened. They release the key, and reach the caller unchanged.
-// Of joined errors, each must match. [Rejected] is asked first.
+// A match inside a joined error does not count. [Rejected] is asked first.
 func Retryable(match func(error) bool) Option { return func(o *options) { o.retryable = match } }
 
 // Recover resolves a key that has been in doubt for at least after, by the cluster's clock. Choose a time after which the first
@@ -94,8 +98,8 @@ func Retryable(match func(error) bool) Option { return func(o *options) { o.retr
 // With [Revision], it does so only for a doubt of that revision.
 //
 // The function finds out what happened. It returns the result, [Reject] or [NothingHappened].
-// The key stays in doubt after nil, false, an empty string, slice or map, an *http.Response that is not 2xx, any other error
-// or a panic. For work without a result, return &struct{}{}.
+// The key stays in doubt after nil, false, an empty string, slice or map, a zero struct, an *http.Response that is not 2xx,
+// any other error or a panic. For work without a result, return &struct{}{}.
 func Recover[T any](after time.Duration, lookup func(context.Context, Doubt) (*T, error)) Option {
 	return func(o *options) {
 		o.recoverAfter, o.lookup, o.lookupType = after, untyped(lookup), reflect.TypeFor[T]()

@@ -86,7 +86,7 @@ func untyped[T any](lookup func(context.Context, Doubt) (*T, error)) untypedLook
 		if exact.IsLazy(found.err) {
 			return nil, found.err
 		}
-		if _, isVoid := any(*value).(struct{}); !isVoid && isEmpty(found.result) {
+		if _, isVoid := any(*value).(struct{}); !isVoid && (isEmpty(found.result) || isZeroStruct(*value)) {
 			return nil, nil
 		}
 		return &found, nil
@@ -96,6 +96,12 @@ func untyped[T any](lookup func(context.Context, Doubt) (*T, error)) untypedLook
 // isEmpty reports whether r is what a search returns that has found nothing.
 func isEmpty(r *Result) bool {
 	return r != nil && (len(r.Data) == 0 || r.JSON && slices.Contains([]string{"null", "false", `""`, "[]", "{}"}, string(r.Data)))
+}
+
+// isZeroStruct reports whether value is what a query leaves in its target if no row matches.
+func isZeroStruct(value any) bool {
+	v := reflect.Indirect(reflect.ValueOf(value))
+	return v.Kind() == reflect.Struct && v.IsZero()
 }
 
 func (c *Client) resolver(after time.Duration, lookup untypedLookup, retention time.Duration) doubt.Resolver {

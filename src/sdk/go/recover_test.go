@@ -26,6 +26,7 @@ var findings = map[string]struct {
 	"empty bytes":    {found: pointer([]byte{}), want: hapax.ErrInDoubt},
 	"empty slice":    {found: pointer([]int{}), want: hapax.ErrInDoubt},
 	"empty map":      {found: pointer(map[string]int{}), want: hapax.ErrInDoubt},
+	"zero struct":    {found: pointer(Receipt{}), want: hapax.ErrInDoubt},
 	"404":            {found: pointer(&http.Response{StatusCode: 404}), want: hapax.ErrInDoubt},
 	"no result":      {found: pointer(struct{}{}), value: map[string]any{}},
 	"too large":      {found: pointer(strings.Repeat("x", 300_000)), want: hapax.ErrSpent},
@@ -34,7 +35,7 @@ var findings = map[string]struct {
 	"nil":            {want: hapax.ErrInDoubt},
 	"pointer to nil": {found: pointer((*int)(nil)), want: hapax.ErrInDoubt},
 	"error":          {found: pointer("partial"), err: errBroken, want: hapax.ErrInDoubt},
-	"joined":         {err: errors.Join(hapax.NothingHappened("one bank"), errBroken), want: hapax.ErrInDoubt},
+	"joined":         {err: errors.Join(nil, hapax.NothingHappened("one bank of two")), want: hapax.ErrInDoubt},
 	"lazy":           {found: pointer(func() {}), want: hapax.ErrInDoubt},
 	"panic":          {want: hapax.ErrInDoubt},
 	"overtaken":      {err: hapax.NothingHappened("stale"), value: "theirs"},
@@ -109,6 +110,6 @@ func TestReconcile(t *testing.T) {
 
 	counts, err = hapax.Reconcile(bg, c, operation, 0, lookup)
 	testkit.Is(t, err, nil)
-	testkit.Equal(t, counts, hapax.Counts{Completed: 4, Released: 1, Unknown: 8, Changed: 1, Failed: 4})
+	testkit.Equal(t, counts, hapax.Counts{Completed: 4, Released: 1, Unknown: 9, Changed: 1, Failed: 4})
 	checkFindings(t, c, below)
 }

@@ -2,7 +2,9 @@ package hapax
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -20,15 +22,22 @@ func (c *Client) claimBodies(operation string, p ClaimParams) ([]wire.Body, erro
 		return nil, err
 	}
 	data, isJSON := plain["request"].(json.RawMessage)
+	if err := p.checkRequest(data); err != nil {
+		return nil, err
+	}
 	if !isJSON {
 		return []wire.Body{plain}, nil
 	}
 	c.noteFields(operation, data, p.Fields)
 
+	description, err := exact.Describe(p.Request, p.counts, p.leadsToField)
+	if err != nil {
+		return nil, invalid("the request cannot be compared", err)
+	}
+	if description != nil {
+		plain["types"] = "go:" + wire.Digest(description)
+	}
 	if !p.ExactRequest {
-		exact.NameUnwritten(p.Request, p.counts, func(part string) {
-			c.wire().WarnOnce(operation, "requests that differ only in "+part+" count as the same: set ExactRequest")
-		})
 		return []wire.Body{plain}, nil
 	}
 
@@ -37,6 +46,22 @@ func (c *Client) claimBodies(operation string, p ClaimParams) ([]wire.Body, erro
 		return nil, invalid("the request cannot be compared", err)
 	}
 	return []wire.Body{withUnwritten(plain, unwritten, p.Fields), plain}, nil
+}
+
+// checkRequest refuses a request that would equal others by mistake. data is its JSON form, unless it is bytes.
+func (p ClaimParams) checkRequest(data []byte) error {
+	if raw, isBytes := p.Request.([]byte); isBytes && len(raw) == 0 || !isBytes && exact.IsEmpty(p.Request, data) {
+		return &Error{Reply: "invalid", Fields: []string{"request"}, Detail: "the request is nil or empty, so any retry would match: " +
+			`pass all that the work depends on. For work with nothing to compare, pass a constant such as json.RawMessage("null")`}
+	}
+
+	for _, pointer := range p.Fields {
+		if data != nil && !exact.MayHave(reflect.TypeOf(p.Request), pathOf(pointer)) {
+			detail := fmt.Sprintf("%T has no JSON member at %q of Fields: correct the pointer", p.Request, pointer)
+			return &Error{Reply: "invalid", Fields: []string{"fields"}, Detail: detail}
+		}
+	}
+	return nil
 }
 
 // withUnwritten returns a claim whose request also has what JSON leaves out. This form is frozen: fingerprints contain it.
@@ -63,6 +88,24 @@ func (p ClaimParams) counts(pointer string) bool {
 	return len(p.Fields) == 0
 }
 
+// leadsToField reports whether the part of the request at this pointer holds one that Fields has chosen.
+func (p ClaimParams) leadsToField(pointer string) bool {
+	for _, chosen := range p.Fields {
+		if strings.HasPrefix(chosen, pointer+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+func pathOf(pointer string) []string {
+	path := strings.Split(pointer, "/")[1:]
+	for i, token := range path {
+		path[i] = pointerUnescapes.Replace(token)
+	}
+	return path
+}
+
 // noteFields warns of a pointer that finds nothing: if it is misspelt, the part that it means is not compared.
 func (c *Client) noteFields(operation string, request []byte, fields map[string]string) {
 	var document any
@@ -75,11 +118,11 @@ func (c *Client) noteFields(operation string, request []byte, fields map[string]
 }
 
 func hasPointer(document any, pointer string) bool {
-	for _, token := range strings.Split(pointer, "/")[1:] {
+	for _, token := range pathOf(pointer) {
 		found := false
 		switch parent := document.(type) {
 		case map[string]any:
-			document, found = parent[pointerUnescapes.Replace(token)]
+			document, found = parent[token]
 		case []any:
 			if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(parent) {
 				document, found = parent[i], true

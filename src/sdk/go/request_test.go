@@ -1,13 +1,18 @@
 package hapax_test
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
+	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"hapax"
 	"hapax/internal/testkit"
+	"hapax/internal/wire"
 )
 
 type (
@@ -22,9 +27,14 @@ type (
 		Parent *transfer `json:"-"`
 		Trace  string    `json:"-" hapax:"-"`
 	}
+	command[T any] struct{ Op T }
+	unnamed        = struct {
+		Amount int
+		IBAN   string `json:"-"`
+	}
 )
 
-func TestExactRequestTellsApartWhatJSONDoesNot(t *testing.T) {
+func TestRequestsWithTheSameJSONAreToldApart(t *testing.T) {
 	c := testkit.Client(t, hapax.Config{})
 	onlyOp := map[string]string{"op": "/Op"}
 	for name, test := range map[string]struct {
@@ -45,21 +55,120 @@ func TestExactRequestTellsApartWhatJSONDoesNot(t *testing.T) {
 		"outside fields":  {booking{credit{10}, credit{1}}, booking{credit{10}, debit{2}}, onlyOp, nil},
 		"pointers":        {booking{Op: credit{10}}, &booking{Op: &credit{10}}, nil, nil},
 		"numbers":         {booking{Op: 1}, booking{Op: json.Number("1.0")}, nil, nil},
+		"anonymous":       {struct{ Op credit }{credit{10}}, struct{ Op debit }{debit{10}}, nil, hapax.ErrMismatch},
+		"generic":         {command[credit]{credit{10}}, command[debit]{debit{10}}, nil, hapax.ErrMismatch},
+		"around fields":   {credit{10}, debit{10}, map[string]string{"amount": "/Amount"}, hapax.ErrMismatch},
+		"unnamed, tagged": {unnamed{Amount: 1}, unnamed{Amount: 1, IBAN: "DE2"}, nil, hapax.ErrMismatch},
 		"left out":        {transfer{Trace: "a"}, transfer{Trace: "b"}, nil, nil},
 	} {
+		for prefix, form := range map[string]hapax.Option{"": hapax.Label(""), "exact, ": hapax.ExactRequest()} {
+			t.Run(prefix+name, func(t *testing.T) {
+				var bank ledger
+				opts := []hapax.Option{form, hapax.Fields(test.fields)}
+				testkit.Is(t, bank.pay(c, t.Name(), test.first, nil, opts...), nil)
+				testkit.Is(t, bank.pay(c, t.Name(), test.first, nil, opts...), nil)
+				testkit.Is(t, bank.pay(c, t.Name(), test.second, nil, opts...), test.want)
+				testkit.Equal(t, bank.effects, 1)
+			})
+		}
+	}
+}
+
+func TestAHiddenFieldWithoutAFormIsRefused(t *testing.T) {
+	c, cycle := testkit.Client(t, hapax.Config{}), new(transfer)
+	cycle.Parent = cycle
+	for _, request := range []any{cycle, transfer{Op: func() {}}} {
+		var bank ledger
+		err := asError(t, bank.pay(c, "k", request, nil))
+		testkit.Equal(t, []any{err.Reply, strings.Contains(err.Error(), `hapax:"-"`), bank.effects}, []any{"invalid", true, 0})
+	}
+}
+
+func TestTheContextAndTheLockOfARequestDoNotCount(t *testing.T) {
+	type params struct {
+		Amount  int
+		Context context.Context `json:"-"`
+		Lock    *sync.Mutex     `json:"-"`
+	}
+	var bank ledger
+	c := testkit.Client(t, hapax.Config{})
+	ctx, cancel := context.WithCancel(bg)
+	defer cancel()
+	testkit.Is(t, bank.pay(c, "k", params{5, ctx, new(sync.Mutex)}, nil), nil)
+	testkit.Is(t, bank.pay(c, "k", params{Amount: 5}, nil), nil)
+	testkit.Equal(t, bank.effects, 1)
+}
+
+func TestAMismatchOfTypesIsExplained(t *testing.T) {
+	c := testkit.Client(t, hapax.Config{})
+	testkit.Is(t, errorOf(execute(c, "k", credit{5}, 7, nil)), nil)
+	err := asError(t, errorOf(execute(c, "k", debit{5}, 7, nil)))
+	testkit.Equal(t, []any{err.Fields, strings.Contains(err.Detail, `json:"-"`)}, []any{[]string{"hapax:types:go"}, true})
+}
+
+func TestARecordWithoutTypesMatchesAnyType(t *testing.T) {
+	var bank ledger
+	c := testkit.Client(t, hapax.Config{})
+	testkit.Is(t, bank.pay(c, "k", json.RawMessage(`{"Amount":5}`), nil), nil)
+	testkit.Is(t, bank.pay(c, "k", credit{5}, nil), nil)
+	testkit.Equal(t, bank.effects, 1)
+}
+
+// Records keep this digest for as long as they last.
+func TestTheDigestOfTypesIsFrozen(t *testing.T) {
+	c, _, relay := relayed(t, hapax.Config{}, (*testkit.Call).Forward)
+	for key, test := range map[string]struct{ request, want any }{
+		"plain":   {map[string]any{"at": time.Unix(1, 0), "lines": []int{1}}, nil},
+		"named":   {&booking{Op: transfer{IBAN: "DE1"}}, `{"types":[" hapax_test.booking","/Op hapax_test.transfer"],"tagged":{"/Op/transfer.IBAN":"DE1"}}`},
+		"generic": {command[*credit]{&credit{}}, `{"types":[" hapax_test.command[hapax_test.credit]"],"tagged":{}}`},
+	} {
+		if description, ok := test.want.(string); ok {
+			test.want = "go:" + wire.Digest([]byte(description))
+		}
+		before := len(relay.Calls())
+		testkit.Is(t, errorOf(execute(c, key, test.request, 7, nil)), nil)
+		testkit.Equal(t, relay.Calls()[before].Body["types"], test.want)
+	}
+}
+
+func TestARequestThatSaysNothingIsRefused(t *testing.T) {
+	type optional struct {
+		Amount int     `json:",omitempty"`
+		To     *string `json:"to"`
+	}
+	c, order := testkit.Client(t, hapax.Config{}), map[string]any{"amount": 5}
+	for name, test := range map[string]struct {
+		request any
+		fields  map[string]string
+	}{
+		"nil":               {request: order["ammount"]},
+		"nil pointer":       {request: (*credit)(nil)},
+		"empty text":        {request: url.Values{}.Get("ammount")},
+		"empty bytes":       {request: []byte{}},
+		"empty raw JSON":    {request: json.RawMessage(nil)},
+		"empty list":        {request: []credit{}},
+		"empty map":         {request: map[string]any{}},
+		"only nil members":  {request: map[string]any{"amount": order["ammount"]}},
+		"only unset fields": {request: optional{}},
+		"no pointer finds":  {order, map[string]string{"amount": "/ammount"}},
+		"a misspelt field":  {booking{1, 2}, map[string]string{"op": "/Op", "note": "/note"}},
+	} {
 		t.Run(name, func(t *testing.T) {
-			opts := []hapax.Option{hapax.ExactRequest(), hapax.Fields(test.fields)}
-			testkit.Is(t, errorOf(execute(c, name, test.first, 7, nil, opts...)), nil)
-			testkit.Is(t, errorOf(execute(c, name, test.first, 7, nil, opts...)), nil)
-			testkit.Is(t, errorOf(execute(c, name, test.second, 7, nil, opts...)), test.want)
+			var bank ledger
+			err := bank.pay(c, name, test.request, nil, hapax.Fields(test.fields))
+			testkit.Equal(t, bank.effects, 0)
+			testkit.Equal(t, asError(t, err).Reply, "invalid")
 		})
 	}
 
-	cycle := new(transfer)
-	cycle.Parent = cycle
-	for _, request := range []any{cycle, transfer{Op: func() {}}} {
-		testkit.Equal(t, asError(t, errorOf(execute(c, "k", request, 7, nil, hapax.ExactRequest()))).Reply, "invalid")
+	for i, constant := range []any{struct{}{}, json.RawMessage("null"), 0, false, credit{}, transfer{IBAN: "DE1"}} {
+		testkit.Is(t, errorOf(execute(c, fmt.Sprint("k", i), constant, 7, nil)), nil)
 	}
+	unset := hapax.Fields(map[string]string{"op": "/Op", "amount": "/Note/Amount"})
+	testkit.Is(t, errorOf(execute(c, "unset", struct {
+		Op   int
+		Note *optional
+	}{Op: 1}, 7, nil, unset)), nil)
 }
 
 func TestExactRequestStillMatchesEarlierKeys(t *testing.T) {
@@ -80,20 +189,6 @@ func TestTheFormOfAnExactRequestIsFrozen(t *testing.T) {
 		"types":{"":"hapax_test.booking","/Op":"hapax_test.transfer"},"tagged":{"/Op/transfer.IBAN":"DE1"}}}`
 	testkit.Is(t, errorOf(execute(c, "k", json.RawMessage(form), 7, nil)), nil)
 	testkit.Is(t, errorOf(execute(c, "k", booking{Op: transfer{IBAN: "DE1"}}, 7, nil, hapax.ExactRequest())), nil)
-}
-
-func TestWhatIsNotComparedIsLoggedOnce(t *testing.T) {
-	var log testkit.Log
-	c := testkit.Client(t, hapax.Config{Logger: log.Logger()})
-	for _, request := range []any{credit{1}, booking{1, time.Now()}, transfer{Trace: "a"}} {
-		execute(c, "k", request, 7, nil)
-	}
-	testkit.Equal(t, log.Count("ExactRequest"), 0)
-
-	for range 2 {
-		execute(c, "k", booking{credit{1}, transfer{IBAN: "DE1"}}, 7, nil)
-	}
-	testkit.Equal(t, []int{log.Count("hapax_test.credit"), log.Count("transfer.IBAN"), log.Count("DE1")}, []int{1, 1, 0})
 }
 
 func TestNoErrorAdvisesToHideAFieldOfARequest(t *testing.T) {

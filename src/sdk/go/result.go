@@ -29,7 +29,8 @@ type Result struct {
 }
 
 // Decode reads the result into the value that target points to. A number in an interface becomes a json.Number.
-// A nil result, which was not stored, gives an error. So does a struct that lacks a stored member and has a field that is not stored.
+// A nil result, which was not stored, gives an error. So does a number or a boolean that is not stored, unless it is a pointer or
+// has omitempty, and a struct that lacks a stored member and has a field that is not stored.
 func (r *Result) Decode(target any) error {
 	if r == nil {
 		return errors.New("the result was not stored")

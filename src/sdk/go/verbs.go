@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"hapax/internal/exact"
+	"hapax/internal/lease"
 	"hapax/internal/wire"
 )
 
@@ -24,6 +25,7 @@ type ClaimParams struct {
 	Wait      time.Duration // at most a minute
 	Lease     time.Duration
 	FirstSent time.Time
+	QueuedAt  time.Time
 	Label     string
 	Value     string
 	Revision  *int64 // nil for a plain key
@@ -31,11 +33,13 @@ type ClaimParams struct {
 
 	FirstSentFromKey bool
 	ExactRequest     bool
+	// ManualMark lets the next caller take over a claim that lapses before [Client.Renew] has marked it. Otherwise it is in doubt.
+	ManualMark bool
 }
 
-// Claimed is the reply to a claim: a grant, or else the outcome of an earlier run.
+// Claimed is the reply to a claim: a grant, or else the success of an earlier run.
 type Claimed struct {
-	Grant   *Grant // nil if the work ran before
+	Grant   *Grant // nil if the work has succeeded before
 	Outcome Outcome
 	Result  *Result // nil if none is stored
 }
@@ -51,14 +55,20 @@ type Grant struct {
 	Previous   *int64          // the highest revision that has succeeded, or nil
 }
 
-// Claim claims a key. Unlike with [Execute], the caller must mark, renew and end the claim.
+// Claim claims a key. Unlike with [Execute], the caller must renew and end the claim.
+// If the work ran before and did not succeed, the error is [ErrRejected].
 func (c *Client) Claim(ctx context.Context, a Address, p ClaimParams) (Claimed, error) {
 	bodies, err := c.claimBodies(a.Operation, p)
 	if err != nil {
 		return Claimed{}, err
 	}
+	lease.NoteClaim(ctx)
+
 	var r *wire.Reply
 	for _, body := range bodies {
+		if p.ManualMark {
+			body["mark"] = false
+		}
 		if r, err = c.call(ctx, "claim", a, body.Add(wire.Body{"nonce": wire.Nonce()})); !errors.Is(err, ErrMismatch) {
 			break
 		}
@@ -67,7 +77,7 @@ func (c *Client) Claim(ctx context.Context, a Address, p ClaimParams) (Claimed, 
 		return Claimed{}, err
 	}
 	if r.Name != "granted" {
-		return Claimed{Outcome: Outcome(r.Outcome), Result: resultOf(r)}, nil
+		return Claimed{Outcome: Outcome(r.Outcome), Result: resultOf(r)}, refusalOf(r)
 	}
 	return Claimed{Grant: &Grant{
 		Token: r.Token, Attempt: r.Attempt, LeaseLeft: wire.Millis(r.LeaseLeftMS),
@@ -87,6 +97,9 @@ func (p ClaimParams) body() (wire.Body, error) {
 	}
 	if !p.FirstSent.IsZero() {
 		body["first_sent"] = p.FirstSent.UTC().Format(time.RFC3339Nano)
+	}
+	if ms := p.QueuedAt.UnixMilli(); ms > 0 { // Brokers write 0 or -1 for a message without a time.
+		body["queued_at_ms"] = ms
 	}
 	if p.FirstSentFromKey {
 		body["first_sent_from"] = "key"

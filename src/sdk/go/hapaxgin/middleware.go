@@ -2,12 +2,13 @@
 //
 //	router.POST("/charges", authenticate, hapaxgin.Middleware(client, hapaxgin.Caller(merchant)), charge)
 //
-// It takes all options of hapaxhttp, and is strict by default. hapaxhttp.Fail and hapaxhttp.RunFrom take the *gin.Context.
+// It takes all options of hapaxhttp. hapaxhttp.Fail and hapaxhttp.RunFrom take the *gin.Context.
 package hapaxgin
 
 import (
 	"context"
 	"net/http"
+	"sync"
 
 	"github.com/gin-gonic/gin"
 
@@ -33,34 +34,59 @@ func Middleware(client *hapax.Client, opts ...hapaxhttp.Option) gin.HandlerFunc 
 }
 
 // New returns a middleware that protects the handlers after it. [Caller] or hapaxhttp.OneCaller is required.
+//
+// At its first request, it checks the engine's routes. It refuses every request if the engine's Use has missed an unsafe route that
+// is not exempt, or if hapaxhttp.Recover would judge more than one route.
 func New(client *hapax.Client, opts ...hapaxhttp.Option) (gin.HandlerFunc, error) {
-	protect, err := hapaxhttp.New(client, append([]hapaxhttp.Option{hapaxhttp.Strict(true)}, opts...)...)
+	protect, err := hapaxhttp.New(client, opts...)
 	if err != nil {
 		return nil, err
 	}
-	protected := protect(http.HandlerFunc(runHandlers))
+	m := &middleware{protected: protect(http.HandlerFunc(runHandlers)).(protected)}
+	m.handler = m.serve
+	return m.handler, nil
+}
 
-	return func(c *gin.Context) {
-		current := &call{gin: c}
-		r := c.Request.Clone(context.WithValue(c.Request.Context(), callKey{}, current))
-		for _, param := range c.Params {
-			r.SetPathValue(param.Key, param.Value)
+// protected is the handler that a middleware of hapaxhttp returns.
+type protected interface {
+	http.Handler
+	Recovers() bool
+	Exempts(*http.Request) bool
+	Refuse(http.ResponseWriter, *http.Request, error)
+}
+
+type middleware struct {
+	protected protected
+	handler   gin.HandlerFunc // serve, as the engine has it
+
+	check   sync.Once
+	problem error // of the routes
+}
+
+func (m *middleware) serve(c *gin.Context) {
+	current := &call{gin: c}
+	r := c.Request.Clone(context.WithValue(c.Request.Context(), callKey{}, current))
+	for _, param := range c.Params {
+		r.SetPathValue(param.Key, param.Value)
+	}
+
+	// Gin goes on with the chain unless it is aborted, also after a panic that an outer handler recovers from.
+	isOver := false
+	defer func() {
+		if !isOver {
+			c.Abort()
 		}
+	}()
+	if m.check.Do(func() { m.problem = m.checkRoutes(c) }); m.problem != nil {
+		m.protected.Refuse(c.Writer, r, m.problem)
+		return
+	}
+	m.protected.ServeHTTP(c.Writer, r)
 
-		// Gin goes on with the chain unless it is aborted, also after a panic that an outer handler recovers from.
-		isOver := false
-		defer func() {
-			if !isOver {
-				c.Abort()
-			}
-		}()
-		protected.ServeHTTP(c.Writer, r)
-
-		isOver = current.writer != nil
-		if isOver && current.writer.Written() {
-			c.Writer.WriteHeaderNow()
-		}
-	}, nil
+	isOver = current.writer != nil
+	if isOver && current.writer.Written() {
+		c.Writer.WriteHeaderNow()
+	}
 }
 
 // Caller is hapaxhttp.Caller for a client that earlier handlers have noted in Gin's context.

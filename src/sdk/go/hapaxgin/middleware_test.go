@@ -1,6 +1,7 @@
 package hapaxgin_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -55,6 +56,8 @@ func post(router http.Handler, path, merchant string) *httptest.ResponseRecorder
 
 func TestHowAHandlerEnds(t *testing.T) {
 	nothing := hapax.NothingHappened("closed")
+	fees, work := testkit.Client(t, hapax.Config{}), func(context.Context, *hapax.Run) (int, error) { return 7, nil }
+	challenge := func(c *gin.Context) { c.Header("WWW-Authenticate", "Bearer"); c.Status(401) }
 	stream := func(c *gin.Context) { c.Stream(func(io.Writer) bool { c.SSEvent("paid", 1); return false }) }
 	for name, test := range map[string]struct {
 		handle gin.HandlerFunc
@@ -72,7 +75,11 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"nothing happened":          {func(c *gin.Context) { c.AbortWithError(503, nothing) }, []int{503, 503, 2}},
 		"one step did nothing":      {func(c *gin.Context) { c.Error(errBank); c.Error(nothing) }, []int{502, 409, 1}},
 		"nothing, with a body":      {func(c *gin.Context) { c.Error(nothing); c.JSON(503, 7) }, []int{503, 503, 2}},
-		"the bank's denial":         {func(c *gin.Context) { c.Error(errBank); c.JSON(401, 7) }, []int{401, 409, 1}},
+		"the bank's denial":         {func(c *gin.Context) { c.Error(errBank); c.JSON(401, 7) }, []int{401, 401, 1}},
+		"a denial without an error": {func(c *gin.Context) { c.JSON(403, 7) }, []int{403, 403, 1}},
+		"nothing, with a 4xx":       {func(c *gin.Context) { c.AbortWithError(403, nothing) }, []int{403, 403, 2}},
+		"a challenge":               {challenge, []int{401, 401, 2}},
+		"a challenge after Execute": {func(c *gin.Context) { hapax.Execute(c, fees, "fee", "k", 1, work); challenge(c) }, []int{401, 409, 1}},
 		"silence":                   {func(c *gin.Context) { c.Abort() }, []int{502, 409, 1}},
 		"Fail":                      {func(c *gin.Context) { hapaxhttp.Fail(c, errBank); c.Status(401) }, []int{401, 409, 1}},
 		"a quick 503":               {func(c *gin.Context) { c.Status(503) }, []int{503, 409, 1}},
@@ -111,7 +118,7 @@ func TestAPathWithoutARouteDoesNotUseUpItsKey(t *testing.T) {
 }
 
 func TestAnUnprotectedRequestIsLeftToOuterHandlers(t *testing.T) {
-	router := shop(t, hapaxhttp.Methods("PUT"))
+	router := shop(t, hapaxhttp.Exempt(func(*http.Request) bool { return true }))
 	router.POST("/silent", func(*gin.Context) {})
 	router.POST("/error", func(c *gin.Context) { c.Error(errBank) })
 	testkit.Equal(t, []int{post(router, "/silent", "m-1").Code, post(router, "/error", "m-1").Code}, []int{200, 502})
@@ -120,6 +127,6 @@ func TestAnUnprotectedRequestIsLeftToOuterHandlers(t *testing.T) {
 func TestFailFindsAMiddlewareAroundTheEngine(t *testing.T) {
 	router := gin.New()
 	router.POST("/", func(c *gin.Context) { hapaxhttp.Fail(c, errBank); c.Status(401) })
-	around := hapaxhttp.Middleware(testkit.Client(t, hapax.Config{}), hapaxhttp.Strict(true), hapaxhttp.OneCaller())(router)
+	around := hapaxhttp.Middleware(testkit.Client(t, hapax.Config{}), hapaxhttp.OneCaller())(router)
 	testkit.Equal(t, []int{post(around, "/", "").Code, post(around, "/", "").Code}, []int{401, 409})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"hapax/hapaxhttp"
+	"hapax/internal/ending"
 )
 
 const unwritten = -1
@@ -146,9 +147,9 @@ func (w *writer) reportFailure() {
 	}
 }
 
-// isRefusal reports whether the status stands although it comes with an error. A denial may be another service's.
+// isRefusal reports whether the status stands although it comes with an error.
 func (w *writer) isRefusal() bool {
-	return w.status/100 == 4 && w.status != http.StatusUnauthorized && w.status != http.StatusForbidden
+	return w.status/100 == 4 && ending.Find[*ending.NothingHappened](w.unansweredError()) == nil
 }
 
 func (w *writer) unansweredError() error {

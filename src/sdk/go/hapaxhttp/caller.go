@@ -1,50 +1,63 @@
 package hapaxhttp
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"hapax/internal/wire"
 )
 
-const (
-	maxCaller    = 63 // A longer name could equal the hash of another.
-	callerRemedy = "return the client's id from Caller, not what fmt prints of an object or a pointer"
-)
+const maxCaller = 63 // A longer name could equal the hash of another.
 
 // What fmt prints of values that are no ids.
 var (
 	printedNil     = regexp.MustCompile(`^(<nil>|%!\w\(<nil>\))$`)
-	printedObject  = regexp.MustCompile(`^(&?\{[^"]|&?map\[|%!\w\()`)
+	printedObject  = regexp.MustCompile(`^(\{[^"]|&?map\[|&?\w+\.[\w.\[\]]+\{|<\S+ Value>$)|[:=/ \[](\{[^"\s]\S* |map\[)|&\{|%!\w\(`)
 	printedAddress = regexp.MustCompile(`(^|[ :=({[])0x[0-9a-f]{9,12}($|[ ,)}\]])`)
 )
 
-func (c *config) tenantOf(r *http.Request) (tenant string, ok bool) {
+var (
+	bracedGUID = regexp.MustCompile(`^\{[[:xdigit:]-]{36}\}$`)
+	tokenPiece = regexp.MustCompile(`[A-Za-z0-9._-]+`)
+)
+
+// tenantOf returns the tenant of a request's caller, or else the refusal. The log never has the caller, which may hold secrets.
+func (c *config) tenantOf(r *http.Request) (string, *wire.Response) {
 	if c.oneCaller {
-		return c.tenant, true
+		return c.tenant, nil
 	}
+
 	caller := c.caller(r)
-	if strings.TrimSpace(caller) == "" || printedNil.MatchString(caller) || !c.mayBeStable(caller) {
-		return "", false
-	}
-	if !wire.IsName(caller, maxCaller) {
+	switch {
+	case strings.TrimSpace(caller) == "" || printedNil.MatchString(caller):
+		c.client.WarnOnce(c.operation, "a request is refused, since its caller is unknown: put the middleware inside authentication, "+
+			"and exempt public routes")
+		return "", noCaller()
+	case isPrinted(caller) || slices.ContainsFunc(tokenPiece.FindAllString(caller, -1), isExpiringJWT):
+		// A retry would come from another tenant, and run again.
+		c.client.WarnOnce(c.operation, "a request is refused, since its caller can change between tries: return the client's id "+
+			"from Caller, not a token that expires, or what fmt prints of an object or a pointer")
+		return "", unstableCaller()
+	case !wire.IsName(caller, maxCaller):
 		caller = wire.Digest([]byte(caller))
 	}
-	return c.tenant + "/" + caller, true
+	return c.tenant + "/" + caller, nil
 }
 
-// mayBeStable reports false for a caller with a memory address, which would give each try a tenant of its own.
-// A bare address could be an id, so only Strict refuses it. The log never has the caller, which may hold secrets.
-func (c *config) mayBeStable(caller string) bool {
-	isObject := printedObject.MatchString(caller)
-	hasAddress := (isObject || strings.HasPrefix(caller, "0x")) && printedAddress.MatchString(caller)
-	switch {
-	case hasAddress && (isObject || c.route.Strict):
-		c.client.WarnOnce(c.operation, "a caller with a memory address is refused: "+callerRemedy)
+func isPrinted(caller string) bool {
+	return printedObject.MatchString(caller) && !bracedGUID.MatchString(caller) || printedAddress.MatchString(caller)
+}
+
+func isExpiringJWT(piece string) bool {
+	parts := strings.Split(piece, ".")
+	if len(parts) != 3 {
 		return false
-	case hasAddress || isObject:
-		c.client.WarnOnce(c.operation, "if a caller's text changes between two tries, the request runs twice: "+callerRemedy)
 	}
-	return true
+	var claims map[string]json.RawMessage
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	return err == nil && json.Unmarshal(payload, &claims) == nil && claims["exp"] != nil
 }

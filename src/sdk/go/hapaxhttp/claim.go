@@ -33,8 +33,6 @@ func (e *exchange) protect() *wire.Response {
 		return nil
 	case reply != nil && reply.HTTP != nil:
 		return reply.HTTP
-	case e.route.isTooNew(err):
-		return e.refuse(ctx, wire.NewError("version", "an option needs nodes of 0.3.0: "+err.Error()))
 	case err != nil:
 		return e.refuse(ctx, err)
 	case reply.Name == "without_key":
@@ -106,7 +104,8 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 // claimOnce claims with a new nonce. Unless it waits, it may ask for the mark.
 func (e *exchange) claimOnce(ctx context.Context, body wire.Body, mayPass bool) (reply *wire.Reply, sent time.Time, err error) {
 	if body["wait_ms"] != nil {
-		body["nonce"], sent = wire.Nonce(), time.Now()
+		body["nonce"], body["mark"] = wire.Nonce(), false
+		sent = time.Now()
 		reply, err = e.client.Call(ctx, "http/claim", body, callTimeout)
 		return reply, sent, err
 	}

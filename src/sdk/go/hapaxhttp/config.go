@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,11 +21,12 @@ var outcomes = []Outcome{OutcomeSuccess, OutcomeRejected, OutcomeError, OutcomeR
 
 // route holds the options that the node applies.
 type route struct {
-	Strict             bool            `json:"strict,omitempty"`
+	Strict             bool            `json:"strict"`             // always true: a node of 0.3.0 guesses otherwise
 	KeyFrom            any             `json:"key_from,omitempty"` // a string, or a []string of several
 	FirstSentFrom      string          `json:"first_sent_from,omitempty"`
 	Required           bool            `json:"required"`
 	Webhook            Sender          `json:"webhook,omitempty"`
+	Secret             string          `json:"secret,omitempty"`
 	OnFailure          OnFailure       `json:"on_failure,omitempty"`
 	AnyPath            bool            `json:"any_path,omitempty"`
 	KeepBody           bool            `json:"keep_body,omitempty"`
@@ -36,10 +36,9 @@ type route struct {
 	KeepHeaders        []string        `json:"keep_headers,omitempty"`
 	DropHeaders        []string        `json:"drop_headers,omitempty"`
 	Outcomes           map[int]Outcome `json:"outcomes,omitempty"`
-	ShedWithinMS       *int64          `json:"shed_within_ms,omitempty"`
 }
 
-// config holds the checked options of a middleware. They do not change after newConfig.
+// config holds the checked options of a middleware, which do not change after newConfig, and what it learns of its place.
 type config struct {
 	client    *wire.Client
 	tenant    string
@@ -51,13 +50,15 @@ type config struct {
 	oneCaller bool
 	key       keySource
 
-	choseStrict  bool
+	// others has the rules for a key with a method outside of methods, if this route's key names an object. Otherwise it is nil.
+	others       *config
 	choseMethods bool
 
-	requestBytes int64
-	tooLarge     *wire.Response
-	verify       func(*http.Request, []byte) bool
-	refusal      func(*http.Request, Problem) *Response
+	requestBytes    int64
+	tooLarge        *wire.Response
+	verify          func(*http.Request, []byte) bool
+	verifiedByProxy bool
+	refusal         func(*http.Request, Problem) *Response
 
 	firstSentHeader string
 	firstSent       func(*http.Request, []byte) time.Time
@@ -73,8 +74,12 @@ type config struct {
 	bufferTimeout  time.Duration // after it, an incomplete response is a stream
 	handlerTimeout time.Duration // after it, only a stream's lease is renewed
 
-	problems      []error
-	warnedMethods sync.Map
+	problems []error
+
+	scope       *scope
+	wrapped     atomic.Pointer[string] // the name of the handler, if there is a lookup
+	hasServed   atomic.Bool
+	wrapsRouter atomic.Bool
 }
 
 func newConfig(client *hapax.Client, opts []Option) (*config, error) {
@@ -85,7 +90,7 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 		client:         (*wire.Client)(client),
 		tenant:         (*wire.Client)(client).Tenant(),
 		operation:      defaultOperation,
-		route:          route{Required: true},
+		route:          route{Strict: true, Required: true},
 		methods:        []string{http.MethodPost, http.MethodPatch},
 		requestBytes:   maxBody,
 		tooLarge:       tooLarge(),
@@ -100,23 +105,22 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 	c.parseFirstSentSource()
 	c.checkScope()
 	c.checkRoute()
+	c.checkWebhook()
 	if err := errors.Join(c.problems...); err != nil {
 		return nil, fmt.Errorf("hapaxhttp: %w", err)
+	}
+	if c.choseMethods && c.key.header == "" {
+		return c, c.addOthers()
 	}
 	return c, nil
 }
 
-var warnedOfStrict atomic.Bool
-
-// warnOfRisks logs the unsafe choices that are not errors, because released programs make them.
-func (c *config) warnOfRisks() {
-	if !c.choseStrict && !warnedOfStrict.Swap(true) {
-		c.client.Logger().Warn("hapax: Strict is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs " +
-			"again, and so does a PUT. Set Strict(true), or Strict(false) to keep this")
-	}
-	if c.route.Webhook != "" && c.lookup != nil && c.verify == nil {
-		c.client.WarnOnce(c.operation, "a webhook has Recover but no Verify: a forged delivery can release an event that was handled")
-	}
+// addOthers gives other methods the defaults. They may change the object that this route's key names many times.
+func (c *config) addOthers() (err error) {
+	c.others, err = newConfig((*hapax.Client)(c.client), []Option{Tenant(c.tenant), func(others *config) {
+		others.caller, others.oneCaller, others.refusal = c.caller, c.oneCaller, c.refusal
+	}})
+	return err
 }
 
 func (c *config) require(ok bool, format string, args ...any) {
@@ -146,6 +150,9 @@ func (c *config) checkScope() {
 	c.require(c.caller != nil || c.oneCaller, "Caller is required, or OneCaller if all clients may see each other's responses")
 	c.require(c.oneCaller || strings.Count(c.tenant, "/")+1 < wire.MaxTenantSegments,
 		"the tenant %q leaves no segment for the caller", c.tenant)
+	if c.lookup != nil && c.operation == defaultOperation {
+		c.problems = append(c.problems, errRecoverScope)
+	}
 	c.require(len(c.methods) > 0, "Methods is empty")
 	for _, method := range c.methods {
 		c.require(slices.Contains(unsafeMethods, method), "Methods: %q is not POST, PATCH, PUT or DELETE", method)
@@ -169,13 +176,6 @@ func (c *config) checkRoute() {
 		c.require(slices.Contains(outcomes, outcome), "Outcomes: %q is not success, rejected, error, release or in_doubt", outcome)
 		c.require(r.Webhook == "" || status/100 == 2 || outcome == OutcomeRelease || outcome == OutcomeInDoubt,
 			"Outcomes: %d must be release or in_doubt, since a webhook remembers only a 2xx", status)
-	}
-	c.require(r.Webhook != "" || !r.AnyPath && !r.KeepBody, "AnyPath and KeepBody apply only to a Webhook")
-	c.require(!r.KeepBody || c.verify != nil, "KeepBody needs Verify, or a forged delivery could read a response")
-	if r.Webhook != "" {
-		c.require(c.operation != defaultOperation, "Webhook needs an Operation of its own")
-		c.require(len(slices.Concat(r.Only, r.Ignore, r.FingerprintHeaders, r.KeepHeaders, r.DropHeaders)) == 0,
-			"Webhook cannot be combined with Only, Ignore, FingerprintHeaders, KeepHeaders or DropHeaders")
 	}
 }
 

@@ -3,6 +3,7 @@ package hapaxhttp_test
 import (
 	"fmt"
 	"net/http"
+	"os"
 
 	"hapax"
 	"hapax/hapaxhttp"
@@ -13,7 +14,6 @@ var (
 	client                   *hapax.Client
 	mux                      *http.ServeMux
 	merchant                 func(*http.Request) string
-	isSigned                 func(*http.Request, []byte) bool
 	limiter                  interface{ Allow() bool }
 	tx                       interface{ Commit() error }
 	w                        http.ResponseWriter
@@ -23,19 +23,19 @@ var (
 )
 
 func ExampleMiddleware() {
-	strict, caller := hapaxhttp.Strict(true), hapaxhttp.Caller(merchant)
-	mux.Handle("POST /charges", hapaxhttp.Middleware(client, strict, caller)(charges))
-	mux.Handle("POST /refunds/{id}", hapaxhttp.Middleware(client, strict, caller,
+	caller := hapaxhttp.Caller(merchant)
+	mux.Handle("POST /charges", hapaxhttp.Middleware(client, caller)(charges))
+	mux.Handle("POST /refunds/{id}", hapaxhttp.Middleware(client, caller,
 		hapaxhttp.Operation("payments.refund"), hapaxhttp.KeyFrom("path:id"))(refunds))
 }
 
 func ExampleWebhook() {
-	once := hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.OneCaller(), hapaxhttp.Verify(isSigned),
-		hapaxhttp.Operation("hooks.stripe"), hapaxhttp.Webhook(hapaxhttp.Stripe, hapaxhttp.RetryOnFailure))
+	once := hapaxhttp.Middleware(client, hapaxhttp.OneCaller(), hapaxhttp.Operation("hooks.stripe"),
+		hapaxhttp.Webhook(hapaxhttp.Stripe), hapaxhttp.Secret(os.Getenv("STRIPE_WEBHOOK_SECRET")))
 	mux.Handle("POST /hooks/stripe", once(events))
 }
 
-func ExampleStrict() {
+func ExampleOutcome() {
 	if !limiter.Allow() {
 		w.Header().Set("Hapax-Outcome", "release")
 		http.Error(w, "slow down", http.StatusTooManyRequests)
@@ -55,5 +55,5 @@ func ExampleRefusal() {
 	format := hapaxhttp.Refusal(func(_ *http.Request, problem hapaxhttp.Problem) *hapaxhttp.Response {
 		return hapaxhttp.JSON(problem.Status, fmt.Appendf(nil, `{"code":%q}`, problem.Reply))
 	})
-	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.Caller(merchant), format)(charges))
+	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Caller(merchant), format)(charges))
 }

@@ -47,24 +47,25 @@ func TestALargeRequestIsMarkedApart(t *testing.T) {
 }
 
 func TestADeliveryThatMayRunAgainIsNotMarked(t *testing.T) {
-	handler, _, verbs := marking(t, (*testkit.Call).Forward, Operation("hooks"), Webhook(GitHub, RetryOnFailure), KeyFrom("header:Idempotency-Key"))
+	handler, _, verbs := marking(t, (*testkit.Call).Forward, Operation("hooks"), Webhook(GitHub, RetryOnFailure),
+		Verify(func(*http.Request, []byte) bool { return true }), KeyFrom("header:Idempotency-Key"))
 	testkit.Equal(t, post(handler, "/", "").Body.String(), "")
 	testkit.Equal(t, verbs(), []string{"claim", "end"})
 }
 
-func TestOlderNodesMarkApart(t *testing.T) {
-	handler, _, verbs := marking(t, func(call *testkit.Call) *testkit.Answer { return call.Forward().With("takes_mark", nil) })
-	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
-	testkit.Equal(t, verbs(), []string{"claim", "renew+mark", "end"})
-
-	handler, _, verbs = marking(t, func(call *testkit.Call) *testkit.Answer {
-		if call.Verb == "claim" && call.Marks() {
-			return testkit.Problem(http.StatusBadRequest, "invalid", true).With("field", "mark")
+func TestEveryClaimSaysWhetherItMarks(t *testing.T) {
+	marks := make(chan any, 3)
+	handler, _, _ := marking(t, func(call *testkit.Call) *testkit.Answer {
+		if call.Verb == "claim" {
+			marks <- call.Body["mark"]
+		}
+		if call.Verb == "claim" && call.Number == 2 {
+			return testkit.Problem(http.StatusConflict, "in_flight", true)
 		}
 		return call.Forward()
 	})
 	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
-	testkit.Equal(t, verbs(), []string{"claim+mark", "claim", "renew+mark", "end"})
+	testkit.Equal(t, []any{<-marks, <-marks, <-marks}, []any{false, true, false})
 }
 
 // losing loses the answer to the first claim with the mark, and answers its copy with this reply.

@@ -1,7 +1,7 @@
 // Package hapaxhttp is middleware for net/http. A request with an idempotency key reaches its handler once, and every retry gets
 // the first response.
 //
-//	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.Caller(merchant))(charges))
+//	mux.Handle("POST /charges", hapaxhttp.Middleware(client, hapaxhttp.Caller(merchant))(charges))
 //
 // Put it inside authentication, CORS, compression, rate limits, timeouts and recovery from panics, and around the transaction.
 package hapaxhttp
@@ -10,8 +10,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"hapax"
 	"hapax/internal/wire"
@@ -30,27 +32,57 @@ func Middleware(client *hapax.Client, opts ...Option) func(http.Handler) http.Ha
 //
 // A protected handler's response is held back until its outcome is recorded. Its context is cancelled if the lease is lost,
 // but within 10 minutes not because the client has hung up.
+//
+// With [Recover], the middleware panics if it is applied to a router or to a second handler.
 func New(client *hapax.Client, opts ...Option) (func(http.Handler) http.Handler, error) {
 	c, err := newConfig(client, opts)
 	if err != nil {
 		return nil, err
 	}
-	c.warnOfRisks()
+	if err := c.joinScope(); err != nil {
+		return nil, fmt.Errorf("hapaxhttp: %w", err)
+	}
 	return func(next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			applies, needsKey := c.protects(r)
-			if !applies {
-				c.warnOfIgnoredKey(r)
-				pass(next, w, r)
-				return
-			}
-			e := exchange{config: c, route: c.route, next: next, w: w, r: r}
-			e.route.Required = needsKey
-			if response := e.serve(); response != nil {
-				respond(w, c.formatted(r, response))
-			}
-		})
+		if err := c.checkWrapped(next); err != nil {
+			panic(fmt.Errorf("hapaxhttp: %w", err))
+		}
+		return protected{c, next}
 	}, nil
+}
+
+// protected is a handler inside its middleware. Package hapaxgin uses its other methods.
+type protected struct {
+	config *config
+	next   http.Handler
+}
+
+func (p protected) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.config.noteRequest()
+	rules, needsKey := p.config.rulesFor(r)
+	switch {
+	case rules == nil:
+		pass(p.next, w, r)
+	case p.config.wrapsRouter.Load():
+		p.Refuse(w, r, errRecoverScope)
+	default:
+		e := exchange{config: rules, route: rules.route, next: p.next, w: w, r: r}
+		e.route.Required = needsKey
+		if response := e.serve(); response != nil {
+			respond(w, rules.formatted(r, response))
+		}
+	}
+}
+
+// Recovers reports whether the middleware has the option Recover.
+func (p protected) Recovers() bool { return p.config.lookup != nil }
+
+// Exempts reports whether the option Exempt matches r.
+func (p protected) Exempts(r *http.Request) bool { return p.config.exempts(r) }
+
+// Refuse answers a request to a middleware that is set up wrongly, and logs why.
+func (p protected) Refuse(w http.ResponseWriter, r *http.Request, why error) {
+	p.config.log(r).Error("hapax: the request is refused", "error", why)
+	respond(w, p.config.formatted(r, misconfigured()))
 }
 
 var errNested = errors.New("two middlewares protect this request: exempt its route from the outer one")
@@ -87,7 +119,7 @@ func (c *config) log(r *http.Request) *slog.Logger {
 // An exchange is one request to which the middleware applies.
 type exchange struct {
 	*config
-	route   route // the config's, but with an optional key for a method that only Strict protects
+	route   route // the config's, but with an optional key for a method outside of Methods
 	next    http.Handler
 	w       http.ResponseWriter
 	r       *http.Request
@@ -98,10 +130,18 @@ type exchange struct {
 
 // serve runs the handler and returns nil, or returns the refusal or replay to send instead.
 func (e *exchange) serve() *wire.Response {
-	if _, nested := RunFrom(e.r.Context()); nested {
+	if isGRPC(e.r) && !e.checksSignatures() { // Any sender can choose the type.
+		return e.serveGRPC()
+	}
+	_, nested := RunFrom(e.r.Context())
+	if nested && !e.route.Required && !slices.Contains(e.methods, e.r.Method) && !e.checksSignatures() {
+		e.pass() // The outer middleware honours the key of a method that is not this one's own.
+		return nil
+	}
+	if nested {
 		e.log(e.r).Error("hapax: " + errNested.Error())
 		Fail(e.r.Context(), errNested) // Not a release: the outer one's handler may have had an effect already.
-		return problem(http.StatusInternalServerError, "invalid", "the request cannot be protected", "", "")
+		return misconfigured()
 	}
 
 	if e.key.find != nil {
@@ -113,11 +153,9 @@ func (e *exchange) serve() *wire.Response {
 		return e.serveWithoutKey()
 	}
 
-	tenant, ok := e.tenantOf(e.r)
-	if !ok {
-		e.client.WarnOnce(e.operation, "a request is refused, since its caller is unknown: put the middleware inside authentication, "+
-			"and exempt public routes")
-		return noCaller()
+	tenant, refusal := e.tenantOf(e.r)
+	if refusal != nil {
+		return refusal
 	}
 	e.address.Tenant, e.address.Operation = tenant, e.operation
 
@@ -126,6 +164,16 @@ func (e *exchange) serve() *wire.Response {
 		return refusal
 	}
 	return e.protect()
+}
+
+func (e *exchange) serveGRPC() *wire.Response {
+	isPresent := func(name string) bool { return len(e.r.Header.Values(name)) > 0 }
+	if isPresent(defaultKeyHeader) || slices.ContainsFunc(e.key.headers, isPresent) {
+		e.client.WarnOnce(e.operation, "a gRPC call with a key is refused: use Execute in its handler, and exempt it")
+		return unprotectable()
+	}
+	e.pass()
+	return nil
 }
 
 func (e *exchange) serveWithoutKey() *wire.Response {

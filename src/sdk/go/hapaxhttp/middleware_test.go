@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -26,6 +25,8 @@ var (
 func protect(c *hapax.Client, handler http.HandlerFunc, opts ...Option) http.Handler {
 	return Middleware(c, append([]Option{OneCaller()}, opts...)...)(handler)
 }
+
+var exemptAll = Exempt(func(*http.Request) bool { return true })
 
 func echo(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }
 
@@ -123,16 +124,17 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"late nothing happened":    {both(fails(201), fails(500, nothing)), hapax.StateInDoubt, nil},
 		"retryable with outcome":   {both(success, fails(202, errBusy)), hapax.StateCompleted, nil},
 		"outcome, then a panic":    {both(success, panics(errBroken)), hapax.StateInDoubt, errBroken},
-		"deliberate 500":           {fails(500, nil), hapax.StateCompleted, nil},
+		"deliberate 500":           {fails(500, nil), hapax.StateInDoubt, nil},
 		"failed with 429":          {fails(429, errBroken), hapax.StateInDoubt, nil},
 		"failed retryably":         {fails(500, errBusy), hapax.StateOpen, nil},
 		"nothing happened":         {fails(500, nothing), hapax.StateOpen, nil},
 		"failed in two ways":       {fails(500, errBroken, nothing), hapax.StateInDoubt, nil},
 		"failed commit":            {both(fails(201), fails(500)), hapax.StateInDoubt, nil},
 		"failed commit as 409":     {both(fails(201), fails(409)), hapax.StateInDoubt, nil},
-		"success after a 401":      {both(fails(401), fails(201)), hapax.StateInDoubt, nil},
-		"a second refusal":         {both(fails(401), fails(500)), hapax.StateOpen, nil},
+		"success after a 401":      {both(challenge, fails(201)), hapax.StateInDoubt, nil},
+		"a second refusal":         {both(challenge, fails(500)), hapax.StateOpen, nil},
 		"a second success":         {both(fails(201), fails(200)), hapax.StateCompleted, nil},
+		"joined with a success":    {fails(500, errors.Join(nil, nothing)), hapax.StateInDoubt, nil},
 		"joined with retryable":    {fails(500, errors.Join(errBroken, errBusy)), hapax.StateInDoubt, nil},
 		"shorter than announced":   {short, hapax.StateInDoubt, nil},
 	} {
@@ -155,6 +157,9 @@ func TestTwoMiddlewares(t *testing.T) {
 	testkit.Equal(t, state(t, c), hapax.StateAbsent)
 
 	releases := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(outcomeHeader, "release") }
+	post(protect(c, protect(c, releases, exemptAll).ServeHTTP), "/", "")
+	testkit.Equal(t, state(t, c), hapax.StateOpen)
+
 	post(protect(c, protect(c, releases, Methods("PUT")).ServeHTTP), "/", "")
 	testkit.Equal(t, state(t, c), hapax.StateOpen)
 
@@ -264,7 +269,7 @@ func TestAnUnprotectedHandlerCanHijack(t *testing.T) {
 			io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\nraw")
 			conn.Close()
 		}
-	}, Methods("PUT")))
+	}, exemptAll))
 	testkit.Equal(t, readAll(response.Body), "raw")
 }
 
@@ -317,18 +322,6 @@ func TestAHandlerThatGivesUpOnALostLeaseLeavesDoubt(t *testing.T) {
 	}
 }
 
-func TestAnIgnoredKeyIsLoggedOnce(t *testing.T) {
-	var log strings.Builder
-	c := testkit.Client(t, hapax.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	handler := protect(c, echo, Methods("PUT"), Exempt(func(r *http.Request) bool { return r.URL.Path == "/free" }))
-	post(handler, "/free", "")
-	post(handler, "/", "", "Idempotency-Key", "")
-	testkit.Equal(t, log.String(), "")
-	post(handler, "/", "")
-	post(handler, "/", "")
-	testkit.Equal(t, strings.Count(log.String(), "not in Methods"), 1)
-}
-
 func TestOnlyAnOutageLetsARequestPass(t *testing.T) {
 	t.Parallel()
 	refuses := func(verb string, status int, reply string) string {
@@ -336,12 +329,15 @@ func TestOnlyAnOutageLetsARequestPass(t *testing.T) {
 			return r.URL.Path == "/v1/"+verb && testkit.Refuse(w, status, reply)
 		})
 	}
+	gap := testkit.NewRelay(t, func(*testkit.Call) *testkit.Answer {
+		return testkit.Problem(503, "unavailable", true).With("field", "gap")
+	})
 	for name, test := range map[string]struct{ node, want string }{
 		"gone":        {testkit.Gone(t), "ran"},
 		"unavailable": {refuses("http/claim", 503, "unavailable"), "ran"},
 		"overloaded":  {refuses("http/claim", 503, "overloaded"), `"reply":"unavailable"`},
 		"forbidden":   {refuses("http/claim", 403, "forbidden"), `"reply":"forbidden"`},
-		"old node":    {refuses("http/claim", 404, "not_found"), `"reply":"not_found"`},
+		"a gap":       {gap.URL, `"reply":"unavailable"`},
 		"no mark":     {refuses("renew", 503, "unavailable"), `"reply":"unavailable"`},
 		"wants TLS":   {strings.Replace(testkit.Env(t, "HAPAX_SECURE_NODE"), "https", "http", 1), `"reply":"unavailable"`},
 	} {

@@ -16,11 +16,14 @@ import (
 // An Option configures a middleware. A later option replaces an earlier one of its kind.
 type Option func(*config)
 
-// Strict sets whether a key is released only on proof that nothing happened. With it, 408, 429 and every 5xx leave the key in doubt,
-// a handler's 404 and 409 are replayed, and PUT and DELETE are protected if they bring a key. Not to choose logs a warning, and
-// counts as false.
+// Strict does nothing: a key is always released only on proof that nothing happened. False is an error.
+//
+// Deprecated: Leave it out.
 func Strict(strict bool) Option {
-	return func(c *config) { c.route.Strict, c.choseStrict = strict, true }
+	return func(c *config) {
+		c.require(strict, "Strict(false) would run a request twice: remove it, and let a limiter inside the middleware send "+
+			"Hapax-Outcome: release, or name its status in Outcomes")
+	}
 }
 
 // CallerID is a type that can identify a caller. An array of 16 bytes is a UUID.
@@ -29,8 +32,8 @@ type CallerID interface {
 }
 
 // Caller names the authenticated client of a request. Each caller has its own keys, in a tenant below the middleware's.
-// A zero value, a blank string or "<nil>" means that the caller is unknown, and the request is refused. So is what fmt
-// prints of an object with a pointer in it.
+// A zero value, a blank string or "<nil>" means that the caller is unknown, and the request is refused. So is a caller that can
+// change between tries: a JWT that expires, or what fmt prints of an object or a pointer.
 func Caller[ID CallerID](identify func(*http.Request) ID) Option {
 	return func(c *config) {
 		c.oneCaller, c.caller = false, nil
@@ -65,7 +68,7 @@ func Tenant(tenant string) Option { return func(c *config) { c.tenant = tenant }
 // Operation sets the operation, by default "http". Routes with the same operation share their keys and their policy.
 func Operation(name string) Option { return func(c *config) { c.operation = name } }
 
-// Methods sets the protected methods. The default is POST and PATCH, and with [Strict] every other unsafe method that brings a key.
+// Methods sets the methods that must bring a key, by default POST and PATCH. Other unsafe methods are protected if they bring one.
 func Methods(methods ...string) Option {
 	return func(c *config) { c.methods, c.choseMethods = slices.Clone(methods), true }
 }
@@ -164,16 +167,6 @@ func Outcomes(byStatus map[int]Outcome) Option {
 	return func(c *config) { c.route.Outcomes = maps.Clone(byStatus) }
 }
 
-// ShedWithin sets how soon a 408 or 503 must come to mean that nothing was done. The default is 500 ms.
-// Set it to 0 if the handler has a shorter timeout. It has no effect with [Strict].
-func ShedWithin(d time.Duration) Option {
-	return func(c *config) {
-		c.require(d == 0 || d >= time.Millisecond && d <= time.Minute, "ShedWithin is %v, but must be 0, or 1ms to 1m", d)
-		ms := d.Milliseconds()
-		c.route.ShedWithinMS = &ms
-	}
-}
-
 // Wait sets how long a duplicate waits for the first request, up to a minute. The default is 10 seconds.
 func Wait(d time.Duration) Option {
 	return func(c *config) {
@@ -204,7 +197,7 @@ func Refusal(format func(*http.Request, Problem) *Response) Option {
 func Warn(warn bool) Option { return func(c *config) { c.warn = warn } }
 
 // Retryable names the errors that mean that nothing happened, if a handler passes them to [Fail] or panics with them.
-// Of joined errors, each must match.
+// A match inside a joined error does not count.
 func Retryable(match func(error) bool) Option { return func(c *config) { c.retryable = match } }
 
 // Value states the money at stake in a request, such as "12.34EUR", or "". The function may read the body.
@@ -214,7 +207,8 @@ func Value(of func(*http.Request) string) Option { return func(c *config) { c.va
 func Label(of func(*http.Request) string) Option { return func(c *config) { c.label = of } }
 
 // Recover resolves the key of a retry that has been in doubt for at least after, by the cluster's clock. Choose a time after which
-// the first attempt can no longer take effect. The client needs the role resolver.
+// the first attempt can no longer take effect. The client needs the role resolver. The middleware must wrap the handler
+// of one route, and have an [Operation] of its own.
 //
 // The function finds out what happened, and may read the body. It returns the response to store, which may be a refusal such as
 // 402, or [hapax.NothingHappened]. A nil response, any other error and a panic leave the key in doubt.

@@ -46,7 +46,6 @@ type recorder struct {
 	mu       sync.Mutex // The timer uses what follows, and w.
 	phase    phase
 	response Response // its status is 0 until the handler sets it
-	elapsed  time.Duration
 	timer    *time.Timer
 	written  int64 // the length of the body
 	late     bool  // the response began after the lease was lost
@@ -207,8 +206,13 @@ func (rec *recorder) begin(status int) {
 	if rec.response.Status != 0 || rec.phase != buffering {
 		return
 	}
-	rec.response.Status, rec.response.Header, rec.elapsed = status, rec.header.Clone(), time.Since(rec.called)
+	rec.response.Status, rec.response.Header = status, rec.header.Clone()
 	rec.late = rec.isLost()
+	rec.config.noteRouter()
+	if rec.isAcknowledged() {
+		rec.held.AssumeEffect()
+	}
+
 	switch {
 	case rec.late && status >= http.StatusBadRequest && rec.noEffect == "": // Cancellation also shows as 408 or 499.
 		rec.failure = "the handler failed after its lease was lost"
@@ -218,7 +222,7 @@ func (rec *recorder) begin(status int) {
 	if mediaType(rec.header) == "text/event-stream" {
 		rec.send()
 	} else {
-		rec.timer = time.AfterFunc(max(rec.config.bufferTimeout-rec.elapsed, lateBodyTimeout), rec.onBufferTimeout)
+		rec.timer = time.AfterFunc(max(rec.config.bufferTimeout-time.Since(rec.called), lateBodyTimeout), rec.onBufferTimeout)
 	}
 }
 

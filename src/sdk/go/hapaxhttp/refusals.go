@@ -18,6 +18,20 @@ func noCaller() *wire.Response {
 	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "caller", "caller is unknown")
 }
 
+func unstableCaller() *wire.Response {
+	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "caller",
+		"caller can change between tries: the service must name its client by an id")
+}
+
+func unprotectable() *wire.Response {
+	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "key",
+		"key is not supported for this kind of request, such as gRPC")
+}
+
+func misconfigured() *wire.Response {
+	return problem(http.StatusInternalServerError, "invalid", "the request cannot be protected", "", "")
+}
+
 func unverified() *wire.Response {
 	return problem(http.StatusBadRequest, "invalid", "the request cannot be protected", "signature", "signature is not valid")
 }

@@ -22,39 +22,32 @@ const (
 
 var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}
 
-// protects reports whether the middleware applies to r, and whether r must then have a key.
-func (c *config) protects(r *http.Request) (applies, needsKey bool) {
-	if r.ProtoMajor == 2 && c.verify == nil { // Any sender can choose the type.
-		if t := mediaType(r.Header); t == "application/grpc" || strings.HasPrefix(t, "application/grpc+") {
-			if c.exempt == nil || !c.exempt(r) {
-				c.client.WarnOnce(c.operation, "gRPC calls pass unprotected: use Execute in their handlers")
-			}
-			return false, false
-		}
-	}
-
-	isListed := c.route.Webhook != "" && c.verify != nil // Its handler relies on Verify, whatever the method.
-	var isUnsafe bool
+// rulesFor returns the rules that apply to r, or nil if it passes, and whether r must have a key.
+func (c *config) rulesFor(r *http.Request) (rules *config, needsKey bool) {
+	var isListed, isUnsafe bool
 	for _, method := range append(methodOverrides(r), r.Method) {
 		method = strings.ToUpper(strings.TrimSpace(method))
 		isListed = isListed || slices.Contains(c.methods, method)
 		isUnsafe = isUnsafe || method != "" && !slices.Contains(safeMethods, method)
 	}
-	applies = isListed || isUnsafe && c.route.Strict && !c.choseMethods
-	return applies && (c.exempt == nil || !c.exempt(r)), isListed && c.route.Required
+
+	switch {
+	case !isUnsafe && !c.checksSignatures(), c.exempts(r):
+		return nil, false
+	case isListed, c.checksSignatures() && c.route.Webhook != "": // The handler relies on the check, whatever the method.
+		return c, c.route.Required
+	case c.others != nil && !c.checksSignatures():
+		return c.others, false
+	}
+	return c, false
 }
 
-// warnOfIgnoredKey logs, once for each method, that a request with a key passes because of Methods.
-func (c *config) warnOfIgnoredKey(r *http.Request) {
-	if !slices.Contains(unsafeMethods, r.Method) || slices.Contains(c.methods, r.Method) || r.Header.Get(c.key.header) == "" {
-		return
-	}
-	if _, protected := RunFrom(r.Context()); protected || c.exempt != nil && c.exempt(r) {
-		return
-	}
-	if _, warned := c.warnedMethods.LoadOrStore(r.Method, true); !warned {
-		c.log(r).Warn("hapax: a request with a key runs unprotected, because its method is not in Methods")
-	}
+func (c *config) exempts(r *http.Request) bool { return c.exempt != nil && c.exempt(r) }
+
+// isGRPC reports whether r is a call whose body and response may be endless streams.
+func isGRPC(r *http.Request) bool {
+	t := mediaType(r.Header)
+	return r.ProtoMajor == 2 && (t == "application/grpc" || strings.HasPrefix(t, "application/grpc+"))
 }
 
 func methodOverrides(r *http.Request) []string {
@@ -79,7 +72,8 @@ func methodOverrides(r *http.Request) []string {
 func (c *config) describe(r *http.Request, body []byte) wire.Body {
 	headers := headerPairs(r.Header, func(name string) bool {
 		return name == "content-type" || name == "content-encoding" || name == c.firstSentHeader || isOverride(name) ||
-			slices.Contains(c.key.headers, name) || slices.Contains(c.route.FingerprintHeaders, name)
+			slices.Contains(c.key.headers, name) || slices.Contains(c.route.FingerprintHeaders, name) ||
+			c.route.Secret != "" && slices.Contains(signatureHeaders, name)
 	})
 	if slices.Contains(c.route.FingerprintHeaders, "host") { // net/http moves it out of the header.
 		headers = append(headers, [2]string{"host", r.Host})
@@ -90,7 +84,7 @@ func (c *config) describe(r *http.Request, body []byte) wire.Body {
 	}
 
 	switch {
-	case c.route.Webhook != "" && !c.key.inBody: // Deliveries are not compared.
+	case c.route.Webhook != "" && c.route.Secret == "" && !c.key.inBody: // Deliveries are not compared.
 	case len(body) > maxBody:
 		described["body_sha256"] = wire.Digest(withoutBoundary(r.Header, body))
 	default:

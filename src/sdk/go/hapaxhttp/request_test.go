@@ -24,17 +24,19 @@ func TestARequestThatCallsItselfGRPCDoesNotEvadeVerify(t *testing.T) {
 	testkit.Equal(t, post(overHTTP2, "/", "event", "Content-Type", "application/grpc").Code, http.StatusBadRequest)
 }
 
-func TestGRPCThatPassesIsLoggedOnce(t *testing.T) {
-	var log testkit.Log
-	handler := protect(testkit.Client(t, hapax.Config{Logger: log.Logger()}), echo)
-	overHTTP2 := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.ProtoMajor = 2
-		handler.ServeHTTP(w, r)
-	})
-	for _, body := range []string{"first", "second"} {
-		testkit.Equal(t, post(overHTTP2, "/", body, "Content-Type", "application/grpc").Body.String(), body)
+func TestGRPCWithAKeyIsRefused(t *testing.T) {
+	var bank ledger
+	handler := protect(testkit.Client(t, hapax.Config{}), bank.pay(echo), Exempt(func(r *http.Request) bool { return r.URL.Path == "/free" }))
+	call := func(path string, hasKey bool) int {
+		return post(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.ProtoMajor = 2; !hasKey {
+				r.Header.Del("Idempotency-Key")
+			}
+			handler.ServeHTTP(w, r)
+		}), path, "", "Content-Type", "application/grpc").Code
 	}
-	testkit.Equal(t, log.Count("gRPC calls pass unprotected"), 1)
+	testkit.Equal(t, []int{call("/", true), bank.effects}, []int{400, 0})
+	testkit.Equal(t, []int{call("/", false), call("/free", true), bank.effects}, []int{200, 200, 2})
 }
 
 func TestAFunctionFindsTheKeyOfALargeBody(t *testing.T) {

@@ -18,7 +18,7 @@ func (e *exchange) run(held *lease.Lease) {
 		config: e.config, route: e.route, held: held, w: e.w, request: e.r,
 		outer: e.w.Header().Clone(), header: e.w.Header().Clone(), called: time.Now(),
 	}
-	rec.unrouted = e.route.Strict && isUnrouted(e.next, e.r)
+	rec.unrouted = isUnrouted(e.next, e.r)
 	defer rec.close()
 	r := withBody(context.WithValue(ctx, recorderKey{}, rec), e.r, e.body)
 	defer removeUploads(r, e.r)
@@ -35,6 +35,7 @@ func (e *exchange) run(held *lease.Lease) {
 	defer overdue.Stop()
 	defer func() {
 		if p := recover(); p != nil {
+			e.noteRouter()
 			rec.close()
 			if err, ok := p.(error); ok {
 				rec.fail(err)
@@ -50,14 +51,19 @@ func (e *exchange) run(held *lease.Lease) {
 // inPanic reports whether the caller runs in a function that was deferred and is called by a panic, as a middleware does that
 // turns panics into responses. The panic's frame stays on the stack until that function returns, even after recover.
 func inPanic() bool {
+	return hasCaller(func(name string) bool { return name == "runtime.gopanic" }, "")
+}
+
+// hasCaller reports whether the name of a function on this goroutine's stack matches. It does not look beyond the one named last.
+func hasCaller(matches func(name string) bool, last string) bool {
 	var callers [64]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
 	for {
 		frame, more := frames.Next()
-		if frame.Function == "runtime.gopanic" {
+		if matches(frame.Function) {
 			return true
 		}
-		if !more {
+		if !more || frame.Function == last {
 			return false
 		}
 	}

@@ -20,8 +20,9 @@ type findings struct {
 
 // fail notes an error of the handler.
 func (rec *recorder) fail(err error) {
+	rec.config.noteRouter()
 	nothing := ending.Find[*ending.NothingHappened](err)
-	retryable := nothing == nil && ending.Matches[*ending.NothingHappened](err, rec.config.retryable)
+	retryable := nothing == nil && ending.Matches(err, rec.config.retryable)
 	reason := fmt.Sprintf("the handler failed with %T", err) // Not its text, which may hold secrets.
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
@@ -51,6 +52,12 @@ func isUnrouted(handler http.Handler, r *http.Request) bool {
 
 // The methods below need rec.mu.
 
+// isAcknowledged reports whether the response tells a webhook's sender not to deliver the event again.
+// After a failure, only a doubt keeps that event from being lost.
+func (rec *recorder) isAcknowledged() bool {
+	return rec.route.Webhook != "" && rec.response.Status/100 == 2
+}
+
 // noteLateStatus notes a status that comes after the first. As in net/http, the client does not get it.
 func (rec *recorder) noteLateStatus(status int) {
 	switch first := rec.response.Status; {
@@ -65,7 +72,7 @@ func (rec *recorder) noteLateStatus(status int) {
 
 // noteWriteError notes an error that a stream's handler gets. The handler may stop at it before its work is over.
 func (rec *recorder) noteWriteError(err error) {
-	if err != nil && !errors.Is(err, http.ErrNotSupported) && rec.config.route.Strict {
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		rec.crash = "the response broke off"
 	}
 }
@@ -74,9 +81,7 @@ func (rec *recorder) noteWriteError(err error) {
 func (rec *recorder) endClaim(complete bool) *wire.Response {
 	own := rec.response
 	own.Header = ownHeaders(own.Header, rec.outer)
-	// A webhook's 4xx releases for the sake of forged deliveries, and this is none.
-	signed := rec.route.Webhook != "" && rec.route.Strict && rec.config.verify != nil
-	begun := rec.wentOn || rec.held.HasBegun() || signed && own.Status >= http.StatusBadRequest
+	begun := rec.wentOn || rec.held.HasBegun()
 	switch {
 	case rec.crash != "":
 		rec.held.Fail(rec.crash)
@@ -85,15 +90,18 @@ func (rec *recorder) endClaim(complete bool) *wire.Response {
 	case rec.failure != "":
 		rec.held.Fail(rec.failure)
 		return nil
+	case rec.noEffect != "" && rec.isAcknowledged():
+		rec.held.Fail(rec.noEffect + ", but the sender got a success")
+		return nil
 	case rec.noEffect != "":
 		rec.held.Release(rec.noEffect)
 		return nil
-	case rec.unrouted && own.Status == http.StatusNotFound:
+	case rec.unrouted && !begun:
 		rec.held.Release("no route matched")
 		return nil
 	}
 
-	described := own.describe(complete).Add(wire.Body{"elapsed_ms": rec.elapsed.Milliseconds(), "begun": wire.Optional(begun)})
+	described := own.describe(complete).Add(wire.Body{"begun": wire.Optional(begun)})
 	grant := rec.held.Grant()
 	body := wire.Body{"context": grant.Reply.Context, "route": rec.route, "http": described}
 	// Complete logs its error, and the client gets the response all the same.

@@ -48,7 +48,7 @@ func main() {
 func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record *kgo.Record) bool {
 	doubts := 0
 	for failures := 0; ctx.Err() == nil; time.Sleep(time.Second) {
-		err := pay(ctx, client, record.Value)
+		err := pay(ctx, client, record)
 		refusal := new(hapax.Error)
 		errors.As(err, &refusal)
 
@@ -75,8 +75,7 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 			continue
 		}
 
-		parked := &kgo.Record{Topic: record.Topic + place, Key: record.Key, Value: record.Value, Headers: record.Headers}
-		if err = kafka.ProduceSync(ctx, parked).FirstErr(); err == nil {
+		if err = kafka.ProduceSync(ctx, parked(record, record.Topic+place)).FirstErr(); err == nil {
 			return true
 		}
 		log.Print("not parked: ", err)
@@ -84,11 +83,12 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 	return false
 }
 
-func pay(ctx context.Context, client *hapax.Client, message []byte) error {
+func pay(ctx context.Context, client *hapax.Client, record *kgo.Record) error {
 	var p payment
-	if err := json.Unmarshal(message, &p); err != nil {
+	if err := json.Unmarshal(record.Value, &p); err != nil {
 		return &hapax.Error{Reply: "invalid", Cause: err}
 	}
-	_, err := hapax.Execute(ctx, client, "payments.charge", p.Order, p, p.charge, hapax.Recover(recoverAfter, p.find))
+	_, err := hapax.Execute(ctx, client, "payments.charge", p.Order, p, p.charge,
+		hapax.QueuedAt(queuedAt(record)), hapax.Recover(recoverAfter, p.find))
 	return err
 }

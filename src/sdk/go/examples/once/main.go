@@ -23,13 +23,13 @@ func main() {
 	}
 	defer client.Close()
 
-	order := Order{ID: "order-71", Amount: 1234}
+	order := Order{ID: "019b8d5e-7c40-7a31-9f2e-5b6c1d0e8a47", Amount: 1234}
 	charge := func(ctx context.Context, run *hapax.Run) (Receipt, error) {
 		fmt.Println("charging", order.Amount) // call the bank here
 		return Receipt{Number: 7}, nil
 	}
 	for range 2 {
-		done, err := hapax.Execute(context.Background(), client, "payments.charge", order.ID, order, charge, hapax.ExactRequest())
+		done, err := hapax.Execute(context.Background(), client, "payments.charge", order.ID, order, charge)
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -32,7 +32,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	once := hapaxhttp.Middleware(client, hapaxhttp.Strict(true), hapaxhttp.Caller(merchant),
+	once := hapaxhttp.Middleware(client, hapaxhttp.Caller(merchant),
 		hapaxhttp.Operation("payments.charge"), hapaxhttp.Recover(after, askBank))
 	http.Handle("POST /v1/charges", authenticate(once(http.HandlerFunc(charge))))
 	serve("127.0.0.1:"+cmp.Or(os.Getenv("PORT"), "8000"), client)

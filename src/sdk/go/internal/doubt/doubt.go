@@ -108,10 +108,6 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 	}
 	body.Add(wire.Body{"token": strconv.FormatUint(reply.Token, 10), "reason": reason})
 	_, err = r.Client.Store(ctx, verb, address, body, r.Timeout)
-	if nothingHappened && comparesOnlyTokens(err) {
-		delete(body, "since_ms")
-		_, err = r.Client.Store(ctx, verb, address, body, r.Timeout)
-	}
 
 	switch {
 	case wire.Is(err, "not_in_doubt", "changed", "conflict", "fenced"):
@@ -122,12 +118,6 @@ func (r Resolver) resolve(ctx context.Context, address wire.Address, reply *wire
 	}
 	log.InfoContext(ctx, "hapax: a key in doubt is resolved", "released", nothingHappened)
 	return result
-}
-
-// comparesOnlyTokens reports whether the error of a release shows that the cluster still has nodes of 0.2.0.
-func comparesOnlyTokens(err error) bool {
-	var refusal *wire.Error
-	return errors.As(err, &refusal) && (refusal.Name == "version" || refusal.Name == "invalid" && refusal.Field == "since_ms")
 }
 
 func (r Resolver) ask(ctx context.Context, d Doubt) (body wire.Body, nothingHappened bool, err error) {

@@ -1,6 +1,8 @@
 // Package ending has the errors with which an application states how its work ended.
 package ending
 
+import "errors"
+
 // NothingHappened states that the work certainly had no effect.
 type NothingHappened struct{ Reason string }
 
@@ -11,22 +13,16 @@ type Rejection struct{ Result any }
 
 func (e *Rejection) Error() string { return "the work refused the request" }
 
-// Find returns the E that err is or wraps, or nil. Unlike errors.As, it needs one in every branch of a joined error:
-// that nothing happened in one step says nothing about the others.
+// Find returns the E that err is or wraps, or nil. Unlike errors.As, it does not look into a joined error: one step says nothing
+// about the others, and a join does not even show those that succeeded.
 func Find[E *NothingHappened | *Rejection](err error) E {
-	switch err := any(err).(type) {
-	case E:
-		return err
-	case interface{ Unwrap() error }:
-		return Find[E](err.Unwrap())
-	case interface{ Unwrap() []error }:
-		var found E
-		for _, branch := range err.Unwrap() {
-			if found = Find[E](branch); found == nil {
-				break
-			}
+	for ; err != nil; err = errors.Unwrap(err) {
+		if found, ok := any(err).(E); ok {
+			return found
 		}
-		return found
+		if _, isJoined := partsOf(err); isJoined {
+			break
+		}
 	}
 	return nil
 }

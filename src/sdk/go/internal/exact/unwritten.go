@@ -27,34 +27,15 @@ type Unwritten struct {
 // FindUnwritten returns what Marshal has left out of a request, at the pointers that count.
 func FindUnwritten(request any, counts func(pointer string) bool) (found Unwritten, err error) {
 	defer catch(&err)
-	found = Unwritten{Types: map[string]string{}, Tagged: map[string]json.RawMessage{}}
-	s := search{counts: counts}
-	s.onType = func(pointer string, t reflect.Type) { found.Types[pointer] = t.String() }
-
-	depth := 0
-	s.onTagged = func(pointer, name string, v reflect.Value) {
-		if err != nil {
-			return
+	found.Types = map[string]string{}
+	s := search{counts: counts, skips: reflect.Value.IsZero}
+	s.onType = func(pointer string, v reflect.Value) {
+		if counts(pointer) {
+			found.Types[pointer] = v.Type().String()
 		}
-		if depth++; depth > taggedDepthMax {
-			err = fmt.Errorf("the field %s leads to a cycle: tag it `hapax:\"-\"` if it does not count", name)
-		} else if found.Tagged[pointer], err = marshalTagged(v); err != nil {
-			err = fmt.Errorf("the field %s: %w", name, err)
-		} else {
-			s.visit(pointer, v)
-		}
-		depth--
 	}
-	s.visit("", reflect.ValueOf(&request).Elem())
+	found.Tagged, err = s.run(request)
 	return found, err
-}
-
-// NameUnwritten calls report for each part that Marshal has left out inside a request, at the pointers that count.
-func NameUnwritten(request any, counts func(pointer string) bool, report func(part string)) {
-	s := search{counts: counts}
-	s.onType = func(_ string, t reflect.Type) { report(fmt.Sprintf("the type %v in an interface", t)) }
-	s.onTagged = func(_, name string, _ reflect.Value) { report("the field " + name) }
-	s.visit("", reflect.ValueOf(request))
 }
 
 func marshalTagged(v reflect.Value) ([]byte, error) {
@@ -64,14 +45,47 @@ func marshalTagged(v reflect.Value) ([]byte, error) {
 	case v.CanInt(), v.CanUint(), v.CanFloat(), v.Kind() == reflect.Bool, v.Kind() == reflect.String:
 		return Marshal(fmt.Sprint(v))
 	}
-	return nil, fmt.Errorf("an unexported %v cannot be read: export it, or tag it `hapax:\"-\"` if it does not count", v.Type())
+	return nil, fmt.Errorf("an unexported %v cannot be read: export it", v.Type())
 }
 
 // A search walks a value that Marshal has accepted, which therefore has no cycle.
 type search struct {
-	counts   func(pointer string) bool
-	onType   func(pointer string, t reflect.Type)
-	onTagged func(pointer, name string, v reflect.Value)
+	counts      func(pointer string) bool
+	skips       func(tagged reflect.Value) bool
+	onType      func(pointer string, v reflect.Value) // gets the named types that no other named type declares
+	namesFields bool                                  // onType also gets the fields of structs without a name
+
+	tagged map[string]json.RawMessage
+	depth  int
+	err    error
+}
+
+// run returns the JSON of the fields that are tagged `json:"-"`.
+func (s *search) run(request any) (map[string]json.RawMessage, error) {
+	s.tagged = map[string]json.RawMessage{}
+	s.visit("", reflect.ValueOf(&request).Elem())
+	return s.tagged, s.err
+}
+
+func (s *search) noteType(pointer string, v reflect.Value) {
+	if inner := reflect.Indirect(v); inner.IsValid() && isNamed(inner.Type()) {
+		s.onType(pointer, inner)
+	}
+}
+
+func (s *search) visitTagged(pointer, name string, v reflect.Value) {
+	const remedy = "tag it `hapax:\"-\"` if it does not count, or choose the parts that do with Fields"
+	if s.err != nil {
+		return
+	}
+	if s.depth++; s.depth > taggedDepthMax {
+		s.err = fmt.Errorf("the field %s leads to a cycle: %s", name, remedy)
+	} else if s.tagged[pointer], s.err = marshalTagged(v); s.err != nil {
+		s.err = fmt.Errorf("the field %s: %w; %s", name, s.err, remedy)
+	} else {
+		s.visit(pointer, v)
+	}
+	s.depth--
 }
 
 func (s *search) visit(pointer string, v reflect.Value) {
@@ -80,9 +94,7 @@ func (s *search) visit(pointer string, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.Interface:
-		if inner := reflect.Indirect(v.Elem()); inner.IsValid() && isNamed(inner.Type()) && s.counts(pointer) {
-			s.onType(pointer, inner.Type())
-		}
+		s.noteType(pointer, v.Elem())
 		s.visit(pointer, v.Elem())
 	case reflect.Pointer:
 		s.visit(pointer, v.Elem())
@@ -106,13 +118,19 @@ func (s *search) visitFields(pointer string, v reflect.Value) {
 		case field.Name == "_":
 		case field.Tag.Get("json") == "-":
 			own := pointer + "/" + t.Name() + "." + field.Name
-			if field.Tag.Get("hapax") != "-" && !v.Field(i).IsZero() && s.counts(own) {
-				s.onTagged(own, t.String()+"."+field.Name, v.Field(i))
+			if field.Tag.Get("hapax") != "-" && s.counts(own) && !s.skips(v.Field(i)) {
+				s.visitTagged(own, t.String()+"."+field.Name, v.Field(i))
 			}
-		case embeddedStruct(field) != nil && tagName(field) == "":
-			s.visit(pointer, v.Field(i))
 		default:
-			s.visit(pointer+"/"+pointerEscapes.Replace(cmp.Or(tagName(field), field.Name)), v.Field(i))
+			own := pointer
+			if embeddedStruct(field) == nil || tagName(field) != "" {
+				own += "/" + pointerEscapes.Replace(cmp.Or(tagName(field), field.Name))
+			}
+			isOmitted := strings.Contains(field.Tag.Get("json"), ",omit") && v.Field(i).IsZero()
+			if s.namesFields && t.Name() == "" && field.Type.Kind() != reflect.Interface && !isOmitted {
+				s.noteType(own, v.Field(i))
+			}
+			s.visit(own, v.Field(i))
 		}
 	}
 }

@@ -41,8 +41,6 @@ const (
 	marked
 )
 
-type heldKey wire.Address
-
 // Lease is the state behind a hapax.Run. It must be ended with Complete, Release or Fail; only the first of them counts.
 type Lease struct {
 	client  *wire.Client
@@ -69,7 +67,7 @@ type Lease struct {
 // If the work must not run, it releases the claim and returns an error.
 func Begin(ctx context.Context, client *wire.Client, grant Grant, mark bool) (*Lease, error) {
 	l := &Lease{client: client, grant: grant, untrack: client.Track()}
-	l.work, l.cancelWork = context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), heldKey(grant.Address), l))
+	l.work, l.cancelWork = context.WithCancelCause(l.addTo(context.WithoutCancel(ctx)))
 	l.held, l.stop = context.WithCancel(l.work)
 	l.extend(grant.Sent, grant.Reply)
 	if l.isShadow() {
@@ -97,12 +95,6 @@ func Begin(ctx context.Context, client *wire.Client, grant Grant, mark bool) (*L
 	return nil, err
 }
 
-// IsHeld reports whether ctx comes from work that holds the claim of this address.
-func IsHeld(ctx context.Context, address wire.Address) bool {
-	l, ok := ctx.Value(heldKey(address)).(*Lease)
-	return ok && l.held.Err() == nil
-}
-
 // Grant returns the grant.
 func (l *Lease) Grant() Grant { return l.grant }
 
@@ -117,7 +109,7 @@ func (l *Lease) Lose() {
 	}
 }
 
-// HasBegun reports whether the work itself has asked for the mark or a checkpoint.
+// HasBegun reports whether the work itself has asked for the mark or a checkpoint, or has made a claim.
 func (l *Lease) HasBegun() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,6 +120,13 @@ func (l *Lease) noteBegun() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begun = true
+}
+
+// AssumeEffect makes a later failure leave doubt, also without the mark.
+func (l *Lease) AssumeEffect() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mark = marked
 }
 
 // Mark sets the mark for the work.

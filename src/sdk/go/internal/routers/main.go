@@ -22,7 +22,6 @@ func main() {
 func serveGin() {
 	router := gin.New()
 	subject.Serve(router, func(client *hapax.Client, pattern string, opts []hapaxhttp.Option) {
-		opts = append([]hapaxhttp.Option{hapaxhttp.Strict(false)}, opts...) // The table's default.
 		router.Any(strings.ReplaceAll(pattern, "{id}", ":id"), hapaxgin.Middleware(client, opts...), gin.WrapF(subject.Handle))
 	})
 }

@@ -65,7 +65,14 @@ func option(route map[string]json.RawMessage, name string) hapaxhttp.Option {
 		})
 	case "first_sent_from":
 		return hapaxhttp.FirstSentFrom(as[string](value))
+	case "secret":
+		return hapaxhttp.Secret(as[string](value))
+	case "verified_by_proxy":
+		return hapaxhttp.VerifiedByProxy(as[bool](value))
 	case "webhook", "on_failure":
+		if route["on_failure"] == nil {
+			return hapaxhttp.Webhook(as[hapaxhttp.Sender](value))
+		}
 		return hapaxhttp.Webhook(as[hapaxhttp.Sender](route["webhook"]), as[hapaxhttp.OnFailure](route["on_failure"]))
 	case "only":
 		return hapaxhttp.Only(as[[]string](value)...)
@@ -79,8 +86,6 @@ func option(route map[string]json.RawMessage, name string) hapaxhttp.Option {
 		return hapaxhttp.DropHeaders(as[[]string](value)...)
 	case "outcomes":
 		return hapaxhttp.Outcomes(as[map[int]hapaxhttp.Outcome](value))
-	case "shed_within_ms":
-		return hapaxhttp.ShedWithin(as[time.Duration](value) * time.Millisecond)
 	case "warn":
 		return hapaxhttp.Warn(as[bool](value))
 	case "recover_after_ms":

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"sync/atomic"
 	"time"
@@ -12,10 +11,11 @@ const (
 	httpClaim = "http/claim"
 
 	maxWaitPerCall = 5 * time.Second // so that a node that has died is noticed
-	markBackoff    = time.Minute     // for how long claims ask for no mark after a cluster has refused one
+	markBackoff    = time.Minute     // for how long claims ask for no mark after one came too late
 )
 
-// A Claim is all the calls with one nonce: one that asks for the mark, then plain ones that wait or stand in for it.
+// A Claim is all the calls with one nonce: one that asks for the mark, then others that wait or stand in for it.
+// Those say that they do not mark, so that their grant does not lapse into doubt before the work has begun.
 //
 // A marked grant that nobody sees would end in doubt. So if a send that asked for the mark is unanswered, and the claim ends
 // without a grant, End gives the nonce up.
@@ -64,7 +64,7 @@ func (c *Client) NewHTTPClaim(a Address, body Body, timeout time.Duration) *Clai
 func (c *Client) newClaim(verb string, a Address, body Body, timeout time.Duration) *Claim {
 	nonce := Nonce()
 	return &Claim{
-		client: c, address: a, verb: verb, body: body.Add(Body{"nonce": nonce}), nonce: nonce, timeout: timeout,
+		client: c, address: a, verb: verb, body: body.Add(Body{"nonce": nonce, "mark": false}), nonce: nonce, timeout: timeout,
 		untrack: func() {}, released: func() {},
 	}
 }
@@ -88,7 +88,7 @@ func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Rep
 	if mark && cl.client.marks.mayAsk() && (cl.verb != httpClaim || cl.client.marks.inHTTP.Load()) {
 		reply, err := cl.sendMarking(ctx)
 		switch {
-		case isMarkRefused(err):
+		case Is(err, "too_late") && isDefinite(err): // This machine's clock is behind.
 			now := time.Now()
 			cl.client.marks.refusedAt.Store(&now)
 			timeout -= now.Sub(cl.Sent)
@@ -119,7 +119,7 @@ func (cl *Claim) sendMarking(ctx context.Context) (*Reply, error) {
 	if cl.verb == httpClaim {
 		cl.resend = request{path: "/v1/http/release", body: req.body}
 	}
-	req.needsMarks, req.unanswered = true, &cl.unanswered
+	req.unanswered = &cl.unanswered
 	cl.untrack, cl.released = c.Track(), c.marks.unreleased.add()
 	reply, err := c.send(ctx, c.lifetime, req, cl.timeout)
 	c.logWarnings(cl.address.Operation, reply)
@@ -139,13 +139,6 @@ func (cl *Claim) End(ctx context.Context) {
 		cl.released()
 	}
 	cl.untrack()
-}
-
-// isMarkRefused reports whether a plain claim may succeed instead: the cluster is older, or this machine's clock is behind.
-func isMarkRefused(err error) bool {
-	var refusal *Error
-	return errors.As(err, &refusal) && refusal.Definite &&
-		(Is(err, "version", "too_late") || refusal.Name == "invalid" && (refusal.Field == "mark" || refusal.Field == "not_after_ms"))
 }
 
 // isClaimAnswered reports whether the result of one try shows all that this try did and will do.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,7 @@ type Client struct {
 	marks     marks
 	pending   pending
 	warnings  warnings
+	shared    sync.Map
 
 	lifetime     context.Context // of calls
 	close        context.CancelFunc
@@ -73,6 +75,9 @@ func (c *Client) Tenant() string { return c.config.Tenant }
 
 // Timeout returns the default time for a call.
 func (c *Client) Timeout() time.Duration { return c.config.Timeout }
+
+// Shared returns a map in which the middlewares of this client find each other.
+func (c *Client) Shared() *sync.Map { return &c.shared }
 
 // Log returns the logger, with the attributes of a record.
 func (c *Client) Log(a Address) *slog.Logger {
@@ -113,21 +118,9 @@ func newRequest(verb string, body Body) (request, error) {
 	return req, nil
 }
 
-// A Downgrader is the member route of a call, which knows what an older node takes.
-type Downgrader interface {
-	// Downgrade returns the call to send in place of one that got this refusal, or nil if the node's age is not the cause.
-	Downgrade(body Body, refusal error) Body
-}
-
-// Store is Call for a verb that stores an outcome. If the result or a newer member is not accepted, it stores the outcome without it.
+// Store is Call for a verb that stores an outcome. If the result is not accepted, it stores the outcome without it.
 func (c *Client) Store(ctx context.Context, verb string, a Address, body Body, timeout time.Duration) (*Reply, error) {
 	reply, err := c.Call(ctx, verb, a.Body(body), timeout)
-	if route, ok := body["route"].(Downgrader); ok {
-		if older := route.Downgrade(body, err); older != nil {
-			c.WarnOnce(a.Operation, "an outcome is stored without an option that needs nodes of 0.3.0: "+err.Error())
-			return c.Call(ctx, verb, a.Body(older), timeout)
-		}
-	}
 	if Is(err, "too_large", "invalid") && body["result"] != nil {
 		c.Log(a).ErrorContext(ctx, "hapax: the result is not stored, and retries get none", "error", err)
 		body.OmitResult()

@@ -31,8 +31,20 @@ func (e *Error) Error() string {
 
 // Description returns all that the refusal says to people.
 func (e *Error) Description() string {
-	parts := []string{e.Title, e.Detail, e.Advice}
+	parts := []string{e.Title, e.Detail, e.Advice, e.remedy()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ": ")
+}
+
+// remedy returns what only the SDK knows about a refusal, or "".
+func (e *Error) remedy() string {
+	switch {
+	case e.Name == "invalid" && strings.Contains(e.Detail, "is not a member of"):
+		return "the nodes are older than this SDK: upgrade the nodes first"
+	case e.Name == "mismatch" && slices.Contains(e.Fields, "hapax:types:go"):
+		return "the request has another Go type, or differs in a field that is tagged `json:\"-\"`; " +
+			"also tag such a field `hapax:\"-\"` if it may change between tries"
+	}
+	return ""
 }
 
 // Is reports whether err is an [Error] with one of these replies.

@@ -24,7 +24,6 @@ const (
 	broken           // the connection was refused or broke
 	busy             // the node cannot serve now, as during an election
 	shedding         // the node turns calls away, as when it is overloaded
-	outdated         // the node does not have this route
 	unusable         // the credentials do not work, or the server is not a node
 )
 
@@ -37,7 +36,7 @@ func (c *Client) send(caller, lifetime context.Context, req request, timeout tim
 	req.traceparent = c.traceparent(ctx)
 	deadline := time.Now().Add(timeout + req.wait)
 	tries := newRounds(&c.preferred, len(c.nodes))
-	outage, allOutdated := true, true
+	outage := true
 	var backoff time.Duration
 	var why string
 	try := (*node).try
@@ -65,7 +64,6 @@ func (c *Client) send(caller, lifetime context.Context, req request, timeout tim
 				why = fmt.Sprintf("%s: %v", n.host, err)
 			}
 			outage = outage && (failed == silent || failed == broken || failed == busy)
-			allOutdated = allOutdated && failed == outdated
 		}
 		c.hints.failed(tries.node)
 		tries.failed(failed)
@@ -77,9 +75,6 @@ func (c *Client) send(caller, lifetime context.Context, req request, timeout tim
 		}
 		if time.Now().Before(deadline) {
 			continue
-		}
-		if allOutdated {
-			return nil, NewError("not_found", "a middleware needs nodes of version 0.2 or later: "+why)
 		}
 		unavailable := NewError("unavailable", "no node answered in time: "+why)
 		unavailable.Outage = outage

@@ -12,12 +12,11 @@ const (
 	maxReleaseInterval = 10 * time.Second
 )
 
-func (cl *Claim) releaseRequest() (req request, err error) {
-	if req = cl.resend; cl.verb != httpClaim {
-		req, err = newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
+func (cl *Claim) releaseRequest() (request, error) {
+	if cl.verb == httpClaim {
+		return cl.resend, nil
 	}
-	req.needsMarks = true
-	return req, err
+	return newRequest("release", cl.address.Body(Body{"nonce": cl.nonce}))
 }
 
 // freesOwnGrant reports whether a doubt came from a lost grant to this nonce, which is now released.
@@ -69,7 +68,7 @@ func (cl *Claim) release(ctx context.Context) error {
 			sleep(ctx, min(max(Millis(cl.notAfterMS+1-reply.Witness.TimeMS), minReleaseInterval), maxReleaseInterval))
 		case err == nil && reply.Name == "ignored": // The request has no key.
 			return nil
-		case isDefinite(err) && !Is(err, "quota", "version"): // During an upgrade, another node may have granted the mark.
+		case isDefinite(err) && !Is(err, "quota"):
 			return err
 		default:
 			sleep(ctx, backoff)

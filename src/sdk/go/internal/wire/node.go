@@ -31,7 +31,6 @@ type request struct {
 	body        []byte // nil for a GET
 	wait        time.Duration
 	traceparent string
-	needsMarks  bool  // The error "version" is an answer, since the call has no use for a later upgrade.
 	unanswered  *bool // for a claim: if not nil, it is set when a try has an unknown effect
 }
 
@@ -124,7 +123,7 @@ func (n *node) exchange(ctx context.Context, req request) (result exchanged) {
 func (e exchanged) judge(req request) (reply *Reply, failed failure, err error) {
 	if e.err != nil {
 		failed, err = judgeError(e.err)
-	} else if reply, failed, err = judgeResponse(req, e.status, e.data); failed == none {
+	} else if reply, failed, err = judgeResponse(e.status, e.data); failed == none {
 		reply.leader = e.leader
 	}
 	if e.mayBeSent && !isClaimAnswered(reply, err) {
@@ -179,7 +178,7 @@ func judgeError(err error) (failure, error) {
 	return broken, err
 }
 
-func judgeResponse(req request, status int, data []byte) (*Reply, failure, error) {
+func judgeResponse(status int, data []byte) (*Reply, failure, error) {
 	reply := new(Reply)
 	if json.Unmarshal(data, reply) != nil || reply.Name == "" || reply.unpack() != nil {
 		err := fmt.Errorf("status %d, and not from a node", status)
@@ -197,14 +196,12 @@ func judgeResponse(req request, status int, data []byte) (*Reply, failure, error
 	switch {
 	case status < 300, reply.Name == "replayed": // A rejection is replayed with 409.
 		return reply, none, nil
+	case reply.Definite && (reply.Name == "version" || reply.Name == "unavailable" && reply.Field == "gap"):
+		return reply, none, refusal // Only an operator lifts these, so they are answers.
 	case reply.Name == "unavailable", reply.Name == "deadline":
 		return nil, busy, refusal
-	case reply.Name == "version" && reply.Definite && (req.needsMarks || req.path == "/v1/resolve"):
-		return reply, none, refusal
 	case status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
 		return nil, shedding, refusal
-	case reply.Name == "not_found" && req.fromMiddleware():
-		return nil, outdated, refusal
 	}
 	return reply, none, refusal
 }

@@ -81,7 +81,7 @@ func heldKiB(client *hapax.Client) int64 {
 
 func protected(client *hapax.Client, answer []byte, afterwards func()) http.Handler {
 	caller := hapaxhttp.Caller(func(*http.Request) string { return "m-1" })
-	return hapaxhttp.Middleware(client, hapaxhttp.Strict(true), caller)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return hapaxhttp.Middleware(client, caller)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		w.Write(answer)
 		afterwards()

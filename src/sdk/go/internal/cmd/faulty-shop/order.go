@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-
-	"hapax/hapaxhttp"
 )
 
 var script = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -20,8 +18,8 @@ type statusError int
 func (e statusError) Error() string { return http.StatusText(int(e)) }
 
 type instruction struct {
-	Mark, Raise, Violate bool
-	Status               int
+	Raise, Violate bool
+	Status         int
 }
 
 // An order is one request. Its transaction is in the script's SQLite.
@@ -57,9 +55,6 @@ func (o order) at(place string) error {
 // ask obeys the script, and returns its instruction. An exception is a panic.
 func (o order) ask(place string) (instruction, error) {
 	next, err := o.post("SCRIPT", "/at", map[string]any{"place": place})
-	if run, ok := hapaxhttp.RunFrom(o.ctx); ok && next.Mark {
-		err = run.Mark(o.ctx)
-	}
 	switch {
 	case next.Raise && next.Status != 0:
 		panic(statusError(next.Status))
