@@ -5,7 +5,7 @@ import sys
 from hapax import idempotent
 
 
-@idempotent("payments.charge", key=lambda order: order, request=lambda order: order)
+@idempotent("payments.charge", key=lambda order: order)
 def charge(order):
     print("charging")
     return f"receipt for {order}"

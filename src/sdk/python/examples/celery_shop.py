@@ -16,8 +16,8 @@ def ask_bank(merchant, order, doubt):
     raise NothingHappened()
 
 
-@app.task(acks_late=True, reject_on_worker_lost=True, autoretry_for=[OSError])
+@app.task
 @idempotent_task("payments.charge", key=lambda merchant, order: f"{merchant}/{order['order']}",
-                 request=lambda merchant, order: order, lease_ms=10_000, recover=ask_bank, recover_after=bank.SETTLED_AFTER)
+                 lease_ms=10_000, recover=ask_bank, recover_after=bank.SETTLED_AFTER)
 def charge(merchant, order):
     return bank.charge(order["order"], order["amount"])

@@ -33,7 +33,7 @@ urlpatterns = [path("v1/charges", charge, name="charge")]
 settings.configure(
     ROOT_URLCONF=__name__,
     MIDDLEWARE=[f"{__name__}.authenticate", "hapax.django.IdempotencyMiddleware"],
-    HAPAX={"strict": True, "caller": lambda request: request.merchant,
+    HAPAX={"caller": lambda request: request.merchant,
            "routes": {"charge": {"operation": "payments.charge", "recover": ask_bank, "recover_after": bank.SETTLED_AFTER}}},
 )
 app = get_wsgi_application()

@@ -18,7 +18,7 @@ async def ask_bank(request, doubt):
 
 
 app = FastAPI()
-app.add_middleware(IdempotencyMiddleware, strict=True, caller=lambda request: request.state.merchant, routes={
+app.add_middleware(IdempotencyMiddleware, caller=lambda request: request.state.merchant, routes={
     "/v1/charges": {"operation": "payments.charge", "recover": ask_bank, "recover_after": bank.SETTLED_AFTER},
 })
 

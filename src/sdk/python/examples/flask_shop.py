@@ -14,7 +14,7 @@ def ask_bank(request, doubt):
 
 
 app = Flask(__name__)
-Idempotency(app, strict=True, caller=lambda request: g.merchant, routes={
+Idempotency(app, caller=lambda request: g.merchant, routes={
     "charge": {"operation": "payments.charge", "recover": ask_bank, "recover_after": bank.SETTLED_AFTER},
 })
 

@@ -110,7 +110,7 @@ def start(client: Client, kind: type[Run], call: tuple[str, Any, Any], work: Cal
           options: dict[str, Any]) -> Coroutine[Any, Any, Executed[Any]]:
     """Begins `execute` of an operation, a key and a request at once, with the work on the running event loop."""
     check_work(work)
-    attempt = Attempt(client._tenant, *call, client._traced(options))
+    attempt = Attempt(client._tenant, *call, client._traced(options), work)
     # A lookup must not go through `drive`, whose own NothingHappened would release the earlier attempt's key.
     finish = partial(finish_on, asyncio.get_running_loop())
     return on_loop(lambda drive: client._execute(attempt, kind, drive, finish), work, on_gone=client._marks.give_ups.include)

@@ -12,7 +12,7 @@ import time
 import uuid
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, overload
 from urllib.parse import SplitResult, urlencode, urlsplit
 
@@ -33,6 +33,7 @@ from ._recover import Reconciled, Resolver
 from ._request import request_of
 from ._revisions import revision_members
 from ._run import Executed, Run, T
+from ._scope import note_claim
 from ._security import check
 from ._text import message
 from ._trace import Source, choose, of_opentelemetry
@@ -43,7 +44,7 @@ _KINDS = {"in_flight": InFlight, "in_doubt": InDoubt, "mismatch": Mismatch, "spe
           "fenced": LostLease, "ended": Unavailable, "superseded": Superseded, "revision_conflict": RevisionConflict}
 _BODY_BYTES = 1 << 20
 _MIDDLEWARE_PATHS = "/v1/http/"  # Their bodies may be twice as large.
-_NESTED = "`execute` is nested: the work that holds this key called it again, and would wait for itself"
+_NESTED = "`execute` is nested: this caller's work or open transaction holds the key, so it would wait for itself"
 _ANSWER_S = 5.0  # After this, another node is asked.
 
 
@@ -89,13 +90,14 @@ class Client:
                 wait_ms: int = 30_000, mark: bool = True, rejected: Exceptions = (), retryable: Exceptions = (),
                 retention_ms: int | None = None, encode: Hook = None, decode: Hook = None,
                 recover: Callable[[Doubt], Any] | None = None, recover_after: timedelta | None = None,
-                complete_on_commit: bool | None = None, **claim: Any) -> Executed[Any]:
+                queued_at: datetime | None = None, **claim: Any) -> Executed[Any]:
         """Runs `work` to its end, or returns what it returned before. Another `request` with the same key is a Mismatch.
 
         Exceptions in `rejected` are final, those in `retryable` release the key; others leave the record in doubt, or before
         the mark release it. `encode` makes what is stored of a result, and `decode` what every caller gets of that.
         `recover` looks up a key that has been in doubt for `recover_after`, like the function of `reconcile`.
-        With `complete_on_commit`, a success inside an open Django transaction is recorded when that commits.
+        If the work writes in an open transaction of Django or SQLAlchemy, its success is recorded when that commits.
+        `queued_at` is a broker's time of the message: if that is older than the memory, a key without a record is in doubt.
         `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`. With `revision` the key names
         an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict).
         `first_sent` is the time of the first attempt, the same for every retry; `first_sent_from="key"` takes it from the key."""
@@ -109,8 +111,8 @@ class Client:
         check_work(work)
         options = dict(claim, wait_ms=wait_ms, mark=mark, rejected=rejected, retryable=retryable, retention_ms=retention_ms,
                        encode=encode, decode=decode, recover=recover, recover_after=recover_after,
-                       complete_on_commit=complete_on_commit)
-        return self._execute(Attempt(self._tenant, operation, key, request, self._traced(options)), Run, drive)
+                       queued_at=queued_at)
+        return self._execute(Attempt(self._tenant, operation, key, request, self._traced(options), work), Run, drive)
 
     def reconcile(self, operation: str, function: Callable[[Doubt], Any], after: timedelta, *, tenant: str | None = None,
                   encode: Hook = None, retention_ms: int | None = None, route: Rules | None = None) -> Reconciled:
@@ -138,6 +140,8 @@ class Client:
         return {**members, "traceparent": choose(members, self._trace_source)}
 
     def _execute(self, attempt: Attempt, kind: type[Run], drive: Driver, finish_lookup: Finish = finish) -> Executed[Any]:
+        if repeated := attempt.repeat():
+            return repeated
         try:
             held = self._claim(attempt, kind)
         except InDoubt as error:
@@ -162,6 +166,7 @@ class Client:
         traceparent = body.pop("traceparent")
         sends = body.pop("_sends", None)
         if verb == "claim":
+            note_claim()
             if "nonce" not in body:
                 body["nonce"] = str(uuid.uuid4())
             body.update(revision_members(body) | first_sent_members(body))
@@ -227,12 +232,12 @@ class Client:
                     continue
                 if "reply" not in answer:
                     raise ValueError(f"status {status}, and not from a node: {WRONG_PORT}")
-                if is_middleware and answer["reply"] == "not_found":
-                    raise ValueError("this node is too old for a middleware: upgrade it")
                 if status not in (503, 504):
                     rounds.answered(self._numbers.get(leader.lower()) if leader else None)
                 if status < 400 or answer["reply"] == "replayed":  # A refusal is replayed with a status that says: stop.
                     return answer
+                if answer.get("field") == "gap" and answer.get("definite"):  # Only an operator can lift it.
+                    raise Unavailable({**answer, "outage": False})
                 if status not in (503, 504) or (answer["reply"] in final and answer.get("definite")):
                     raise _KINDS.get(answer["reply"], HapaxError)(answer)
                 why = f"{node.netloc}: {answer.get('detail')}"

@@ -5,34 +5,40 @@ or a plain value."""
 
 import functools
 import inspect
+import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final, cast
 
 from ._aio import AsyncClient, AsyncRun, on_loop, start
+from ._arguments import all_arguments, chosen_request
 from ._attempt import Awaited, Handover
 from ._client import Client, shared_client
 from ._lazy import Layer, is_loop_running, layer_of, needs_loop, restore
 from ._options import accepts
+from ._routed import refuse_registered
 from ._run import Executed, Run
 from ._typing import Decorator
 
 #: The options that may be functions of the arguments.
-_PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms")
+_PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms", "queued_at")
 #: The same, but None does not select a default.
 _PER_CALL_AS_IS: Final = ("revision", "expect", "first_sent")
 
 
 def idempotent(
-    operation: str, *, key: Callable[..., Any], request: Callable[..., Any], client: Any = None, **options: Any
+    operation: str, *, key: Callable[..., Any], request: Callable[..., Any] | None = None, client: Any = None, **options: Any
 ) -> Decorator:
     """Runs each call of a function, coroutine function or generator function once per key.
 
-    `key` and `request` are called with its arguments, and so are `revision`, `expect`, `tenant`, `value`, `trace`, `label`,
-    `first_sent` and `first_sent_ms` if they are functions. `options` are those of `execute`. A parameter named `run` is filled in
-    with the `Run`. `recover` is called with its arguments too, and with the keyword argument `doubt`."""
+    The request is all its arguments, by name, unless `request` makes another of them. `key` is called with them too, and so are
+    `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `first_sent`, `first_sent_ms` and `queued_at` if they are functions.
+    `options` are those of `execute`. A parameter named `run` is filled in with the `Run`. `recover` is called with the arguments,
+    and with the keyword argument `doubt`."""
 
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
+        place = sys._getframe(1)
+        refuse_registered(function, [*place.f_locals.values(), *place.f_globals.values()])
         return _Decorated(function, operation, key, request, client, options).wrapper()
 
     return cast(Decorator, wrap)
@@ -50,12 +56,14 @@ class _Call:
 class _Decorated:
     """A function with the settings of its decorator."""
 
-    def __init__(self, function: Callable[..., Any], operation: str, key: Callable[..., Any], request: Callable[..., Any],
+    def __init__(self, function: Callable[..., Any], operation: str, key: Callable[..., Any], request: Callable[..., Any] | None,
                  client: Any, options: dict[str, Any]) -> None:
         self._function, self._operation, self._key, self._request, self._client = function, operation, key, request, client
         # An iterator of exception classes would be used up by the first call.
         self._options: dict[str, Any] = {name: tuple(it) if isinstance(it, Iterator) else it for name, it in options.items()}
         self._signature = inspect.signature(function)
+        parameters = [parameter for name, parameter in self._signature.parameters.items() if name != "run"]
+        self._outer_signature = self._signature.replace(parameters=parameters)
         #: What a function that is not declared `async` has been seen to return, if that needs an event loop.
         self._seen: Layer | None = None
 
@@ -76,8 +84,7 @@ class _Decorated:
         elif any(map(inspect.iscoroutinefunction, declared)) or isinstance(self._client, AsyncClient):
             chosen = call_async
         wrapped: Any = functools.wraps(self._function)(chosen)
-        parameters = [parameter for name, parameter in self._signature.parameters.items() if name != "run"]
-        wrapped.__signature__ = self._signature.replace(parameters=parameters)  # What frameworks look at.
+        wrapped.__signature__ = self._outer_signature  # What frameworks look at.
         return wrapped  # type: ignore[no-any-return]
 
     def _prepare(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _Call:
@@ -85,6 +92,7 @@ class _Decorated:
             all_args, all_kwargs = self._with_run(args, kwargs, run)
             return self._function(*all_args, **all_kwargs)
 
+        vars(work)["__hapax_function__"] = self._function
         if not accepts(self._function, *self._with_run(args, kwargs, None)):
             raise TypeError(f"the arguments do not fit {self._function.__qualname__}{self._signature}")
         options = dict(self._options)
@@ -96,7 +104,10 @@ class _Decorated:
             if not accepts(recover, args, {**kwargs, "doubt": None}):
                 raise TypeError(f"recover must take the arguments of {self._function.__qualname__}, and then one named `doubt`")
             options["recover"] = lambda doubt: recover(*args, **kwargs, doubt=doubt)
-        return _Call((self._operation, self._key(*args, **kwargs), self._request(*args, **kwargs)), work, options)
+        key = self._key(*args, **kwargs)
+        choose = self._request
+        request = chosen_request(choose, args, kwargs) if choose else all_arguments(self._outer_signature, args, kwargs)
+        return _Call((self._operation, key, request), work, options)
 
     def _with_run(self, args: tuple[Any, ...], kwargs: dict[str, Any], run: Run | None) -> tuple[tuple[Any, ...], dict[str, Any]]:
         parameter = self._signature.parameters.get("run")
@@ -125,6 +136,7 @@ class _Decorated:
         if self._seen:  # Waiting for a duplicate would block the loop on which the first call runs.
             return self._later(start(client, Run, call.subject, call.work, call.options))
 
+        @functools.wraps(call.work)
         def work(run: Run) -> Any:
             if needs_loop(value := call.work(run)):
                 raise Handover(value)

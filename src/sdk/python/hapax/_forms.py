@@ -116,12 +116,13 @@ def record_fields(value: Any, *, with_private: bool = False) -> dict[str, Any] |
 def result_json(value: object) -> bytes:
     """The JSON text of a result or a checkpoint."""
     try:
-        return to_json(_result_form(value))
+        return to_json(result_form(value))
     except RecursionError:
         raise BadValueError("the value contains itself, or is nested too deeply") from None
 
 
-def _result_form(value: Any) -> Any:
+def result_form(value: Any) -> Any:
+    """The value as JSON types."""
     # Loops, not comprehensions: with one frame for each level, this goes as deep as `json` does.
     if is_scalar(value):
         return scalar_form(value)
@@ -131,22 +132,22 @@ def _result_form(value: Any) -> Any:
             name = member_name(key)
             if name is None or name in members:
                 raise BadValueError(f"a key of type {type(key).__name__} has no name of its own in JSON")
-            members[name] = _result_form(item)
+            members[name] = result_form(item)
         return members
     if isinstance(value, (*SEQUENCES, *SETS)):
         items = []
         for item in value:
-            items.append(_result_form(item))  # noqa: PERF401
+            items.append(result_form(item))  # noqa: PERF401
         return sorted(items, key=sort_key) if isinstance(value, SETS) else items
     if isinstance(value, enum.Enum):
-        return _result_form(value.value)
+        return result_form(value.value)
     if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
-        return _result_form(_dumped(value))
+        return result_form(dumped(value))
     fields = record_fields(value)
-    return scalar_form(value) if fields is None else _result_form(fields)
+    return scalar_form(value) if fields is None else result_form(fields)
 
 
-def _dumped(model: Any) -> Any:
+def dumped(model: Any) -> Any:
     """A model under its aliases; under its field names if it reads only those back, as with a `serialization_alias`."""
     if not hasattr(model, "model_dump"):  # Version 1.
         return model.dict(by_alias=True)
@@ -154,8 +155,8 @@ def _dumped(model: Any) -> Any:
     return by_name if by_alias != by_name and not _rebuilds(model, by_alias) and _rebuilds(model, by_name) else by_alias
 
 
-def _rebuilds(model: Any, dumped: Any) -> bool:
+def _rebuilds(model: Any, members: Any) -> bool:
     try:
-        return bool(type(model).model_validate(dumped) == model)
+        return bool(type(model).model_validate(members) == model)
     except Exception:
         return False

@@ -5,12 +5,14 @@ what kind of function it wraps. The layers that were removed are stored with the
 
 import asyncio
 import concurrent.futures
+import contextlib
 import enum
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from typing import Any, Final
 
 from ._forms import MAPPINGS, SEQUENCES, SETS, is_scalar, record_fields
+from ._scope import own_task
 
 _LOOP_CHECK_INTERVAL_S: Final = 5.0
 
@@ -75,6 +77,15 @@ def finish(value: Any) -> tuple[Any, list[Layer]]:
 
 async def finish_async(value: Any) -> tuple[Any, list[Layer]]:
     """`finish` on the running event loop."""
+    entered = own_task.set(asyncio.current_task())
+    try:
+        return await _unwrapped(value)
+    finally:
+        with contextlib.suppress(ValueError):  # A coroutine that is collected ends in another context.
+            own_task.reset(entered)
+
+
+async def _unwrapped(value: Any) -> tuple[Any, list[Layer]]:
     layers: list[Layer] = []
     while layer := layer_of(value):
         before = value

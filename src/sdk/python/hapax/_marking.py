@@ -1,7 +1,7 @@
 """The claims that `execute` makes with one nonce. The first of them carries the mark, which saves a write.
 
 A marked grant that no holder sees would end in doubt. So a nonce that may have such a grant is given up: it is never claimed
-with again, and is released in the background. Claims that wait, and those to a cluster that refuses the mark, are plain."""
+with again, and is released in the background. All other claims say `mark: false`, since their holder sets the mark itself."""
 
 import os
 import time
@@ -12,6 +12,7 @@ from typing import Final
 
 from ._clock import now
 from ._give_ups import GiveUps
+from ._text import shown_tenant
 from .errors import Answer, HapaxError, InDoubt, InFlight, Unavailable
 
 _HOLD_MS: Final = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
@@ -52,7 +53,7 @@ class Marks:
         return now() >= self._refused_until and not self.give_ups.is_full
 
     def refused(self) -> None:
-        """The cluster is too old for the mark, or this machine's clock is behind."""
+        """This machine's clock is behind."""
         self._refused_until = now() + _REFUSED_BACKOFF_S
 
 
@@ -94,7 +95,7 @@ class Claimant:
                 if until <= now():
                     raise
             except HapaxError as error:
-                if not refuses_mark(error.answer):
+                if error.reply != "too_late":
                     raise
                 self._marks.refused()
                 claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
@@ -102,7 +103,7 @@ class Claimant:
             self.sent = now()
             left_ms = max(int((until - self.sent) * 1000), 0)
             try:
-                return self._call("claim", **claim, wait_ms=min(left_ms, _HOLD_MS))
+                return self._call("claim", **claim, mark=False, wait_ms=min(left_ms, _HOLD_MS))
             except InFlight:
                 if left_ms <= _HOLD_MS:
                     raise
@@ -111,16 +112,10 @@ class Claimant:
     def close(self) -> None:
         """Gives the nonce up if it may have a marked grant without a holder."""
         if self._sends.unrefuted and not self.is_held:
-            subject = f"{self._claim['operation']} in {self._claim['tenant']}, key {self._claim['key']!r}"
+            subject = f"{self._claim['operation']} in {shown_tenant(self._claim['tenant'])}, key {self._claim['key']!r}"
             self._marks.give_ups.add(subject, self._releaser(), self._not_after_ms)
 
     def _releaser(self) -> Callable[..., Answer]:
         """Sends the release by nonce. It does not hold the request, which may be large."""
         members = {name: self._claim[name] for name in (*_RELEASE_MEMBERS, "nonce") if name in self._claim}
         return partial(self._call, "release", **members, _sends=Sends())
-
-
-def refuses_mark(answer: Answer) -> bool:
-    """Whether a plain claim may succeed instead: a node is older, or this machine's clock is behind."""
-    reply = answer.get("reply")
-    return reply in ("version", "too_late") or (reply == "invalid" and answer.get("field") == "mark")

@@ -90,7 +90,7 @@ class Options:
     encode: Hook
     decode: Hook
     recovery: Recovery | None
-    complete_on_commit: bool | None
+    complete_on_commit: bool
 
 
 def take_options(given: dict[str, Any]) -> Options:
@@ -117,7 +117,7 @@ def take_options(given: dict[str, Any]) -> Options:
         retryable=ExceptionFilter("retryable", given.pop("retryable", None)),
         retention_ms=None if retention_ms is None else int(retention_ms),
         recovery=None if lookup is None and after is None else recovery_of(lookup, after),
-        complete_on_commit=on_commit,
+        complete_on_commit=bool(on_commit),
         **hooks,
     )
 

@@ -11,11 +11,14 @@ from typing import Any, Literal
 from ._doubt import Doubt
 from ._forms import BadValueError
 from ._http import native
-from ._http.older_nodes import send_response
 from ._http.response import OUTCOME_HEADER, Response
 from ._lazy import Finish, Layer
 from ._options import Hook
-from ._result import ITERATORS, NO_FORM, form_of, headers_of, members_of, success_form
+from ._result import ITERATORS, NO_FORM, form_of, headers_of, members_of, success_form, typed_result
+from ._scope import Scope
+from ._steps import REMEDY, is_of_one_step
+from ._text import shown_tenant
+from ._warnings import log_warnings
 from .errors import Answer, HapaxError, NothingHappened, Reject
 
 _log = logging.getLogger("hapax")
@@ -56,7 +59,7 @@ class Resolver:
 
     def resolve(self, doubt: Doubt, lookup: Callable[[Doubt], Any]) -> tuple[_Resolution, bool]:
         """Calls `lookup` once, and logs what fails. Returns what became of the key, and whether a verdict was sent."""
-        subject = f"{self.reason} of {doubt.operation} in {doubt.tenant}, key {doubt.key!r}, token {doubt.token}"
+        subject = f"{self.reason} of {doubt.operation} in {shown_tenant(doubt.tenant)}, key {doubt.key!r}, token {doubt.token}"
         try:
             resolution, send = self._decide(doubt, lookup)
         except Exception:
@@ -74,12 +77,16 @@ class Resolver:
         return resolution, send is not None
 
     def _decide(self, doubt: Doubt, lookup: Callable[[Doubt], Any]) -> tuple[_Resolution, Callable[[], object] | None]:
+        scope = Scope()
         try:
-            found = lookup(doubt)
-            value, layers = self.finish(None if native.is_failed_call(found) else found)  # Some responses are iterators.
-        except NothingHappened:
-            return "released", partial(self._release, doubt)
-        except Reject as refusal:
+            with scope.entered():
+                found = lookup(doubt)
+                value, layers = self.finish(None if native.is_failed_call(found) else found)  # Some responses are iterators.
+        except (NothingHappened, Reject) as refusal:
+            if is_of_one_step(refusal, scope):
+                raise TypeError(f"{type(refusal).__name__} does not count: {REMEDY}") from refusal
+            if isinstance(refusal, NothingHappened):
+                return "released", partial(self._release, doubt)
             return "completed", self._completion(doubt, "rejected", refusal.args[0] if refusal.args else None, [])
         if isinstance(value, (BaseException, type)):
             raise TypeError(f"the lookup returned {value!r}: raise it instead")
@@ -90,12 +97,7 @@ class Resolver:
 
     def _release(self, doubt: Doubt) -> None:
         """A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen."""
-        try:
-            self._send("resolve", doubt, verdict="release", since_ms=round(doubt.since.timestamp() * 1000))
-        except HapaxError as error:
-            if error.reply != "version" and (error.reply, error.answer.get("field")) != ("invalid", "since_ms"):
-                raise
-            self._send("resolve", doubt, verdict="release")  # Nodes of 0.2.0 compare only the token.
+        self._send("resolve", doubt, verdict="release", since_ms=round(doubt.since.timestamp() * 1000))
 
     def _completion(self, doubt: Doubt, outcome: str, value: Any, layers: list[Layer]) -> Callable[[], None]:
         if self.to_response and not isinstance(value, Response):
@@ -111,7 +113,8 @@ class Resolver:
         form = success_form(doubt.operation, value, self.encode) if outcome == "success" else form_of(doubt.operation, value)
         if form is NO_FORM and hasattr(value, "status_code"):
             raise TypeError("the lookup returned the response of an HTTP library: return a result, or a hapax.Response")
-        headers = headers_of(self.request_types, [layer for layer in layers if layer in ITERATORS])
+        tag = typed_result(value, form, Any)[1] if outcome == "success" and not self.encode and form is not NO_FORM else None
+        headers = headers_of(self.request_types, [layer for layer in layers if layer in ITERATORS], tag)
         return partial(self._complete, doubt, outcome, form, headers)
 
     def _complete(self, doubt: Doubt, outcome: str, form: Any, headers: Sequence[tuple[str, str]]) -> None:
@@ -124,7 +127,7 @@ class Resolver:
             send(**members_of(form, headers, keep=False))
 
     def _send_response(self, doubt: Doubt, response: Response) -> None:
-        send_response(partial(self._send, "http/resolve", doubt), self.route, response._to_wire(), is_end=False)
+        log_warnings(self._send("http/resolve", doubt, route=self.route, http=response._to_wire()))
 
     def _send(self, verb: str, doubt: Doubt, **members: Any) -> Answer:
         answer = self.call(

@@ -2,7 +2,8 @@
 
 The node compares the JSON form of a request. That form must not change between versions, so it cannot tell `{1: "a"}` from
 `{"1": "a"}`, or one class from another with the same fields. A request with such parts also has a digest of its types, which
-is stored with the outcome. The digests decide where both the record and the retry have one; otherwise the JSON form does."""
+is stored with the outcome. One with classes has a finer digest too, which goes with the claim. A digest decides where both the
+record and the retry have one; otherwise the JSON form does."""
 
 import contextlib
 import enum
@@ -36,22 +37,26 @@ _AMBIGUOUS_NAME: Final = re.compile(r"-?[0-9][0-9.e+-]*|true|false|null|\$set|\$
 _PLAIN_MODULES: Final = ("builtins", "collections")
 _PLAIN_DIGITS_MAX: Final = 100
 
+#: Begins a note that only the claim's digest has: the stored one must not change.
+_FINER: Final = "+"
+
 #: A JSON pointer, and what the JSON form does not show about the value there.
 _Note = tuple[str, str]
 
 
 @dataclass(frozen=True)
 class Request:
-    """A copy of a request as JSON types or bytes, and the digest of its types if its form is ambiguous."""
+    """A copy of a request as JSON types or bytes, and the digests of its types: for the outcome, and for the claim."""
 
     form: Any
-    types: str | None
+    types: str | None = None
+    claimed_types: str | None = None
 
 
 def request_of(value: object, fields: object = None) -> Request:
     """Raises BadValueError if the request has no faithful form. `fields` are the claim's: only those parts count."""
     if isinstance(value, BYTES):
-        return Request(bytes(value), None)
+        return Request(bytes(value))
     notes: list[_Note] = []
     try:
         form = _form(value, "", notes)
@@ -63,12 +68,32 @@ def request_of(value: object, fields: object = None) -> Request:
     if isinstance(fields, dict):
         notes = [(f"{name}{at[len(pointer):]}", note) for name, pointer in fields.items() for at, note in notes
                  if f"{at}/".startswith(f"{pointer}/")]
-    return Request(form, hashlib.sha256(sort_key(sorted(notes)).encode()).hexdigest()[:32] if notes else None)
+    stored = _stored(notes)
+    has_classes = any(note.startswith("class ") for _, note in notes)
+    return Request(form, _digest(stored)[:32] if stored else None, f"python:{_digest(notes)}" if has_classes else None)
+
+
+def _stored(notes: list[_Note]) -> list[_Note]:
+    return [it for it in notes if not it[1].startswith(_FINER)]
+
+
+def _digest(notes: list[_Note]) -> str:
+    return hashlib.sha256(sort_key(sorted(notes)).encode()).hexdigest()
+
+
+def _class_notes(value: Any) -> Iterable[str]:
+    """The module is left out: that of a script is `__main__` in one process, and its name in another."""
+    yield f"class {type(value).__name__}"
+    yield f"{_FINER}class {type(value).__qualname__}"
+    for name, content in (getattr(value, "__pydantic_private__", None) or {}).items():
+        if content is not None:
+            with contextlib.suppress(TypeError, ValueError):  # Not data, such as a connection.
+                yield f"{_FINER}attribute {name} {sort_key(_form(content, '', []))}"
 
 
 def _form(value: Any, at: str, notes: list[_Note]) -> Any:
     if isinstance(value, enum.Enum):
-        notes.append((at, f"class {type(value).__name__}"))
+        notes.extend((at, note) for note in _class_notes(value))
         return _form(value.value if not is_scalar(value) else _bare(value), at, notes)
     if is_scalar(value) or isinstance(value, (*MAPPINGS, *SEQUENCES, *SETS, Decimal)):
         notes.extend((at, note) for note in _subclass_notes(value))
@@ -88,7 +113,7 @@ def _form(value: Any, at: str, notes: list[_Note]) -> Any:
         secret = sort_key(_form(value.get_secret_value(), at, notes))
         return _tagged("$secret", hashlib.sha256(secret.encode()).hexdigest(), at, notes)
     if (fields := record_fields(value, with_private=True)) is not None:
-        notes.append((at, f"class {type(value).__name__}"))
+        notes.extend((at, note) for note in _class_notes(value))
         return _form(fields, at, notes)
     return scalar_form(value)
 
@@ -124,7 +149,7 @@ def _unordered(items: Iterable[Any], at: str, notes: list[_Note]) -> list[Any]:
     for item in items:
         own: list[_Note] = []
         entries.append((_form(item, "", own), sorted(own)))
-    entries.sort(key=sort_key)
+    entries.sort(key=lambda it: (sort_key((it[0], _stored(it[1]))), sort_key(it[1])))
     notes.extend((f"{at}/{index}{below}", note) for index, (_, own) in enumerate(entries) for below, note in own)
     return [form for form, _ in entries]
 

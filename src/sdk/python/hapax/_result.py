@@ -9,12 +9,16 @@ from typing import Any, Final
 from ._forms import BYTES, result_json, to_json
 from ._lazy import Layer, check_finished
 from ._options import Hook
+from ._rebuild import rebuild
+from ._tags import AS_JSON, Tag, pack, tag_of
 from ._text import message
 
 _log = logging.getLogger("hapax")
 RESULT_BYTES_MAX: Final = 256 << 10
-# Headers in the metadata of an outcome. Older versions and other languages ignore them.
+_TAGS_BYTES_MAX: Final = 6 << 10  # All metadata has 8 KiB.
+# Headers in the metadata of an outcome. Other languages ignore them.
 TYPES_HEADER: Final = "hapax-python-request-types"
+TAGS_HEADER: Final = "hapax-python-result-types"
 LAYERS_HEADER: Final = "hapax-python-lazy"
 ITERATORS: Final = (Layer.ITERATOR, Layer.ASYNC_ITERATOR)
 
@@ -34,9 +38,25 @@ def form_of(operation: str, value: object) -> Any:
     return _converted(operation, lambda it: bytes(it) if isinstance(it, BYTES) else json.loads(result_json(it)), value)
 
 
-def headers_of(request_types: str | None, layers: Sequence[Layer]) -> list[tuple[str, str]]:
+def typed_result(value: Any, form: Any, hint: Any) -> tuple[Any, Tag]:
+    """What every caller gets of a result, and the tag to store with its form. That is the JSON form if no more can be rebuilt."""
+    if isinstance(form, bytes):
+        return form, None
+    try:
+        tag = tag_of(value)
+        rebuilt = rebuild(form, tag, hint)
+        # A validator that changes its value would change it again for each reader.
+        if rebuilt is form or (len(pack(tag)) <= _TAGS_BYTES_MAX and json.loads(result_json(rebuilt)) == form):
+            return rebuilt, tag
+    except Exception as error:
+        _log.debug("a result cannot be rebuilt, and every caller gets its JSON form: %s", type(error).__name__)
+    return form, AS_JSON
+
+
+def headers_of(request_types: str | None, layers: Sequence[Layer], tag: Tag = None) -> list[tuple[str, str]]:
     """The headers that are stored with an outcome."""
-    headers = {TYPES_HEADER: request_types, LAYERS_HEADER: " ".join(layer.value for layer in layers)}
+    lazy = " ".join(layer.value for layer in layers)
+    headers = {TYPES_HEADER: request_types, LAYERS_HEADER: lazy, TAGS_HEADER: pack(tag) if tag else None}
     return [(name, value) for name, value in headers.items() if value]
 
 

@@ -30,7 +30,7 @@ _CLOCK_CHECK_INTERVAL_S = 1.0  # A thread's wait does not count the time in whic
 
 @dataclass(frozen=True)
 class Executed(Generic[T]):
-    """What the work returned, as it comes back from JSON, or bytes; whether an earlier run did; the last answer."""
+    """What the work returned, the same for every caller; whether an earlier run did; the last answer."""
 
     value: T
     replayed: bool

@@ -1,9 +1,15 @@
 """Messages for operators. Making one never fails, and a node never refuses it: a message must not block a change of state."""
 
+import re
 from collections.abc import Callable
 from typing import Final
 
 REASON_BYTES_MAX: Final = 512
+
+
+def shown_tenant(tenant: object) -> str:
+    """For the log. A hashed caller may be a credential, and its hash would let a reader guess that."""
+    return re.sub(r"(?<![^/])[0-9a-f]{64}(?![^/])", "~hash", str(tenant))
 
 
 def message(source: object, bytes_max: int = REASON_BYTES_MAX, show: Callable[[object], str] = str) -> str:

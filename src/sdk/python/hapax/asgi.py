@@ -13,13 +13,12 @@ from ._aio import apart
 from ._forms import BadValueError
 from ._http import asgi_outlet
 from ._http.asgi_call import Call, outgoing, read_body
-from ._http.asgi_outlet import LATE_COMMIT, OUTLET, Outlet
-from ._http.asgi_stack import is_innermost, may_commit, paths_of, paths_with_late_commits, router_of
+from ._http.asgi_outlet import OUTLET, Outlet
+from ._http.asgi_stack import may_commit, may_commit_late, paths_of, router_of
 from ._http.exchange import EXCHANGE, Exchange, refuse_nesting
 from ._http.head import Head
 from ._http.route import RouteOptions
 from ._http.table import PathTable, Routes
-from ._warnings import warn_once
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -60,12 +59,13 @@ class IdempotencyMiddleware:
             await apart(refuse_nesting, scope)
         scope.setdefault("state", {})["hapax"] = None
         head, (route, parameters) = Head.of_scope(scope), self._table.match(_route_path(scope))
-        exchange = self._table.exchange(route, head, parameters)
+        exchange = Exchange.of(route, head, parameters)
         outlet = scope.get(OUTLET)
         if exchange is None:
             await self.app(scope, receive, lambda message: send(outgoing(message, [])))
         elif outlet and not outlet.holder and not outlet.is_over:
             outlet.may_commit = may_commit(outlet.app, self)
+            outlet.may_commit_late = may_commit_late(outlet.app, self)
             await self._protect(exchange, head, scope, receive, send)
         else:
             await Outlet(partial(self._protect, exchange, head), send).run(scope, receive)
@@ -110,11 +110,6 @@ class IdempotencyMiddleware:
             raise BadValueError(self._problem)
         if not self._is_checked and (router := router_of(self.app)):
             self._table.check_paths(list(paths_of(router.routes)))
-            if not is_innermost(self.app):
-                _log.warning("IdempotencyMiddleware may not see exceptions: make it the first call of `app.add_middleware`")
-            for path in paths_with_late_commits(router.routes):
-                if (route := self._table.match(path)[0]) and not route.is_webhook:
-                    warn_once(f"{path} has background tasks, {LATE_COMMIT}")
         self._is_checked = True
 
     def _forget(self, task: asyncio.Task[None]) -> None:

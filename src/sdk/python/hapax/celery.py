@@ -2,44 +2,54 @@
 
 import functools
 import inspect
+import logging
+import time
 from collections.abc import Callable
-from datetime import timedelta
+from datetime import datetime, timedelta, timezone
 from typing import Any, Final, NoReturn, cast
 
 from celery import Task, current_task
 from celery.exceptions import Ignore, Reject, Retry, SoftTimeLimitExceeded, TaskPredicate
+from celery.signals import before_task_publish
 
 from ._aio import AsyncClient
 from ._attempt import left_doubt
 from ._decorator import idempotent
-from ._doubt import is_due
 from ._revisions import check_revision
 from ._typing import Decorator
 from .errors import HapaxError, InDoubt, InFlight, LostLease, Superseded, TryAgain, Unavailable, Unrecorded
 
 __all__ = ["idempotent_task"]
 
+_log = logging.getLogger("hapax")
 #: The node's refusals of the call itself. Time or an operator can lift any other, such as `quota` or `forbidden`.
 _FINAL_REPLIES: Final = ("invalid", "too_large", "too_late")
+#: A worker holds a postponed message unacknowledged, which RabbitMQ allows for 30 minutes.
+_DOUBT_BACKOFF_S_MAX: Final = 600.0
+#: What makes the broker deliver a task again after a crash or its hard time limit.
+_REDELIVERY: Final = {"acks_late": True, "reject_on_worker_lost": True, "acks_on_timeout": False}
+_DOUBTS_HEADER: Final = "hapax_doubts"
+_QUEUED_AT_HEADER: Final = "hapax_queued_at"
+
+_task_names: set[str] = set()
 
 
-def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callable[..., Any],
+def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callable[..., Any] | None = None,
                     poll_interval: timedelta = timedelta(seconds=5), **options: Any) -> Decorator:
-    """Runs a task once per key. It goes below `@app.task`, and takes the options of `hapax.idempotent`.
+    """Runs a task once per key. It goes below `@app.task`, turns on `acks_late`, and takes the options of `hapax.idempotent`.
 
-    While another worker holds the key, the cluster refuses it for now, or `recover` is not due, the task comes again after
-    `poll_interval`. After NothingHappened, and with `recover` while its key is in doubt, it is retried within `max_retries`.
-    With `revision`, it also comes again while another revision is in doubt, and it fails with Superseded without any retry."""
+    While another worker holds the key, or the cluster refuses it for now, the task comes again after `poll_interval`. While its
+    key is in doubt, that pause doubles. After NothingHappened it is retried within `max_retries`.
+    With `revision`, it fails with Superseded without any retry."""
     if not isinstance(poll_interval, timedelta) or poll_interval <= timedelta(0):
         raise ValueError(f"poll_interval must be a positive timedelta, not {poll_interval!r}")
-    decorate: Any = idempotent(operation, key=key, request=request, **{"wait_ms": 0, **options})
+    pause = poll_interval.total_seconds()
 
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
-        if isinstance(function, Task):
-            raise TypeError("@idempotent_task goes below @app.task: above it, workers would run the task unprotected")
         if inspect.iscoroutinefunction(function) or isinstance(options.get("client"), AsyncClient):
             raise TypeError("Celery awaits nothing: use a plain function and hapax.Client")
-        once = decorate(function)
+        defaults: dict[str, Any] = {"wait_ms": 0, "queued_at": lambda *_, **__: _queued_at(function)}
+        once = idempotent(operation, key=key, request=request, **{**defaults, **options})(function)
 
         @functools.wraps(once)
         def run(*args: Any, **kwargs: Any) -> Any:
@@ -47,31 +57,30 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
             entered = left_doubt.set(doubts)
             try:
                 return once(*args, **kwargs)
-            except Superseded as error:
-                if _is_delivery(current_task, function) and isinstance(error, tuple(getattr(current_task, "autoretry_for", ()))):
-                    _fail_without_retry(current_task, error)
-                raise
-            except (InFlight, Unavailable, LostLease, InDoubt, TryAgain) as error:
-                task, after = current_task, options.get("recover_after")
-                is_own_doubt = isinstance(error, InDoubt) and error.revision == _revision(options.get("revision"), args, kwargs)
-                if not _is_delivery(task, function) or (is_own_doubt and after is None):
-                    raise
-                if isinstance(error, TryAgain) or (is_own_doubt and is_due(error.answer, options["recover_after"])):
-                    raise task.retry(exc=error) from error
-                _postpone(task, error, poll_interval.total_seconds())
             except Exception as error:
                 task = current_task
-                if not _is_delivery(task, function):
+                if not _is_delivery(task, function) or isinstance(error, TaskPredicate):  # Such a task has decided what comes next.
                     raise
-                if type(error) is HapaxError and error.reply not in _FINAL_REPLIES:
-                    _postpone(task, error, poll_interval.total_seconds())
-                may_be_in_doubt = error in doubts or isinstance(error, (Unrecorded, SoftTimeLimitExceeded))
-                if may_be_in_doubt and options.get("recover") and not _is_handled(task, error):
+
+                # Nothing else is left to run the work if an operator releases the key, so `max_retries` must not end a doubt.
+                has_left_doubt = any(it is error or it is error.__cause__ for it in doubts)
+                if has_left_doubt or isinstance(error, (Unrecorded, SoftTimeLimitExceeded)):
+                    _log.warning("%s may have had its effect, and comes again until that is settled", task.name, exc_info=error)
+                    _await_verdict(task, error, pause, options.get("recover_after"))
+                if isinstance(error, InDoubt) and error.revision == _revision(options.get("revision"), args, kwargs):
+                    _await_verdict(task, error, pause, options.get("recover_after"))
+
+                if isinstance(error, (InFlight, Unavailable, LostLease, InDoubt)) or _can_be_lifted(error):
+                    _postpone(task, error, pause)
+                if isinstance(error, TryAgain):
                     raise task.retry(exc=error) from error
+                if isinstance(error, Superseded) and isinstance(error, tuple(getattr(task, "autoretry_for", ()))):
+                    _fail_without_retry(task, error)
                 raise
             finally:
                 left_doubt.reset(entered)
 
+        vars(run)["__hapax_task__"] = True
         return run
 
     return cast(Decorator, wrap)
@@ -84,10 +93,13 @@ def _is_delivery(task: Task, function: Callable[..., Any]) -> bool:
     return inspect.unwrap(task.run) is inspect.unwrap(function)
 
 
-def _is_handled(task: Task, error: Exception) -> bool:
-    """Whether the task has already decided what comes next, or its `autoretry_for` will."""
-    is_excepted = isinstance(error, tuple(getattr(task, "dont_autoretry_for", ())))
-    return isinstance(error, TaskPredicate) or (isinstance(error, tuple(getattr(task, "autoretry_for", ()))) and not is_excepted)
+def _can_be_lifted(error: Exception) -> bool:
+    return type(error) is HapaxError and error.reply not in _FINAL_REPLIES
+
+
+def _queued_at(function: Callable[..., Any]) -> datetime | None:
+    seconds = (current_task.request.headers or {}).get(_QUEUED_AT_HEADER) if _is_delivery(current_task, function) else None
+    return None if seconds is None else datetime.fromtimestamp(int(seconds), timezone.utc)
 
 
 def _revision(option: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
@@ -101,11 +113,49 @@ def _fail_without_retry(task: Task, error: HapaxError) -> NoReturn:
     raise Ignore(str(error)) from error
 
 
-def _postpone(task: Task, why: HapaxError, seconds: float) -> NoReturn:
+def _await_verdict(task: Task, why: Exception, first_pause: float, recover_after: timedelta | None) -> NoReturn:
+    count = int((task.request.headers or {}).get(_DOUBTS_HEADER, 0))
+    seconds = max(min(first_pause * 2 ** min(count, 32), _DOUBT_BACKOFF_S_MAX), first_pause)
+    if recover_after and isinstance(why, InDoubt) and "witness" in why.answer:
+        due_in = recover_after.total_seconds() - (why.answer["witness"]["time_ms"] - why.answer["since_ms"]) / 1000
+        seconds = min(seconds, max(due_in, first_pause)) if due_in > 0 else seconds
+    _postpone(task, why, seconds, {_DOUBTS_HEADER: count + 1})
+
+
+def _postpone(task: Task, why: Exception, seconds: float, headers: dict[str, int] | None = None) -> NoReturn:
     """Like `Task.retry`, but does not count towards `max_retries`: this delivery may be the only one left after a crash."""
     signature = task.signature_from_request(countdown=seconds, retries=task.request.retries)
+    signature.options["headers"] = {**(signature.options.get("headers") or {}), **(headers or {})}
     try:
         signature.apply_async()
     except Exception as error:
         raise Reject(error, requeue=True) from error
     raise Retry(exc=why, when=seconds, sig=signature)
+
+
+def _date(sender: str, headers: dict[str, Any], **_: object) -> None:
+    """Celery's messages have no time. A postponed one keeps that of the first, and a scheduled one counts from its start."""
+    if sender in _task_names:
+        eta = datetime.fromisoformat(headers["eta"]).timestamp() if headers.get("eta") else 0
+        headers.setdefault(_QUEUED_AT_HEADER, str(int(max(time.time(), eta))))
+
+
+def _watch_binding() -> None:
+    """A decorator below `@app.task` never sees the task, and Celery has no signal for a new one."""
+    bind = Task.bind.__func__
+
+    @functools.wraps(bind)
+    def bind_with_redelivery(cls: Any, app: Any) -> Any:
+        if getattr(cls.run, "__hapax_task__", False):
+            for name, value in _REDELIVERY.items():
+                if vars(cls).get(name) not in (None, value):
+                    raise ValueError(f"{cls.name}: remove {name}={not value}, with which a crash would lose the task")
+                setattr(cls, name, value)
+            _task_names.add(cls.name)
+        return bind(cls, app)
+
+    Task.bind = classmethod(bind_with_redelivery)
+
+
+before_task_publish.connect(_date)
+_watch_binding()

@@ -30,7 +30,6 @@ from ._http.response import OUTCOME_HEADER, Response
 from ._http.rest_framework import api_request
 from ._http.table import as_sent
 from ._lazy import Layer, finish, finish_async, needs_loop
-from ._warnings import warn_once
 
 __all__ = ["IdempotencyMiddleware", "api_request"]
 
@@ -50,8 +49,8 @@ class IdempotencyMiddleware:
         if self._is_async:
             markcoroutinefunction(self)
         got_request_exception.connect(_on_unhandled_exception)
-        if not django_outside.install(get_response):
-            warn_once("IdempotencyMiddleware cannot see a commit that fails in an earlier middleware: list it last in MIDDLEWARE")
+        if not django_outside.install(get_response) and type(self) in map(import_string, settings.MIDDLEWARE[:-1]):
+            raise ImproperlyConfigured("IdempotencyMiddleware cannot see a commit around it: list it last in MIDDLEWARE")
 
     def __call__(self, request: HttpRequest) -> Any:
         if self._is_async:
@@ -67,8 +66,6 @@ class IdempotencyMiddleware:
             return _without_outcome(await asyncio.shield(task))
         except asyncio.CancelledError:  # As by a timeout. Django ends the request's thread when this returns.
             await asyncio.wait([task])
-            if not call.exchange.route.is_strict:  # With `strict`, what the outer middleware makes of this decides.
-                await sync_to_async(call.exchange.end)()
             raise
 
     def process_view(self, request: HttpRequest, *_: object) -> HttpResponse | None:
@@ -98,7 +95,7 @@ class IdempotencyMiddleware:
             if is_protected:
                 request._hapax_view = match.view_name
             parameters = as_sent(match.kwargs, match.route, request.path_info)
-            if exchange := self._table.exchange(self._table.get(match.view_name), head, parameters):
+            if exchange := Exchange.of(self._table.get(match.view_name), head, parameters):
                 body = _read(request, head.length, exchange.route.request_bytes) if exchange.needs_body else b""
                 request._hapax_call = call = _Call(exchange, request, body, may_hide_exceptions=not self._is_last)
                 (scope or request.META)[EXCHANGE] = exchange
@@ -136,7 +133,8 @@ class _Call:
         if isinstance(self._body, Response):
             return self._refuse_body(self._body)
         try:
-            response = get_response(self._request)
+            with self.exchange.scope.entered():
+                response = get_response(self._request)
             return self._take(response, buffer) if (buffer := self._begin(response)) else response
         except BaseException as error:
             self.exchange.fail(error)
@@ -146,7 +144,8 @@ class _Call:
         if isinstance(self._body, Response):
             return await sync_to_async(self._refuse_body)(self._body)
         try:
-            response = await get_response(self._request)
+            with self.exchange.scope.entered():
+                response = await get_response(self._request)
             if not (buffer := self._begin(response)):
                 return response
             if is_filled := response.streaming and response.is_async:

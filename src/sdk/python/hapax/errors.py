@@ -3,6 +3,7 @@
 from typing import Any
 
 from ._revisions import read_revision as _read_revision
+from ._scope import is_in_subtask as _is_in_subtask
 
 Answer = dict[str, Any]
 
@@ -10,6 +11,15 @@ _ADVICE = {
     "in_doubt": "it may have happened; look it up and `resolve` it, or give `recover`",
     "mismatch": "a retry must repeat its request, and another request needs another key",
 }
+
+
+def _advice(answer: Answer) -> str | None:
+    reply = str(answer.get("reply"))
+    if reply == "mismatch" and "hapax:types:python" in (answer.get("fields") or ()):
+        return "the request has the same JSON form as the first, but other classes or private attributes"
+    if reply == "invalid" and "not a member of this call" in str(answer.get("detail")):
+        return "if you did not give it, upgrade the nodes first, and then this package"
+    return _ADVICE.get(reply)
 
 
 class HapaxError(Exception):
@@ -21,7 +31,7 @@ class HapaxError(Exception):
         self.answer, self.value, self.reply = answer, value, str(answer.get("reply"))
 
     def __str__(self) -> str:
-        answer = {"advice": _ADVICE.get(self.reply), **self.answer}
+        answer = {"advice": _advice(self.answer), **self.answer}
         return ": ".join(str(it) for it in map(answer.get, ("reply", "title", "detail", "advice")) if it)
 
 
@@ -53,4 +63,16 @@ class Unrecorded(HapaxError): """The work ran here, but its outcome is not recor
 
 
 class Reject(Exception): """For work to raise: a definite refusal. Its argument is kept as the result."""
-class NothingHappened(Exception): """For work to raise where that is certain: the next caller runs it. Operators see why."""
+
+
+class NothingHappened(Exception):
+    """For work to raise where that is certain: the next caller runs it. Operators see why.
+
+    It counts only in the work's own task. Another task cannot know what the steps beside it have done."""
+
+    _is_of_subtask = False
+
+    def __init__(self, *args: object) -> None:
+        super().__init__(*args)
+        if _is_in_subtask():
+            self._is_of_subtask = True

@@ -68,7 +68,7 @@ class Idempotency:
         head = Head.of_environ(request.environ)
         route = self._table.get(request.endpoint) if request.endpoint else None
         parameters = as_sent(request.view_args or {}, str(request.url_rule), request.path)
-        if exchange := self._table.exchange(route, head, parameters):
+        if exchange := Exchange.of(route, head, parameters):
             body = _read(head.length, exchange.route.request_bytes) if exchange.needs_body else b""
             if isinstance(body, Response):
                 return _to_flask(exchange.admit(request, body, _to_response) or body)
@@ -97,7 +97,8 @@ def _dispatch(dispatch: _Dispatch, *args: Any) -> ResponseReturnValue:
     accepted = environ.pop("HTTP_ACCEPT_ENCODING", None) if exchange.is_open else None
     vars(request).pop("accept_encodings", None)
     try:
-        return _run(exchange, partial(dispatch, *args))
+        with exchange.scope.entered():
+            return _run(exchange, partial(dispatch, *args))
     except BaseException as error:
         exchange.fail(error)
         raise
@@ -125,7 +126,7 @@ def _run(exchange: Exchange, view: _Dispatch) -> wrappers.Response:
     if not exchange.is_open:
         return response
     # Werkzeug does not publish what `call_on_close` has collected.
-    request.environ[_WORKS_ON_CLOSE] = exchange.route.is_webhook and bool(getattr(response, "_on_close", None))
+    request.environ[_WORKS_ON_CLOSE] = bool(getattr(response, "_on_close", None))
     buffer = exchange.buffer(response.status_code, response.headers.to_wsgi_list())
     try:
         if response.is_sequence:
@@ -177,6 +178,7 @@ def _serve(app: WSGIApplication, environ: WSGIEnvironment, start_response: Start
     if not holder.has_failed(status) and not holder.response.is_whole:
         body = Closing(holder, follow(holder, body), body)
     elif not holder.has_failed(status) and environ.get(_WORKS_ON_CLOSE) and status < 300:
+        holder.answer_early()
         body = Closing(holder, body, body)
     elif replacement := holder.end(status):
         close(body)

@@ -40,7 +40,7 @@ class IdempotencyMiddleware:
         environ["hapax.execution"] = None
         head = Head.of_environ(environ)
         route, parameters = self._table.match(environ.get("PATH_INFO", "").encode("latin-1").decode(errors="replace"))
-        exchange = self._table.exchange(route, head, parameters)
+        exchange = Exchange.of(route, head, parameters)
 
         def start(status: str, headers: Headers, exc_info: Any = None) -> Callable[[bytes], object]:
             kept = [it for it in headers if it[0].lower() != OUTCOME_HEADER]
@@ -67,17 +67,19 @@ class _Call:
         self._buffer: Buffer | None = None
         self._raised: Raised | None = None
         self._has_body = False
+        self._unclosed: Iterable[bytes] = ()
         #: The server's `write`, once the response has gone to it.
         self._write: Callable[[bytes], object] | None = None
 
     def run(self, app: WSGIApplication, environ: WSGIEnvironment) -> Iterable[bytes]:
-        iterable: Iterable[bytes] = ()
         try:
-            iterable = app(environ, self._start_for_handler)
-            return Closing(self._exchange, self._body_of(iterable), iterable)
+            with self._exchange.scope.entered():
+                self._unclosed = app(environ, self._start_for_handler)
+                body = self._body_of(self._unclosed)
+            return Closing(self._exchange, body, self._unclosed)
         except BaseException as error:
             self._exchange.fail(error)
-            close(iterable)
+            close(self._unclosed)
             raise
 
     def _body_of(self, iterable: Iterable[bytes]) -> Iterable[bytes]:
@@ -94,6 +96,8 @@ class _Call:
             return follow(self._exchange, buffer.fill(chunks))
 
         self._exchange.take(buffer, self._raised, self._catches_exceptions)
+        self._unclosed = ()
+        close(iterable)  # The application may commit there.
         other = self._exchange.end()
         self._start_response(*other._wsgi_head() if other else self._head)
         return iter([other.body if other else buffer.take()])
@@ -124,6 +128,7 @@ class _Call:
     def _pass_head(self) -> Callable[[bytes], object]:
         if self._write is None:
             self._exchange.take(self._started(), self._raised, self._catches_exceptions)
+            self._exchange.answer_early()
             self._write = self._start_response(*self._head)
         return self._write
 

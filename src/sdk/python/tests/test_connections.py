@@ -78,9 +78,8 @@ class Connections(unittest.TestCase):
         threading.Thread(target=server.serve_forever, daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
-        for verb, refusal in [("get", (503, "unavailable")), ("http/end", (404, "not_found"))]:
-            server.first, server.refusal = None, refusal
-            self.assertEqual(hapax.Client(f"http://127.0.0.1:{server.server_port}").call(verb, "a", "b"), {"reply": "state"})
+        server.first, server.refusal = None, (503, "unavailable")
+        self.assertEqual(hapax.Client(f"http://127.0.0.1:{server.server_port}").call("get", "a", "b"), {"reply": "state"})
 
     def test_a_wrong_address_has_a_hint_and_is_no_outage(self):
         plain, secure = os.environ["HAPAX_NODES"], os.environ["HAPAX_SECURE_NODE"]

@@ -24,7 +24,7 @@ SCALARS = JSON_SCALARS + OTHER_SCALARS
 
 
 def released_json(value):
-    """What version 0.1.0 sends."""
+    """What stored records hold."""
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
 
 
@@ -197,13 +197,14 @@ class Results(KeyedTest):
         for number in range(80):
             value, self.is_async = [any_value(random, SCALARS + WITHOUT_FORM)], number % 2
             self.new_key()
-            first = self.execute(1, lambda run, value=value: value, decode=list).value
+            hooks = {"decode": list} if number % 4 < 2 else {}
+            first = self.execute(1, lambda run, value=value: value, **hooks).value
             self.assertEqual(leaves(first), leaves(value), value)
             if first is value:
                 omitted += 1
                 self.assertRaises(hapax.Spent, self.replay)
             else:
-                self.assertEqual(repr(self.replay()), repr(first))
+                self.assertEqual(repr(self.replay(**hooks)), repr(first))
         self.assertTrue(5 < omitted < 40, omitted)
 
     def test_ordinary_types_have_an_exact_form(self):
@@ -212,8 +213,8 @@ class Results(KeyedTest):
         form = {"00000000-0000-0000-0000-000000000001": ["9.90", "2026-01-02", "2026-01-02T03:04:05.000006+00:00", "01:00:00",
                                                          "-PT1.5S", "PT100S", {"amount": "buy"}, [1, 2], "YQ==", 10**30]}
         for _ in self.each_client():
-            self.assertIs(self.execute(1, lambda run: value).value, value)
-            self.assertEqual(self.replay(), form)
+            self.assertEqual(self.execute(1, lambda run: value).value, self.replay())
+            self.assertEqual(self.replay(decode=dict), form)
 
     def test_keys_that_share_a_name_are_not_merged(self):
         self.assertEqual(self.execute(1, lambda run: {1: "a", "1": "b"}).value, {1: "a", "1": "b"})
@@ -257,8 +258,8 @@ class Results(KeyedTest):
             card: pydantic.SecretStr | None = pydantic.Field(None, exclude=True)
 
         request, result = Payment(Amount="9.99", card="4242"), Payment(Amount="9.99")
-        self.assertIs(self.execute(request, lambda run: request).value, request)
-        self.assertEqual(self.replay(request), {"Amount": "9.99", "link": "https://example.com/"})
+        self.execute(request, lambda run: request)
+        self.assertEqual(self.replay(request, decode=dict), {"Amount": "9.99", "link": "https://example.com/"})
         self.assertEqual(self.replay(request, decode=Payment.model_validate), result)
         with self.assertRaises(hapax.Mismatch):
             self.replay(Payment(Amount="9.99", card="5555"))

@@ -74,12 +74,6 @@ class Marks(MarkingTest):
             first, again, _ = (request.body for request in self.proxy.requests)
             self.assertEqual((first, first.get("wait_ms")), (again, None))
 
-    def test_a_cluster_that_refuses_the_mark_gets_plain_claims(self):
-        for refusal in (problem(503, "version"), problem(400, "invalid", field="mark")):
-            for _ in self.each_client():
-                self.connect(lambda request, refusal=refusal: refusal if is_marking(request) else request.forward())
-                self.assert_falls_back()
-
     def test_a_slow_clock_gets_plain_claims(self):
         with mock.patch("hapax._marking.time", mock.Mock(time=lambda: time.time() - 3600)):
             for _ in self.each_client():
@@ -92,7 +86,7 @@ class Marks(MarkingTest):
             self.run_once()
         self.assertEqual((self.sent(), self.ran), (["marking", *["claim", "renew", "complete"] * 2], [True, True]))
         marking, plain = (request.body for request in self.proxy.requests[:2])
-        self.assertEqual((plain["nonce"], plain.get("not_after_ms")), (marking["nonce"], None))
+        self.assertEqual((plain["nonce"], plain.get("not_after_ms"), plain["mark"]), (marking["nonce"], None, False))
 
     def test_a_waiter_marks_apart(self):
         def release_after_refusal(request):

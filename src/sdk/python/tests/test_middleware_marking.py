@@ -32,7 +32,7 @@ class Marking(unittest.TestCase):
 
         self.proxy, self.marks, self.operation = Proxy(self, relay), [], options.get("operation", "http")
         self.client = hapax.Client(self.proxy.url)
-        self.app = IdempotencyMiddleware(app, client=self.client, caller=hapax.ONE_CALLER, strict=True, **options)
+        self.app = IdempotencyMiddleware(app, client=self.client, caller=hapax.ONE_CALLER, **options)
         self.post()
         self.proxy.requests.clear()
         self.marks.clear()
@@ -60,19 +60,21 @@ class Marking(unittest.TestCase):
         self.assertEqual(self.verbs, ["http/claim+mark", "http/end", "http/claim", "renew+mark", "http/end"])
 
     def test_a_delivery_that_may_run_again_is_not_marked(self):
-        self.serve_after_a_grant(webhook="github", on_failure="retry", operation="hooks", key_from="header:Idempotency-Key")
+        self.serve_after_a_grant(webhook="github", on_failure="retry", operation="hooks", key_from="header:Idempotency-Key",
+                                 verified_by_proxy=True)
         self.assertEqual((self.post(), self.marks, self.verbs), (200, [False], ["http/claim", "http/end"]))
+        self.assertIs(self.proxy.requests[0].body["mark"], False)
 
-    def test_older_nodes_are_not_asked_for_the_mark(self):
-        def older(request):
+    def test_a_node_that_does_not_offer_it_is_not_asked_for_the_mark(self):
+        def without_offer(request):
             status, answer = request.forward()
             return status, {name: it for name, it in answer.items() if name != "takes_mark"}
 
-        self.serve_after_a_grant(older)
+        self.serve_after_a_grant(without_offer)
         self.assertEqual((self.post(), self.marks, self.verbs), (200, [True], ["http/claim", "renew+mark", "http/end"]))
 
     def test_a_refused_mark_is_set_apart(self):
-        self.serve_after_a_grant(lambda it: problem(400, "invalid", field="mark") if "not_after_ms" in it.body else it.forward())
+        self.serve_after_a_grant(lambda it: problem(409, "too_late") if "not_after_ms" in it.body else it.forward())
         self.assertEqual((self.post(), self.marks), (200, [True]))
         self.assertEqual(self.verbs, ["http/claim+mark", "http/claim", "renew+mark", "http/end"])
 

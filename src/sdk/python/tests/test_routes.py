@@ -3,7 +3,6 @@
 import json
 import unittest
 import uuid
-from datetime import timedelta
 from pathlib import Path
 
 import hapax
@@ -14,7 +13,7 @@ from hapax._http.route import Route
 from hapax._http.table import PathTable
 
 SDK = Path(__file__).parents[1]
-HOOK = {"webhook": "stripe", "on_failure": "retry", "operation": "hooks"}
+HOOK = {"webhook": "stripe", "on_failure": "retry", "operation": "hooks", "verified_by_proxy": True}
 
 
 class Routes(unittest.TestCase):
@@ -52,10 +51,10 @@ class Routes(unittest.TestCase):
                 PathTable(routes, {"caller": str})
 
     def test_a_webhook_inherits_nothing_that_judges_other_routes(self):
-        options = {"recover": max, "recover_after": timedelta(0), "outcomes": {500: "release"}, "key_from": "json:/order"}
+        options = {"outcomes": {500: "release"}, "key_from": "json:/order"}
         route, _ = PathTable({"/a": HOOK}, {"caller": str, "first_sent": str, "first_sent_from": "key", **options}).match("/a")
         self.assertEqual((route.details, route.rules.get("first_sent_from")), ({}, None))
-        self.assertEqual((route.recovery, route.rules.get("outcomes"), route.key_name), (None, None, "/id"))
+        self.assertEqual((route.rules.get("outcomes"), route.key_name), (None, "/id"))
 
     def test_other_spellings_are_protected_but_never_exempt(self):
         table = PathTable({"/a/{id}/b": {"operation": "own"}, "/open": hapax.EXEMPT}, {"caller": str})

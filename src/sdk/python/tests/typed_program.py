@@ -5,17 +5,17 @@ from collections.abc import Iterator
 import hapax
 
 
-@hapax.idempotent("payments.charge", key=lambda order, amount: order, request=lambda order, amount: amount)
+@hapax.idempotent("payments.charge", key=lambda order, amount: order)
 def charge(order: str, amount: int) -> float:
     return amount / 100
 
 
-@hapax.idempotent("payments.refund", key=str, request=str)
+@hapax.idempotent("payments.refund", key=str)
 async def refund(order: str) -> int:
     return len(order)
 
 
-@hapax.idempotent("payments.export", key=str, request=str)
+@hapax.idempotent("payments.export", key=str)
 def export(day: str, *, run: hapax.Run) -> Iterator[int]:
     yield run.attempt
 

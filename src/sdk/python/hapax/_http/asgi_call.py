@@ -16,7 +16,7 @@ from .._aio import apart
 from .._lazy import finish_on
 from .._run import spawn
 from .asgi_outlet import BODY, OUTLET, START, Outlet, messages_of
-from .asgi_stack import is_unrouted, may_hide_exceptions
+from .asgi_stack import may_hide_exceptions, why_not_run
 from .body import Body, Collector
 from .buffer import Buffer
 from .exchange import EXCHANGE, Exchange
@@ -72,12 +72,13 @@ class Call:
             self._passing.set()
 
         try:
-            await self._app(scope, self._receive_for_handler, self._send_for_handler)
+            with exchange.scope.entered():
+                await self._app(scope, self._receive_for_handler, self._send_for_handler)
             if exchange.is_open and not (exchange.response and (exchange.response.is_whole or self._has_hung_up)):
                 raise RuntimeError("the application returned before its response was complete")
         except (Exception, asyncio.CancelledError) as error:
             # An outer middleware may still be sending the response when a background task fails.
-            if exchange.is_open and (exchange.route.is_webhook or not self._outlet.has_background):
+            if exchange.is_open and (self._outlet.awaits_background or not self._outlet.has_background):
                 await apart(exchange.fail, error)
             raise
         if self._outlet.is_detached:
@@ -132,8 +133,10 @@ class Call:
     async def _take(self, buffer: Buffer) -> None:
         error, self._error = self._error, None
         raised = None if error is None else Raised(error, error.status_code if isinstance(error, HTTPException) else None)
-        not_run = "no route has matched" if buffer.status == 404 and is_unrouted(self._scope, error) else None
-        self._exchange.take(buffer, raised, may_hide_exceptions(self._app, self._scope), not_run)
+        not_run = why_not_run(self._scope, buffer.status, error)
+        has_inner_middleware = may_hide_exceptions(self._app, self._scope)
+        self._outlet.may_commit_late |= has_inner_middleware
+        self._exchange.take(buffer, raised, has_inner_middleware, not_run)
 
         try:
             await self._forward(self._start)

@@ -1,7 +1,8 @@
 """Ends the claim of an ASGI request outside of all the application's middleware, and holds its response back until then.
 
-A request is finished when the application returns, or when its first background task begins. Starlette has a hook for neither,
-so `install` wraps two of its methods. They change nothing for a request without a claim."""
+A request is finished when the application returns, or when its first background task begins and nothing can commit after that.
+Starlette has a hook for neither, so `install` wraps two of its methods.
+They change nothing for a request without a claim."""
 
 import asyncio
 import functools
@@ -13,7 +14,7 @@ from starlette.middleware.errors import ServerErrorMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from .._aio import apart
-from .._warnings import warn_once
+from .asgi_stack import has_open_dependencies
 from .holder import Holder
 from .response import Response
 
@@ -21,9 +22,6 @@ START: Final = "http.response.start"
 BODY: Final = "http.response.body"
 #: Where a scope has its outlet.
 OUTLET: Final = "hapax.outlet"
-#: What follows "has background tasks" in a warning.
-LATE_COMMIT: Final = ("so its response is recorded before its dependencies end, and a commit that fails there is replayed as a "
-                      'success: use `Depends(..., scope="function")`')
 
 _current: ContextVar["Outlet | None"] = ContextVar("hapax_outlet", default=None)
 
@@ -36,6 +34,10 @@ class Outlet:
         self.holder: Holder | None = None
         #: Whether middleware between this and the holder may have a transaction.
         self.may_commit = False
+        #: Whether such a transaction may end after the background tasks.
+        self.may_commit_late = False
+        #: Whether the claim stays open during the background tasks.
+        self.awaits_background = False
         #: Whether the handler runs on without its caller. The middleware then calls `finish`.
         self.is_detached = False
         self.is_over = False
@@ -69,7 +71,7 @@ class Outlet:
     async def finish(self) -> None:
         """Ends the claim, and sends what is held back."""
         if self.holder and self.holder.is_open:
-            if (self._is_overtaken or self.is_detached) and self.may_commit and self.holder.route.is_strict:
+            if (self._is_overtaken or self.is_detached) and self.may_commit:
                 await apart(self.holder.release, "the request ended in an outer middleware before the handler had responded")
             elif (other := await apart(self.holder.end)) and self._held and not self._has_begun:
                 self._held = messages_of(other)
@@ -80,11 +82,10 @@ class Outlet:
         """A background task is about to begin."""
         if self.holder and self.holder.response and self.holder.response.is_whole and not self.has_background:
             self.has_background = True
-            # No check at the start can see the task of a response. FastAPI keeps the dependencies that have yielded here.
-            if getattr(self.inner_scope.get("fastapi_inner_astack"), "_exit_callbacks", None) and not self.holder.route.is_webhook:
-                warn_once(f"{getattr(self.inner_scope.get('route'), 'path', 'a route')} has background tasks, {LATE_COMMIT}")
+            is_acknowledged = self.holder.route.is_webhook and self.holder.response.status < 300  # Its tasks are its work.
+            self.awaits_background = is_acknowledged or self.may_commit_late or has_open_dependencies(self.inner_scope)
             if self._is_complete or self._is_overtaken or self.is_detached:
-                await self._answer(self.holder)
+                await self._answer()
 
     def _leave(self) -> Holder | None:
         """The holder, if its handler has ended."""
@@ -92,10 +93,9 @@ class Outlet:
         self.is_detached |= not (self.holder and self.holder.response)
         return None if self.is_detached else self.holder
 
-    async def _answer(self, holder: Holder) -> None:
-        """Responds before the background tasks. Those of a webhook are its work, so its claim waits for them."""
-        is_acknowledged = holder.route.is_webhook and holder.response is not None and holder.response.status < 300
-        await (self._flush() if is_acknowledged else self.finish())
+    async def _answer(self) -> None:
+        """Responds before the background tasks. A success is recorded only when nothing can undo it any more."""
+        await (self._flush() if self.awaits_background else self.finish())
 
     async def _send_for_app(self, message: Message) -> None:
         holder = self.holder
@@ -116,11 +116,13 @@ class Outlet:
         self._held.append(message)
         self._is_complete |= message["type"] == BODY and not message.get("more_body")
         if self._is_complete and self.has_background:
-            await self._answer(holder)
+            await self._answer()
         elif not self._is_complete and (self._has_begun or not holder.response.is_whole):
             await self._flush()
 
     async def _flush(self) -> None:
+        if self._held and not self._has_begun and self.holder and self.holder.is_open and self.holder.route.is_webhook:
+            await apart(self.holder.answer_early)
         held, self._held = self._held, []
         try:
             for message in held:

@@ -2,7 +2,6 @@
 
 import inspect
 import sys
-import traceback
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
@@ -11,9 +10,12 @@ from starlette.middleware.exceptions import ExceptionMiddleware
 from starlette.routing import Route, Router
 from starlette.types import ASGIApp, Scope
 
-from .head import SAFE_METHODS
+from .raised import passes_on, places_of
 
 _ANY_PATH: Final = "/{path:path}"
+_ROUTERS: Final = ("starlette.routing", "fastapi.routing")
+_DEPENDENCIES: Final = ("fastapi.dependencies.utils", "solve_dependencies")
+_REFUSALS: Final = (401, 403, 429)
 
 
 def router_of(app: Any) -> Router | None:
@@ -34,22 +36,24 @@ def paths_of(routes: Iterable[Any]) -> Iterator[str]:
             yield from (path + rest for rest in (paths_of(inner) if inner else [_ANY_PATH]))
 
 
-def paths_with_late_commits(routes: Iterable[Any]) -> Iterator[str]:
-    """The FastAPI routes with background tasks, and with a dependency whose `yield` returns only after those."""
-    for route in _flattened(routes):
-        if dependant := getattr(route, "dependant", None):
-            parts = list(_dependants(dependant))
-            is_unsafe = set(getattr(route, "methods", None) or ()) - SAFE_METHODS
-            if is_unsafe and any(it.background_tasks_param_name for it in parts) and any(map(_ends_late, parts[1:])):
-                yield route.path
-        elif inner := getattr(route, "routes", None):
-            yield from (getattr(route, "path", "") + rest for rest in paths_with_late_commits(inner))
+def why_not_run(scope: Scope, status: int, error: BaseException | None) -> str | None:
+    """Which of the framework's steps before the handler has made the response, if any."""
+    places = places_of(error)
+    if status in (404, 405) and places and places[-1][0] in _ROUTERS and _has_only_routed(places):
+        return "no route has matched"
+    if status == 404 and error is None and _is_unrouted(scope):
+        return "no route has matched"
+    if status in _REFUSALS and _DEPENDENCIES in places and not passes_on(error, status):
+        return "a dependency refused the request before its handler"
+    return None
 
 
-def is_unrouted(scope: Scope, error: BaseException | None) -> bool:
-    """Whether a 404 is the router's own. Another middleware may hide its exception."""
-    if error is not None:
-        return [frame.f_code for frame, _ in traceback.walk_tb(error.__traceback__)][-1:] == [Router.not_found.__code__]
+def _has_only_routed(places: list[tuple[str, str]]) -> bool:
+    return all(module.partition(".")[0] in ("starlette", "fastapi") for module, _ in places)
+
+
+def _is_unrouted(scope: Scope) -> bool:
+    """Another middleware may hide the router's exception."""
     router = scope.get("router")
     return isinstance(router, Router) and "endpoint" not in scope and "route" not in scope and router.default == router.not_found
 
@@ -61,6 +65,20 @@ def may_commit(outer: Any, middleware: ASGIApp) -> bool:
             return True
         outer = getattr(outer, "app", None)
     return False
+
+
+def may_commit_late(outer: Any, middleware: ASGIApp) -> bool:
+    """Whether such code may run after the background tasks. That of `@app.middleware` ends before the response."""
+    while outer is not middleware:
+        if isinstance(outer, Router) or not type(outer).__module__.startswith(("starlette.", "fastapi.")):
+            return True
+        outer = getattr(outer, "app", None)
+    return False
+
+
+def has_open_dependencies(scope: Scope) -> bool:
+    """Whether a dependency has yielded, and goes on after the background tasks."""
+    return bool(getattr(scope.get("fastapi_inner_astack"), "_exit_callbacks", None))
 
 
 def is_innermost(app: ASGIApp) -> bool:
@@ -78,15 +96,3 @@ def may_hide_exceptions(app: ASGIApp, scope: Scope) -> bool:
 def _flattened(routes: Iterable[Any]) -> Iterable[Any]:
     flatten = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)  # Newer versions nest included routers.
     return flatten(routes)
-
-
-def _dependants(dependant: Any) -> Iterator[Any]:
-    yield dependant
-    for inner in dependant.dependencies:
-        yield from _dependants(inner)
-
-
-def _ends_late(dependant: Any) -> bool:
-    functions = (dependant.call, inspect.unwrap(dependant.call), type(dependant.call).__call__)
-    has_yield = any(inspect.isgeneratorfunction(it) or inspect.isasyncgenfunction(it) for it in functions)
-    return has_yield and getattr(dependant, "scope", None) != "function"

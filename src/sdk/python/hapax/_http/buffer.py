@@ -24,7 +24,6 @@ class Buffer:
         #: Whether an error has ended the body.
         self.is_broken = False
         self.status, self._headers, self._called = status, list(headers), called
-        self._elapsed_ms = int((now() - called) * 1000)
         named = {name.lower(): value for name, value in self._headers}
         self.states_outcome = named.get(OUTCOME_HEADER) in OUTCOMES
         length = named.get("content-length", "")
@@ -88,8 +87,7 @@ class Buffer:
 
     def to_wire(self) -> dict[str, Any]:
         body = b"" if self.is_stream else self.take()
-        http = Response(self.status, self._headers, body)._to_wire(is_whole=not self.is_stream)
-        return {**http, "elapsed_ms": self._elapsed_ms}
+        return Response(self.status, self._headers, body)._to_wire(is_whole=not self.is_stream)
 
     def _add_next(self, chunk: bytes | None) -> None:
         self.add(chunk or b"", is_last=chunk is None)

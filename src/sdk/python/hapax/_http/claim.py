@@ -6,11 +6,10 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from .._warnings import warn_once
+from .._warnings import log_warnings
 from ..errors import Answer
 from .head import Head
 from .marking import MARKING_BYTES_MAX, Claimant
-from .older_nodes import needs_newer_node
 from .refusals import BODY_BYTES_MAX
 from .route import Route
 
@@ -69,16 +68,12 @@ class Claim:
         answer = claimant.claim(wait_ms, self._may_mark, self._may_pass)
         self._may_pass = False
         self.sent = claimant.sent
-
-        for text in answer.get("warnings", ()):
-            warn_once(text)
-        if needs_newer_node(answer, self._members["route"]):
-            return {"reply": "version", "detail": f"{answer['field']} needs nodes of 0.3.0"}
+        log_warnings(answer)
         return answer
 
 
 def _body_members(route: Route, head: Head, body: bytes) -> Answer:
-    if route.is_webhook and not route.is_key_in_body:  # Deliveries are not compared.
+    if route.is_webhook and not route.is_key_in_body and not route.has_secret:  # Deliveries are not compared.
         return {"body": ""}
     if len(body) <= BODY_BYTES_MAX:
         return {"body": base64.b64encode(body).decode()}

@@ -10,17 +10,20 @@ from django.urls import URLResolver, get_resolver
 from django.utils.module_loading import import_string
 
 from .._forms import BadValueError
-from .._warnings import warn_once
 from .table import Table
 
+_MIDDLEWARE: Final = "hapax.django.IdempotencyMiddleware"
 _IMPORTABLE: Final = ("caller", "client", "first_sent", "key_from", "label", "recover", "refusal", "retryable", "value", "verify")
 
 
 def check_settings(**_: object) -> list[checks.Error]:
     """A system check."""
     try:
-        if hasattr(settings, "HAPAX") or "hapax.django.IdempotencyMiddleware" in settings.MIDDLEWARE:
+        if hasattr(settings, "HAPAX") or _MIDDLEWARE in settings.MIDDLEWARE:
             table_of_settings()
+            ours = import_string(_MIDDLEWARE)
+            if not any(ours in getattr(import_string(name), "__mro__", ()) for name in settings.MIDDLEWARE):
+                raise ImproperlyConfigured(f"settings.HAPAX protects nothing: add {_MIDDLEWARE!r} at the end of MIDDLEWARE")
     except (ImproperlyConfigured, ImportError) as error:
         return [checks.Error(str(error), id="hapax.E001")]
     return []
@@ -39,7 +42,8 @@ def table_of_settings() -> Table:
 
     for name, first in names:
         if name in routes and (name, name) not in names:  # As for the operations of one path in Django Ninja.
-            warn_once(f"settings.HAPAX: routes[{name!r}] never applies, because {first!r} has the same path and comes first")
+            raise ImproperlyConfigured(f"settings.HAPAX: routes[{name!r}] never applies, because {first!r} has the same path and "
+                                       "comes first. Give the options to that name")
     return table
 
 

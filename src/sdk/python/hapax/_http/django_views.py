@@ -1,7 +1,8 @@
-"""What happens inside a Django view, where no middleware sees it: handled exceptions, throttling, and the check for a login."""
+"""What happens inside a Django view, where no middleware sees it: handled exceptions, and the checks before its handler."""
 
 import functools
 import sys
+import traceback
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 from urllib.parse import parse_qs, urlsplit
@@ -12,11 +13,17 @@ from django.shortcuts import resolve_url
 from django.urls import NoReverseMatch
 
 from .native import is_instance
-from .raised import Raised
+from .raised import Raised, passes_on, places_of
 from .rest_framework import is_api
 
 _HTTP_ERRORS: Final = (("rest_framework.exceptions", "APIException"), ("ninja.errors", "HttpError"))
-_THROTTLED: Final = (("rest_framework.exceptions", "Throttled"), ("ninja.errors", "Throttled"))
+_REFUSALS: Final = (401, 403, 405, 429)
+_REST_DISPATCH: Final = ("rest_framework.views", "dispatch")
+_REST_CHECKS: Final = (("rest_framework.views", "initial"), ("rest_framework.views", "http_method_not_allowed"))
+_NINJA_RUN: Final = ("ninja.operation", "run")
+_NINJA_CHECKS: Final = ("ninja.operation", "_run_checks")
+_DJANGO_CHECKS: Final = ("django.contrib.auth.decorators", "django.contrib.auth.mixins")
+_BELOW_VIEWS: Final = ("asgiref", "asyncio", "concurrent", "contextlib", "django")
 
 
 def watch_exceptions(request: HttpRequest) -> None:
@@ -29,10 +36,14 @@ def watch_exceptions(request: HttpRequest) -> None:
 
 def why_not_run(request: HttpRequest, response: HttpResponseBase, raised: Raised | None) -> str | None:
     """Which of the framework's own checks has made the response, if any."""
-    error = raised.error if raised else None
-    # One that is made of another exception passes on another service's limit.
-    if error and any(is_instance(error, *it) for it in _THROTTLED) and not (error.__cause__ or error.__context__):
-        return "the request was throttled"
+    if raised and response.status_code in _REFUSALS and not passes_on(raised.error, response.status_code):
+        modules = [module for module, _ in places_of(raised.error)]
+        is_djangos = modules and modules[-1] in _DJANGO_CHECKS and all(it.partition(".")[0] in _BELOW_VIEWS for it in modules)
+        if is_djangos or raised.is_before_handler:
+            return "the framework refused the request before its handler"
+    view_class = getattr(request.resolver_match.func, "view_class", None)
+    if response.status_code == 405 and view_class and not hasattr(view_class, request.method.lower()):
+        return "the view has no handler for the method"
     if response.status_code == 302 and any(_leads_to(request, response, *page) for page in _login_pages(request)):
         return "the request was redirected to the login page"
     return None
@@ -49,11 +60,23 @@ def _watch(owner: type, name: str, unpack: Callable[..., tuple[Any, Exception]])
         response = handle(*args, **kwargs)
         if call := getattr(request, "_hapax_call", None):
             status = getattr(error, "status_code", 0) if any(is_instance(error, *it) for it in _HTTP_ERRORS) else 0
-            call.handled[getattr(response, "status_code", None)] = Raised(error, status if status >= 400 else None)
+            raised = Raised(error, status if status >= 400 else None, _is_of_checks(request, error))
+            call.handled[getattr(response, "status_code", None)] = raised
         return response
 
     vars(report)["hapax_reports"] = True
     setattr(owner, name, report)
+
+
+def _is_of_checks(request: HttpRequest, error: Exception) -> bool:
+    """Whether the checks of the request's own view have raised it, and not those of a view that its handler has called."""
+    callers = [(frame.f_globals.get("__name__"), frame.f_code.co_name) for frame, _ in traceback.walk_stack(sys._getframe())]
+    if callers.count(_REST_DISPATCH) + callers.count(_NINJA_RUN) != 1:
+        return False
+    if _NINJA_RUN in callers:
+        return _NINJA_CHECKS in callers and request.resolver_match.func.__module__ == _NINJA_RUN[0]
+    places = places_of(error)
+    return is_api(request) and places.count(_REST_DISPATCH) == 1 and any(it in _REST_CHECKS for it in places)
 
 
 def _login_pages(request: HttpRequest) -> Iterator[tuple[Any, str | None]]:

@@ -22,7 +22,7 @@ from .execution import CALL_TIMEOUT_S, Execution
 from .head import Head
 from .holder import Holder
 from .response import Headers, Response
-from .route import ONE_CALLER, Route
+from .route import ONE_CALLER, Route, is_unstable
 
 _log = logging.getLogger("hapax")
 _KEY_BYTES_MAX: Final = 255
@@ -56,12 +56,16 @@ class Exchange(Holder):
         if route.awaits_header and exchange._lacks_key:
             warn_once(f"{route.operation}: requests run unprotected, and none has had the header {route.key_name}: check key_from")
         route.awaits_header = False
-        return exchange if route.required or exchange.needs_body else None
+        return exchange if route.required or exchange.needs_body or exchange._is_unprotectable else None
 
     @property
     def needs_body(self) -> bool:
         """Whether `admit` needs the body. It does not if the head shows that there is no key, unless it must verify."""
-        return not self._lacks_key or (self.route.verify is not None and not self.route.required)
+        return not self._is_unprotectable and (not self._lacks_key or (self.route.verify is not None and not self.route.required))
+
+    @property
+    def _is_unprotectable(self) -> bool:
+        return self._head.is_grpc and not self.route.checks_signature
 
     @property
     def _lacks_key(self) -> bool:
@@ -82,6 +86,8 @@ class Exchange(Holder):
 
     def _admit(self, request: Any, body: Body, to_response: _ToResponse, finish: _lazy.Finish) -> Response | None:
         route = self.route
+        if self._is_unprotectable:
+            return refusals.unprotectable()
         if self._lacks_key and route.required:
             return refusals.no_key(route.key_name if route.key_source == "header" else "key")
         if isinstance(body, Response):
@@ -97,7 +103,12 @@ class Exchange(Holder):
             if key is None:
                 return refusals.no_key("key") if route.required else None
             members.update(key=_encoded_key(key), key_encoding="base64")
-        members["tenant"] = route.tenant if route.caller is ONE_CALLER else route.tenant_of(finish(route.caller(request))[0])
+        caller = None if route.caller is ONE_CALLER else finish(route.caller(request))[0]
+        if is_unstable(caller):
+            warn_once("requests are refused because `caller` returns a token that expires, or the default text of an object: "
+                      "return the client's id")
+            return refusals.unstable_caller()
+        members["tenant"] = route.tenant if route.caller is ONE_CALLER else route.tenant_of(caller)
         if members["tenant"] is None:
             return refusals.no_caller()
         members.update({name: finish(function(request))[0] for name, function in route.details.items()})

@@ -1,15 +1,14 @@
 """A claim that a middleware holds for a handler."""
 
 import logging
-from functools import partial
 from typing import Any, Final
 
 from .._aio import apart
 from .._client import Client
 from .._clock import now
 from .._run import Run
+from .._warnings import log_warnings
 from ..errors import Answer, LostLease
-from .older_nodes import send_response
 
 _log = logging.getLogger("hapax")
 CALL_TIMEOUT_S: Final = 2.0
@@ -54,7 +53,6 @@ class Execution(Run):
             raise LostLease({"reply": "fenced", "detail": "the handler took too long"})
         if "checkpoint" not in members:  # A failed checkpoint fails the handler, so it has the client's longer timeout.
             timeout = timeout or CALL_TIMEOUT_S
-        if verb == "http/end":
-            call = partial(super()._call, verb, timeout=timeout, context=members["context"])
-            return send_response(call, members["route"], members["http"], is_end=True)
-        return super()._call(verb, timeout=timeout, **members)
+        answer = super()._call(verb, timeout=timeout, **members)
+        log_warnings(answer)
+        return answer

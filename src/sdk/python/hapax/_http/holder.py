@@ -10,7 +10,10 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._clock import now
-from .._text import message
+from .._run import Run
+from .._scope import Scope
+from .._steps import is_of_one_step
+from .._text import message, shown_tenant
 from ..errors import HapaxError, NothingHappened, Unavailable
 from .buffer import Buffer
 from .execution import Execution
@@ -35,6 +38,8 @@ class Holder:
         self.execution: Execution | None = None
         #: The handler's response, once it is taken.
         self.response: Buffer | None = None
+        #: To be entered around the handler.
+        self.scope = Scope(self._note_claim)
         self._context = ""
         self._called = 0.0
         self._responses_begun = 0
@@ -64,6 +69,18 @@ class Holder:
         """Whether the taken response will not be recorded, now that the client gets this status."""
         return self._failure is not None or self._is_replaced_by(status)
 
+    def answer_early(self) -> None:
+        """The response is about to go out while the claim is open.
+
+        A webhook's sender does not repeat what got a 2xx. So with `on_failure="retry"` too, a failure from now on leaves doubt."""
+        execution = self.execution
+        if execution and self.is_open and self.response and self.response.status < 300 and execution._marked != "yes":
+            try:
+                Run.mark(execution)
+            except HapaxError as error:
+                _log.error("%s: the mark is not set: %s", self, error)
+                execution._marked = "yes"
+
     def end(self, status: int | None = None) -> Response | None:
         """Records the taken response; returns another if that is to be sent instead. `status` is what the client gets."""
         if (buffer := self.response) is None:
@@ -86,8 +103,13 @@ class Holder:
                 self._release(self.execution, _Failure(why, nothing_happened))
 
     def __str__(self) -> str:
-        held = f" in {self.execution.tenant}, key {self.execution.key!r}, token {self.execution.token}" if self.execution else ""
-        return self.route.operation + held
+        if (held := self.execution) is None:
+            return self.route.operation
+        return f"{self.route.operation} in {shown_tenant(held.tenant)}, key {held.key!r}, token {held.token}"
+
+    def _note_claim(self) -> None:
+        if self.execution:
+            self.execution._has_begun = True
 
     def _hold(self, execution: Execution, context: str) -> None:
         self.execution = execution
@@ -97,9 +119,7 @@ class Holder:
     def _record(self, execution: Execution, buffer: Buffer) -> Response | None:
         context, self._context = self._context, ""
         http = {**buffer.to_wire(), "raised": self._may_be_raised}
-        # A webhook's 4xx releases for the sake of forged deliveries, and this is none.
-        is_signed = self.route.is_webhook and self.route.rules.get("strict") and self.route.verify
-        if execution._has_begun or (is_signed and http["status"] >= 400):
+        if execution._has_begun:
             http["begun"] = True
         try:
             answer = execution._end("http/end", context=context, route=self.route.rules, http=http)
@@ -135,7 +155,9 @@ class Holder:
         if not_run and str(buffer.status) not in outcomes:
             has_begun = self.execution is not None and self.execution._has_begun
             return _Failure(f"{not_run}, after the work had begun" if has_begun else not_run, nothing_happened=not has_begun)
-        if raised and raised.is_crash(buffer.status, outcomes, self.route.is_strict):
+        if raised and isinstance(raised.error, NothingHappened):
+            return _Failure("one step of the handler raised NothingHappened")
+        if raised and raised.is_crash(buffer.status, outcomes):
             return _Failure(f"{_why(raised.error)}, which became status {buffer.status}")
         return None
 
@@ -146,17 +168,17 @@ class Holder:
             return _Failure("the response broke off")
         if buffer.is_cut_short:
             return _Failure("the response was shorter than its Content-Length")
-        if not buffer.is_whole and self.route.is_strict:
+        if not buffer.is_whole:
             return _Failure("the stream was cancelled before its end")
         return None
 
     def _is_replaced_by(self, status: int) -> bool:
-        """Whether a success has become an error, a refusal a 5xx, or with `strict` a 2xx a redirect."""
-        is_failure = status >= 400 or (self.route.is_strict and status != 304)
-        return self.response is not None and is_failure and status // 100 > self.response.status // 100
+        """Whether a success has become an error, a refusal a 5xx, or a 2xx a redirect."""
+        return self.response is not None and status != 304 and status // 100 > self.response.status // 100
 
     def _means_nothing_happened(self, error: BaseException | None) -> bool:
-        return isinstance(error, NothingHappened) or (error is not None and self.route.retryable.matches(error))
+        is_verdict = isinstance(error, NothingHappened) or (error is not None and self.route.retryable.matches(error))
+        return error is not None and is_verdict and not is_of_one_step(error, self.scope)
 
 
 def _why(error: BaseException | None) -> str:

@@ -10,7 +10,8 @@ from typing import Final
 
 from .._client import Client
 from .._clock import now
-from .._marking import Sends, refuses_mark
+from .._marking import Sends
+from .._text import shown_tenant
 from ..errors import Answer, HapaxError
 from .execution import CALL_TIMEOUT_S
 
@@ -48,19 +49,19 @@ class Claimant:
         if mark and not wait_ms and marks.are_taken_from_middleware and marks.are_usable:
             self._not_after_ms = int((time.time() + timeout) * 1000)
             answer = self._ask("claim", {"mark": True, "not_after_ms": self._not_after_ms}, timeout, self._sends)
-            if not refuses_mark(answer):
+            if answer["reply"] != "too_late":
                 return answer
             marks.refused()
             timeout = max(self.sent + timeout - now(), 0.001)
         self.sent = now()
-        return self._ask("claim", {"wait_ms": wait_ms}, timeout)
+        return self._ask("claim", {"mark": False, "wait_ms": wait_ms}, timeout)
 
     def _frees_own_grant(self) -> bool:
         """Whether a doubt came from a lost grant to this nonce, which is now released."""
         return self._sends.unrefuted > 0 and self._release(CALL_TIMEOUT_S)["reply"] == "released"
 
     def _give_up(self) -> None:
-        subject = f"{self._members['operation']} in {self._members['tenant']}"
+        subject = f"{self._members['operation']} in {shown_tenant(self._members['tenant'])}"
         self._client._marks.give_ups.add(subject, partial(self._release, self._client._timeout), self._not_after_ms)
 
     def _release(self, timeout: float) -> Answer:

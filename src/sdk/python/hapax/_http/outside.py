@@ -53,6 +53,7 @@ def close(iterable: object) -> None:
 def follow(holder: Holder, chunks: Iterable[bytes]) -> Iterator[bytes]:
     """Passes a stream on, and ends the claim with it. If the stream is dropped, the caller must call `holder.end`."""
     try:
+        holder.answer_early()
         for chunk in chunks:  # noqa: UP028 `yield from` would close it a second time.
             yield chunk
     except GeneratorExit:
@@ -66,6 +67,7 @@ def follow(holder: Holder, chunks: Iterable[bytes]) -> Iterator[bytes]:
 async def follow_async(holder: Holder, chunks: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
     """`follow` for an asynchronous stream."""
     try:
+        await apart(holder.answer_early)
         async for chunk in chunks:
             yield chunk
     except (GeneratorExit, asyncio.CancelledError):

@@ -1,10 +1,8 @@
 """Whether a response that was made of an exception says what happened, or only covers a crash."""
 
+import traceback
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final
-
-RELEASING: Final = frozenset({401, 403, 404, 405, 407, 408, 409, 411, 413, 414, 415, 421, 425, 426, 428, 429, 431})
 
 
 @dataclass(frozen=True)
@@ -13,22 +11,33 @@ class Raised:
 
     error: BaseException | None
     intended_status: int | None = None
+    #: Whether the framework's own checks raised it before the handler.
+    is_before_handler: bool = False
 
-    def is_crash(self, status: int, outcomes: Mapping[str, str], is_strict: bool) -> bool:
+    def is_crash(self, status: int, outcomes: Mapping[str, str]) -> bool:
         """For a response without `Hapax-Outcome`."""
         if status >= 500:
             return True
         if status < 400:
             return self.intended_status is None or self.intended_status >= 400
-        releases = outcomes[str(status)] == "release" if str(status) in outcomes else status in RELEASING
+        releases = outcomes[str(status)] == "release" if str(status) in outcomes else status == 401
         sources = [self.error] if self.intended_status is None else []
-        if is_strict:
-            sources += _causes(self.error)
-        return releases and any(_has_status(source, status) for source in sources)
+        return releases and (any(_has_status(source, status) for source in sources) or passes_on(self.error, status))
+
+
+def passes_on(error: BaseException | None, status: int) -> bool:
+    """Whether the exception was raised for one with the same status."""
+    return any(_has_status(cause, status) for cause in _causes(error))
+
+
+def places_of(error: BaseException | None) -> list[tuple[str, str]]:
+    """The module and the function of each frame that the exception has left, from the outside in."""
+    frames = traceback.walk_tb(error.__traceback__) if error else ()
+    return [(str(frame.f_globals.get("__name__")), frame.f_code.co_name) for frame, _ in frames]
 
 
 def _has_status(error: BaseException | None, status: int) -> bool:
-    """Another service's 404 or 429 says nothing about what the handler did before it asked."""
+    """Another service's 401 or 429 says nothing about what the handler did before it asked."""
     holders = (error, getattr(error, "response", None))
     return any(getattr(it, name, None) == status for it in holders for name in ("status", "status_code", "http_status", "code"))
 

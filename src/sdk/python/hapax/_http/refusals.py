@@ -18,6 +18,16 @@ def no_caller() -> Response:
     return _problem(400, "invalid", "the request cannot be protected", field="caller", detail="caller is unknown")
 
 
+def unstable_caller() -> Response:
+    detail = "caller can change between tries: the service must name its client by an id"
+    return _problem(400, "invalid", "the request cannot be protected", field="caller", detail=detail)
+
+
+def unprotectable() -> Response:
+    detail = "key is not supported for this kind of request, such as gRPC"
+    return _problem(400, "invalid", "the request cannot be protected", field="key", detail=detail)
+
+
 def unverified() -> Response:
     return _problem(400, "invalid", "the request cannot be protected", field="signature", detail="signature is not valid")
 

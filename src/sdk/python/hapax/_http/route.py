@@ -1,8 +1,11 @@
 """The options of a middleware or of one of its routes, checked."""
 
+import base64
+import contextlib
 import copy
 import enum
 import hashlib
+import json
 import re
 import uuid
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -13,16 +16,17 @@ from .._aio import AsyncClient
 from .._client import Client, shared_client
 from .._doubt import Doubt
 from .._options import ExceptionFilter, Exceptions, accepts, recovery_of
-from .._warnings import warn_once
 from .head import OVERRIDE_HEADERS, UNSAFE_METHODS, AllButSafeMethods, Head
 from .key_from import DEFAULT_HEADER, places_of
 from .refusals import BODY_BYTES_MAX
-from .rules import WEBHOOK_KEYS, Rules, check_rules, first_sent_header, require, strings
+from .rules import SIGNATURE_HEADERS, WEBHOOK_KEYS, Rules, check_rules, first_sent_header, require, strings
 
 _TENANT: Final = re.compile(r"[a-z0-9._-]{1,64}(/[a-z0-9._-]{1,64}){0,3}")
 _PLAIN_CALLER: Final = re.compile(rb"[a-z0-9._-]{1,63}")
 _MISSING_CALLERS: Final = ("", "None", "AnonymousUser")  # What `str` makes of a missing id.
 _DEFAULT_TEXT: Final = re.compile(r" at 0x[0-9a-fA-F]+>")  # What it makes of an object without `__str__`.
+_JWT_PIECE: Final = re.compile(r"[A-Za-z0-9._-]+")
+_FOR_ANY_REQUEST: Final = ("caller", "client", "tenant", "refusal", "wait_ms", "request_bytes")
 _WAIT_MS: Final = 10_000
 _WAIT_MS_MAX: Final = 60_000
 
@@ -52,6 +56,7 @@ class RouteOptions(Rules, total=False):
     unavailable: Literal["refuse", "pass"]
     key_from: str | Sequence[str] | Callable[[Any, bytes], Any] | None
     verify: Callable[[Any, bytes], Any] | None
+    verified_by_proxy: bool
     refusal: Callable[[Any, dict[str, Any]], Any] | None
     wait_ms: int
     request_bytes: int
@@ -84,14 +89,15 @@ class Route:
         self._client: Client | None = client._client if isinstance(client, AsyncClient) else client
         self._tenant: str | None = given.pop("tenant", None)
         self.verify = given.pop("verify", None)
+        self._is_verified_by_proxy = given.pop("verified_by_proxy", False)
         self.refusal = given.pop("refusal", None)
         self.wait_ms: int = given.pop("wait_ms", _WAIT_MS)
         self.request_bytes: int = given.pop("request_bytes", BODY_BYTES_MAX)
         self.rules = check_rules(given)
-        self.has_chosen_strict = "strict" in given
-        self.is_strict = "strict" in self.rules
         self.is_webhook = "webhook" in self.rules
+        self.has_secret = "secret" in self.rules
         self._check()
+        self._check_webhook()
 
         self.key_function = key_from if callable(key_from) else None
         default_key = WEBHOOK_KEYS.get(self.rules.get("webhook", ""), f"header:{DEFAULT_HEADER}")
@@ -108,20 +114,31 @@ class Route:
 
         of_rules = filter(None, [first_sent_header(self.rules), *self.rules.get("fingerprint_headers", ())])
         names = ["content-type", "content-encoding", *OVERRIDE_HEADERS, *self.key_names("header"), *of_rules]
+        names += SIGNATURE_HEADERS if self.has_secret else ()
         #: The only headers of a request that a node sees.
         self.headers = tuple(dict.fromkeys(names))
         #: Whether the header of an optional key may be misspelt, since no request has had it.
         self.awaits_header = not self.required and self.key_source == "header" and self.key_name != DEFAULT_HEADER
-        self._for_other_methods = self._with_optional_key() if self.is_strict and options.get("methods") is None else None
+
+        # A key in the path or the body names an object, which other methods may change many times.
+        if options.get("methods") is None or self.key_source == "header":
+            self._for_other_methods = self._with_optional_key()
+        else:
+            self._for_other_methods = Route({name: options.get(name) for name in _FOR_ANY_REQUEST})._with_optional_key()
 
     def for_request(self, head: Head) -> "Route | None":
         """The options for a request with this method, or None if it passes."""
-        if head.is_grpc and not self.verify:  # Any sender can choose that type.
-            warn_once("gRPC calls pass unprotected: use execute in their handlers")
-            return None
-        if head.is_protected(self.methods) or (self.is_webhook and self.verify):  # Its handler relies on that, whatever the method.
+        if self.checks_signature and self.is_webhook:  # Its handler relies on that, whatever the method.
             return self
-        return self._for_other_methods if self._for_other_methods and head.is_protected(AllButSafeMethods()) else None
+        if head.is_grpc and not self.verify:  # Any sender can choose that type.
+            return self if any(map(head.header, self.key_names("header") or [DEFAULT_HEADER])) else None
+        if head.is_protected(self.methods):
+            return self
+        return self._for_other_methods if head.is_protected(AllButSafeMethods()) else None
+
+    @property
+    def checks_signature(self) -> bool:
+        return self.verify is not None or self.has_secret
 
     def key_names(self, source: str) -> list[str]:
         """The names of the key's parts in this source."""
@@ -145,9 +162,6 @@ class Route:
             raise TypeError(f"caller must return a string, an integer, a UUID or None, not {type(caller).__name__}")
         if caller is None or caller.strip() in _MISSING_CALLERS:
             return None
-        if _DEFAULT_TEXT.search(caller):  # Each try would have a tenant of its own.
-            warn_once("requests are refused because `caller` returns the default text of an object: return the client's id")
-            return None
         name = caller.encode(errors="surrogatepass")
         return f"{self.tenant}/{name.decode() if _PLAIN_CALLER.fullmatch(name) else hashlib.sha256(name).hexdigest()}"
 
@@ -157,6 +171,17 @@ class Route:
         route.rules = {**self.rules, "required": False}
         route.awaits_header = False
         return route
+
+    def _check_webhook(self) -> None:
+        require(isinstance(self._is_verified_by_proxy, bool), "verified_by_proxy must be True or False")
+        require(self.is_webhook or not self._is_verified_by_proxy, "verified_by_proxy applies only to a webhook")
+        require(not self.is_webhook or self.checks_signature or self._is_verified_by_proxy,
+                "anyone could forge this webhook: give the sender's secret, or verify, or declare verified_by_proxy=True")
+        is_always_sent = self.unavailable == "refuse" and self.required and self.request_bytes <= BODY_BYTES_MAX
+        require(is_always_sent or not self.has_secret,
+                'a node checks secret, so with unavailable="pass", required=False or request_bytes over 1 MiB, use verify instead')
+        require(self.checks_signature or "keep_body" not in self.rules,
+                "keep_body needs secret or verify, or anyone with an id could read the body")
 
     def _check(self) -> None:
         is_one = self.caller is ONE_CALLER
@@ -174,12 +199,24 @@ class Route:
         require(isinstance(self.warn, bool), "warn must be True or False")
         require(self.unavailable in ("refuse", "pass"), 'unavailable must be "refuse" or "pass"')
         require(self.verify is None or _takes(self.verify, 2), "verify must be a function of the request and its body")
-        require(self.verify or "keep_body" not in self.rules, "keep_body needs verify, or anyone with an id could read the body")
         require(self.refusal is None or _takes(self.refusal, 2), "refusal must be a function of the request and the document")
         require(type(self.wait_ms) is int and 0 <= self.wait_ms <= _WAIT_MS_MAX, f"wait_ms must be from 0 to {_WAIT_MS_MAX}")
         require(type(self.request_bytes) is int and self.request_bytes > 0, "request_bytes must be a whole number above 0")
         for name, function in self.details.items():
             require(_takes(function, 1), f"{name} must be a function of the request")
+
+
+def is_unstable(caller: object) -> bool:
+    """Whether a retry may have another caller, and so another tenant: an object's default text, or a token that is renewed."""
+    return isinstance(caller, str) and (bool(_DEFAULT_TEXT.search(caller)) or any(map(_expires, _JWT_PIECE.findall(caller))))
+
+
+def _expires(piece: str) -> bool:
+    if len(parts := piece.split(".")) == 3:
+        with contextlib.suppress(ValueError, RecursionError):
+            claims = json.loads(base64.urlsafe_b64decode(parts[1] + "=="))
+            return isinstance(claims, dict) and "exp" in claims
+    return False
 
 
 def _takes(function: object, count: int) -> bool:

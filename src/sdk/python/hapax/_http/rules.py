@@ -19,7 +19,11 @@ WEBHOOK_KEYS: Final[dict[str, str]] = {
 }
 NOT_FOR_WEBHOOKS: Final = ("only", "ignore", "fingerprint_headers", "keep_headers", "drop_headers")
 OUTCOMES: Final = ("success", "rejected", "error", "release", "in_doubt")
-_SHED_WITHIN_MS_MAX: Final = 60_000
+SIGNATURE_HEADERS: Final = (
+    "stripe-signature", "x-hub-signature-256", "x-shopify-hmac-sha256", "webhook-id", "webhook-timestamp", "webhook-signature",
+    "svix-id", "svix-timestamp", "svix-signature", "x-twilio-signature",
+)
+_FOR_LIMITERS: Final = "no status releases a key. Let a limiter send `Hapax-Outcome: release`, or put its status in outcomes"
 _OF_CONNECTION: Final = {"connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
 _REFUSED_HEADERS: Final[dict[str, tuple[Collection[str], str]]] = {
     "fingerprint_headers": (CREDENTIALS | _OF_CONNECTION, "is a credential or applies to one connection, and cannot be compared"),
@@ -34,8 +38,9 @@ _REFUSED_HEADERS: Final[dict[str, tuple[Collection[str], str]]] = {
 class Rules(TypedDict, total=False):
     """What makes two requests the same, and what a response means."""
 
-    strict: bool | None
+    strict: Literal[True] | None
     webhook: Literal["stripe", "github", "shopify", "standard", "svix", "twilio", "adyen"] | None
+    secret: str | None
     on_failure: Literal["retry", "in_doubt"] | None
     any_path: bool | None
     keep_body: bool | None
@@ -46,7 +51,6 @@ class Rules(TypedDict, total=False):
     keep_headers: Collection[str] | None
     drop_headers: Collection[str] | None
     outcomes: Mapping[int, Literal["success", "rejected", "error", "release", "in_doubt"]] | None
-    shed_within_ms: int | None
 
 
 def require(condition: object, problem: str) -> None:
@@ -64,13 +68,16 @@ def strings(name: str, given: Any) -> list[str]:
 
 def check_rules(given: Mapping[str, Any]) -> dict[str, Any]:
     """The member `route` of the calls. Raises BadValueError."""
+    require(given.get("strict") in (None, True), f"remove strict: {_FOR_LIMITERS}")
+    require("shed_within_ms" not in given, f"remove shed_within_ms: {_FOR_LIMITERS}")
     for name in given:
         require(name in Rules.__annotations__, f"there is no option {name!r}")
     rules = {name: value for name, value in given.items() if value is not None}
-    for name in rules.keys() & {"strict", "any_path", "keep_body"}:
+    rules["strict"] = True  # Nodes of 0.3.0 need it.
+    for name in rules.keys() & {"any_path", "keep_body"}:
         require(isinstance(rules[name], bool), f"{name} must be True or False")
-        require(name == "strict" or not rules[name] or "webhook" in rules, f"{name} applies only to a webhook")
-        if not rules[name]:  # An older node would refuse it.
+        require(not rules[name] or "webhook" in rules, f"{name} applies only to a webhook")
+        if not rules[name]:
             del rules[name]
     for name in rules.keys() & {"only", "ignore"}:
         rules[name] = strings(name, rules[name])
@@ -84,14 +91,14 @@ def check_rules(given: Mapping[str, Any]) -> dict[str, Any]:
         require(header not in rules.get("fingerprint_headers", ()), f"first_sent_from: {header} is also in fingerprint_headers")
     if "outcomes" in rules:
         rules["outcomes"] = _outcomes(rules["outcomes"])
-    shed = rules.get("shed_within_ms", 0)
-    require(type(shed) is int and 0 <= shed <= _SHED_WITHIN_MS_MAX, f"shed_within_ms must be from 0 to {_SHED_WITHIN_MS_MAX}")
-    if "webhook" in rules or "on_failure" in rules:
+    if rules.keys() & {"webhook", "on_failure", "secret"}:
         require(rules.get("webhook") in WEBHOOK_KEYS, f"webhook must be one of {', '.join(WEBHOOK_KEYS)}")
-        require(rules.get("on_failure") in ("retry", "in_doubt"), 'a webhook needs on_failure: "retry" or "in_doubt"')
+        require(rules.setdefault("on_failure", "in_doubt") in ("retry", "in_doubt"), 'on_failure must be "retry" or "in_doubt"')
+        is_secret = "secret" not in rules or (isinstance(rules["secret"], str) and rules["secret"].strip())
+        require(is_secret, "secret must be the text that the sender signs with, and not empty")
         for name in NOT_FOR_WEBHOOKS:
             require(not rules.get(name), f"{name} must not be combined with webhook")
-        for status, outcome in rules.get("outcomes", {}).items():  # A forged delivery would use up the id of a real one.
+        for status, outcome in rules.get("outcomes", {}).items():  # The sender would never get a success.
             is_allowed = status.startswith("2") or outcome in ("release", "in_doubt")
             require(is_allowed, f'outcomes: a webhook may give {status} only "release" or "in_doubt"')
     return rules

@@ -1,24 +1,20 @@
 """The option `routes`. A request that matches no entry has the middleware's own options, and so is still protected."""
 
-import logging
 import re
 from collections.abc import Collection, Mapping
 from typing import Any, Final, Literal
 
 from .._forms import BadValueError
-from .._warnings import warn_once
-from .exchange import Exchange
-from .head import UNSAFE_METHODS, Head
+from .head import Head
 from .route import EXEMPT, Marker, Route, RouteOptions
 from .rules import NOT_FOR_WEBHOOKS, require
 
 Routes = Mapping[str, RouteOptions | Literal[Marker.EXEMPT]]
 
-_log = logging.getLogger("hapax")
 _PARAMETER: Final = re.compile(r"\{([A-Za-z_]\w*)(:path)?\}")
-_NOT_INHERITED_BY_WEBHOOKS: Final = (
-    *NOT_FOR_WEBHOOKS, "key_from", "first_sent", "first_sent_from", "operation", "outcomes", "recover", "recover_after",
-)
+_ONE_ROUTE: Final = ("recover would judge the requests of other routes too: "
+                     "move it to one entry of routes, without a wildcard, and give that an operation of its own")
+_NOT_INHERITED_BY_WEBHOOKS: Final = (*NOT_FOR_WEBHOOKS, "key_from", "first_sent", "first_sent_from", "operation", "outcomes")
 
 
 class Table:
@@ -31,28 +27,15 @@ class Table:
         for route in protected:
             is_shared = "webhook" in route.rules and sum(it.operation == route.operation for it in protected) > 1
             require(not is_shared, f"a webhook needs an operation of its own, but another route has {route.operation} too")
+            is_own = route is not self._default and route.operation != "http"
+            require(not route.recovery or (is_own and sum(it.operation == route.operation for it in protected) == 1), _ONE_ROUTE)
+        for name, entry in self._routes.items():
+            require(not (entry and entry.recovery and (name.endswith("*") or ":path}" in name)), _ONE_ROUTE)
         self._protected = protected
-        self._warned_methods: set[str] = set()
-
-        if not all(route.has_chosen_strict for route in protected):
-            warn_once("`strict` is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs again. "
-                      "Set `strict` to True, or to False to keep this")
-        for route in protected:
-            if route.is_webhook and route.recovery and not route.verify:
-                warn_once(f"the webhook {route.operation} has `recover` without `verify`: a forged delivery can release a key")
 
     def may_protect(self, head: Head) -> bool:
         """Whether any route protects the method of this request."""
         return any(route.for_request(head) for route in self._protected)
-
-    def exchange(self, route: Route | None, head: Head, parameters: Mapping[str, Any]) -> Exchange | None:
-        """`Exchange.of`, with a warning for the first request of each method whose key is ignored."""
-        exchange = Exchange.of(route, head, parameters)
-        is_news = route and not exchange and head.method in UNSAFE_METHODS - route.methods - self._warned_methods
-        if route and is_news and head.header(route.key_name if route.key_source == "header" else "idempotency-key"):
-            self._warned_methods.add(head.method)
-            _log.warning("%s %r has a key but runs unprotected: its method is not in `methods`", head.method, head.path)
-        return exchange
 
     def get(self, name: str) -> Route | None:
         """The route of the name itself, or else of the innermost namespace (`admin:*`) or blueprint (`admin.*`)."""
@@ -78,16 +61,13 @@ class PathTable(Table):
                 has_key = all(name in loose.groupindex for name in route.key_names("path"))
                 require(has_key, f"routes[{path!r}]: key_from names no parameter of this path")
                 self._loose.append((loose, route))
-                self._report_if_hidden(path, route)
+                self._refuse_if_hidden(path)
 
-    def _report_if_hidden(self, path: str, route: Route) -> None:
+    def _refuse_if_hidden(self, path: str) -> None:
         samples = [_PARAMETER.sub(rest, _PARAMETER.sub(lambda it: it[0] if it[2] else "\0", path)) for rest in ("\0", "\0/" * 16)]
         patterns = zip(self._routes, self._exact, strict=True)
         first = next(name for name, (pattern, _) in patterns if all(map(pattern.fullmatch, samples)))
-        if first != path:
-            problem = f"routes[{path!r}] never applies, since {first!r} comes before it"
-            require(not route.rules.get("strict"), problem)
-            warn_once(problem)
+        require(first == path, f"routes[{path!r}] never applies, since {first!r} comes before it")
 
     def match(self, path: str) -> tuple[Route | None, dict[str, str]]:
         """The route of a decoded path, and its parameters."""

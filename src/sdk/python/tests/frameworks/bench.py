@@ -28,7 +28,7 @@ MEASURED_S = 3
 ORDER, RECEIPT = b'{"order": "o-1", "amount": 1234}', b'{"charge": "ch-1"}'
 LARGE_BYTES = 512 << 10
 CLIENT, ASYNC_CLIENT, LOOP = hapax.Client(), hapax.AsyncClient(), asyncio.new_event_loop()
-OPTIONS = {"strict": True, "caller": lambda request: "m-1"}
+OPTIONS = {"caller": lambda request: "m-1"}
 urlpatterns, held = [], []
 
 

@@ -7,7 +7,8 @@ SCHEMA = ["CREATE TABLE customers (id PRIMARY KEY)",
 CREDIT = "INSERT INTO credits VALUES (NULL)"
 #: The commit fails on this row.
 BAD_CREDIT = "INSERT INTO credits VALUES ('nobody')"
-HOOK = {"webhook": "github", "on_failure": "retry", "operation": "hooks", "key_from": "header:idempotency-key"}
+HOOK = {"webhook": "github", "on_failure": "retry", "operation": "hooks", "key_from": "header:idempotency-key",
+        "verify": lambda request, body: True}
 
 
 def connect():

@@ -40,12 +40,12 @@ def test_a_duplicate_comes_again_without_using_up_retries(app, hapax_client):
     assert deliver(charge) == deliver(charge) == (2, [])
 
 
-@pytest.mark.parametrize(("options", "sent", "sent_at_the_limit"), [
-    ({}, [], []),
-    ({"recover": lambda self, doubt: 7, "recover_after": timedelta(hours=1)}, [1], [3]),
-    ({"recover": lambda self, doubt: None, "recover_after": timedelta(0)}, [2], []),
+@pytest.mark.parametrize("options", [
+    {},
+    {"recover": lambda self, doubt: 7, "recover_after": timedelta(hours=1)},
+    {"recover": lambda self, doubt: None, "recover_after": timedelta(0)},
 ])
-def test_a_retry_after_a_timeout_does_not_charge_again(app, options, sent, sent_at_the_limit):
+def test_a_retry_after_a_timeout_does_not_charge_again(app, options):
     charged = []
 
     @app.task(bind=True, autoretry_for=[TimeoutError], shared=False)
@@ -54,8 +54,43 @@ def test_a_retry_after_a_timeout_does_not_charge_again(app, options, sent, sent_
         charged.append(1)
         raise TimeoutError
 
-    assert [deliver(charge, retries)[1] for retries in (0, 1, 3)] == [[1], sent, sent_at_the_limit]
+    assert [deliver(charge, retries)[1] for retries in (0, 1, 3)] == [[0], [1], [3]]
     assert charged == [1]
+
+
+def test_a_task_in_doubt_comes_ever_later_until_an_operator_settles_it(app, hapax_client):
+    bank = {"is_up": False, "paid": []}
+
+    @app.task(bind=True, max_retries=0, shared=False)
+    @idempotent_task("payout", key=lambda task, order: order)
+    def pay(task, order):
+        if not bank["is_up"]:
+            raise TimeoutError
+        bank["paid"].append(order)
+
+    def work_on_the_queue():
+        with app.connection() as connection, connection.SimpleQueue("celery", no_ack=True) as queue:
+            message = queue.get_nowait()
+        times.add(message.headers["hapax_queued_at"])
+        return trace_task(pay, "id", *message.payload[:2], dict(message.headers), app=app).retval
+
+    times = set()
+    pay.delay("o-1")
+    assert [work_on_the_queue().exception.exc.when for _ in range(9)] == [5, 10, 20, 40, 80, 160, 320, 600, 600]
+    bank["is_up"] = True
+    token = hapax_client.call("get", "payout", "o-1")["token"]
+    hapax_client.call("resolve", "payout", "o-1", token=token, verdict="release", reason="the bank has nothing")
+    assert (work_on_the_queue(), bank["paid"], len(times)) == (None, ["o-1"], 1)
+
+
+def test_a_crash_or_a_time_limit_does_not_lose_the_task(app):
+    def charge():
+        return 7
+
+    task, other = app.task(name="a", shared=False)(once()(charge)), app.task(name="b", shared=False)(charge)
+    assert (task.acks_late, task.reject_on_worker_lost, task.acks_on_timeout, other.acks_late) == (True, True, False, False)
+    with pytest.raises(ValueError, match="remove acks_late=False"):
+        app.task(name="c", acks_late=False, shared=False, lazy=False)(once()(charge))
 
 
 def test_nothing_happened_retries_only_its_own_task(app):
@@ -92,7 +127,7 @@ def test_a_revision_waits_for_the_doubt_of_another_without_using_up_retries(app,
 
     with pytest.raises(TimeoutError):
         earlier()
-    assert deliver(earlier)[1] == []
+    assert deliver(earlier)[1] == [0]
     assert deliver(sync)[1] == [0]
     token = hapax_client.call("get", "charge", "k")["token"]
     hapax_client.call("resolve", "charge", "k", token=token, verdict="complete", result=1, reason="it happened")
@@ -139,12 +174,12 @@ def test_a_task_that_leaves_doubt_comes_again_for_recover(app, error):
     def charge():
         raise error
 
-    assert deliver(charge)[1] == [1]
+    assert deliver(charge)[1] == [0]
     assert deliver(charge, retries=1) == ("found", [])
 
 
 @pytest.mark.parametrize(("error", "options", "retries"), [
-    (OSError, {}, 3), (OSError, {"mark": False}, 0), (OSError, {"retryable": OSError}, 0), (hapax.Reject, {}, 0), (Ignore, {}, 0),
+    (OSError, {"mark": False}, 0), (OSError, {"retryable": OSError}, 0), (hapax.Reject, {}, 0), (Ignore, {}, 0),
 ])
 def test_recover_adds_no_other_retry(app, error, options, retries):
     @app.task(shared=False)

@@ -72,7 +72,7 @@ def test_csrf_and_caller_guard_replays(post):
 
 
 @pytest.mark.parametrize(("name", "status", "state"), [
-    ("missing", 404, "open"), ("declined", 402, "completed"), ("timeout", 503, "in_doubt"), ("refused", 500, "open"),
+    ("missing", 404, "completed"), ("declined", 402, "completed"), ("timeout", 503, "in_doubt"), ("refused", 500, "open"),
     ("returns-none", 500, "in_doubt"),
 ])
 def test_exceptions(post, states, name, status, state):

@@ -4,7 +4,7 @@ import contextlib
 
 import ledger
 import pytest
-from asgiref.sync import async_to_sync
+from asgiref.sync import async_to_sync, sync_to_async
 from django.db import IntegrityError, connection, transaction
 from django.http import HttpResponse
 from django.test import AsyncClient, Client, override_settings
@@ -62,26 +62,71 @@ def once(**options):
     return hapax.idempotent("credit", key=lambda _: "k", request=lambda _: 1, **options)(lambda sql: execute(sql).rowcount)
 
 
-def test_the_decorator_warns_once_inside_a_transaction(logged, states):
-    once()(ledger.CREDIT)
-    assert logged("complete_on_commit") == 0
-    with transaction.atomic():
-        once()(ledger.CREDIT)
-        once()(ledger.CREDIT)
-    assert (logged("complete_on_commit"), states()) == (1, ["completed"])
+@pytest.mark.parametrize("options", [{}, {"complete_on_commit": False}])
+def test_a_row_that_is_rolled_back_is_not_replayed_as_credited(options):
+    with contextlib.suppress(OSError), transaction.atomic():
+        once(**options)(ledger.CREDIT)
+        raise OSError
+    with pytest.raises(hapax.InDoubt):
+        once(**options)(ledger.CREDIT)
+    assert execute("SELECT count(*) FROM credits").fetchone() == (0,)
 
 
-def test_a_choice_against_waiting_is_silent(logged, states):
+@pytest.mark.parametrize(("options", "state"), [({}, "completed"), ({"complete_on_commit": True}, "in_doubt")])
+def test_a_transaction_that_the_work_only_reads_in_does_not_count(states, options, state):
     with transaction.atomic():
-        once(complete_on_commit=False)(ledger.CREDIT)
-        assert (logged("complete_on_commit"), states()) == (0, ["completed"])
+        execute(ledger.CREDIT)
+        once(**options)("SELECT count(*) FROM credits WHERE customer = 'update'")
+        transaction.set_rollback(True)
+    assert states() == [state]
+
+
+def test_what_the_work_queues_or_a_coroutine_writes_counts(hapax_client, states):
+    async def write(run):
+        await sync_to_async(execute)(ledger.CREDIT)
+
+    with transaction.atomic():
+        hapax_client.execute("mail", "k", 1, lambda run: transaction.on_commit(list))
+        async_to_sync(hapax.AsyncClient().execute)("credit", "k", 1, write)
+        transaction.set_rollback(True)
+    assert states() == ["in_doubt"] * 2
+
+
+def test_a_savepoint_that_the_work_rolls_back_is_its_own_business(hapax_client, states):
+    def work(run):
+        with transaction.atomic():
+            execute(ledger.CREDIT)
+            transaction.set_rollback(True)
+        execute(ledger.CREDIT)
+
+    with transaction.atomic():
+        hapax_client.execute("credit", "k", 1, work)
+        assert states() == ["claimed"]
+    assert states() == ["completed"]
+
+
+def test_a_second_call_in_the_same_transaction_gets_the_first_result(states):
+    with transaction.atomic():
+        assert [once()(ledger.CREDIT) for _ in range(2)] == [1, 1]
+    assert (execute("SELECT count(*) FROM credits").fetchone(), states()) == ((1,), ["completed"])
+
+
+@pytest.mark.parametrize(("end", "state"), [(transaction.commit, "completed"), (transaction.rollback, "in_doubt")])
+def test_a_transaction_without_atomic(states, end, state):
+    transaction.set_autocommit(False)
+    try:
+        once()(ledger.CREDIT)
+        end()
+        assert states() == [state]
+    finally:
+        transaction.set_autocommit(True)
 
 
 def test_the_commit_completes_although_an_earlier_callback_fails(states):
     with pytest.raises(ZeroDivisionError), transaction.atomic():
         transaction.on_commit(lambda: 1 / 0)
-        assert (once(complete_on_commit=True)(ledger.CREDIT), states()) == (1, ["claimed"])
-    assert (once(complete_on_commit=True)("not run"), states()) == (1, ["completed"])
+        assert (once()(ledger.CREDIT), states()) == (1, ["claimed"])
+    assert (once()("not run"), states()) == (1, ["completed"])
 
 
 @pytest.mark.parametrize(("mark", "state"), [(True, "in_doubt"), (False, "open")])
@@ -89,7 +134,7 @@ def test_the_commit_completes_although_an_earlier_callback_fails(states):
 def test_a_rollback_is_a_failure(states, mark, state, how):
     with contextlib.suppress(IntegrityError, OSError), transaction.atomic():
         with transaction.atomic():
-            once(complete_on_commit=True, mark=mark)(ledger.BAD_CREDIT if how == "commit" else ledger.CREDIT)
+            once(mark=mark)(ledger.BAD_CREDIT if how == "commit" else ledger.CREDIT)
             transaction.set_rollback(how == "savepoint")
         if how == "exception":
             raise OSError

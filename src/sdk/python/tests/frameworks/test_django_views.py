@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 from django.contrib.auth.decorators import login_required, permission_required
 from django.contrib.auth.mixins import LoginRequiredMixin
+from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse, HttpResponseRedirect
 from django.test import Client, override_settings
 from django.urls import path
@@ -13,7 +14,8 @@ from django.views import View
 from ninja import NinjaAPI
 from ninja.errors import HttpError
 from ninja.throttling import BaseThrottle
-from rest_framework.exceptions import NotFound, Throttled
+from rest_framework.exceptions import NotFound, PermissionDenied, Throttled
+from rest_framework.permissions import BasePermission
 from rest_framework.response import Response
 from rest_framework.views import APIView
 
@@ -25,7 +27,7 @@ class RateLimitError(Exception):
 
 
 ERRORS = {"reset": ConnectionResetError, "limit": RateLimitError, "nothing": hapax.NothingHappened,
-          "refused": ConnectionRefusedError}
+          "refused": ConnectionRefusedError, "late": Throttled, "denied": PermissionDenied}
 
 
 def status_of(error):
@@ -37,8 +39,13 @@ class Full(BaseThrottle):
         return "throttled" not in request.path
 
 
+class Members(BasePermission):
+    def has_permission(self, request, view):
+        return "stranger" not in request.path
+
+
 class Api(APIView):
-    authentication_classes, throttle_classes = (), (Full,)
+    authentication_classes, throttle_classes, permission_classes = (), (Full,), (Members,)
 
     def post(self, request, name):
         if name == "passed-on":
@@ -91,6 +98,8 @@ urlpatterns = [
     path("rest/<name>", Api.as_view()), path("ninja/", api.urls), path("permission", permission_required("shop.pay")(str)),
     path("own-page", login_required(str, login_url="/other/login")), path("mixin", Mixed.as_view()), path("marked", marking),
     path("method", Decorated.as_view()), path("to", lambda request: HttpResponseRedirect(request.POST["to"])),
+    path("calls/<name>", lambda request, name: Api.as_view()(request, name=name)), path("get-only", View.as_view()),
+    path("forbidden", permission_required("shop.pay", raise_exception=True)(str)),
 ]
 
 
@@ -103,17 +112,25 @@ def post(url, data=None, **options):
 @pytest.mark.parametrize("framework", ["rest", "ninja"])
 @pytest.mark.parametrize(("name", "status", "state"), [
     ("reset", 503, "in_doubt"), ("limit", 429, "in_doubt"), ("nothing", 503, "open"), ("refused", 503, "open"),
-    ("missing", 404, "open"),
+    ("missing", 404, "completed"),
 ])
 def test_a_handled_exception_is_seen(states, framework, name, status, state):
     assert (post(f"/{framework}/{name}", retryable=ConnectionRefusedError), states()) == (status, [state])
 
 
 @pytest.mark.parametrize(("url", "state"), [
-    ("/rest/throttled", "open"), ("/ninja/throttled", "open"), ("/rest/passed-on", "in_doubt"),
+    ("/rest/throttled", "open"), ("/ninja/throttled", "open"), ("/rest/passed-on", "in_doubt"), ("/rest/late", "in_doubt"),
+    ("/calls/throttled", "in_doubt"),
 ])
-def test_with_strict_only_the_frameworks_own_throttling_releases(states, url, state):
-    assert (post(url, strict=True), states()) == (429, [state])
+def test_only_the_frameworks_own_throttling_releases(states, url, state):
+    assert (post(url), states()) == (429, [state])
+
+
+@pytest.mark.parametrize(("url", "status", "state"), [
+    ("/rest/stranger", 403, "open"), ("/forbidden", 403, "open"), ("/get-only", 405, "open"), ("/rest/denied", 403, "completed"),
+])
+def test_only_a_refusal_before_the_handler_releases(states, url, status, state):
+    assert (post(url), states()) == (status, [state])
 
 
 @pytest.mark.parametrize(("url", "state"), [
@@ -128,9 +145,9 @@ def test_a_views_own_redirect_is_a_success(states, target):
     assert (post("/to", {"to": target}), states()) == (302, ["completed"])
 
 
-def test_a_name_that_ninja_hides_behind_another_is_reported(logged):
-    post("/ninja/missing", routes={"ninja:pay": {"operation": "pay"}})
-    assert logged("routes['ninja:pay'] never applies, because 'ninja:show'") == 1
+def test_a_name_that_ninja_hides_behind_another_is_refused():
+    with pytest.raises(ImproperlyConfigured, match="never applies, because 'ninja:show'"):
+        post("/ninja/missing", routes={"ninja:pay": {"operation": "pay"}})
 
 
 def not_known(request):

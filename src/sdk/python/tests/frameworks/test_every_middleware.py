@@ -71,7 +71,8 @@ def serve(request):
     """`work` returns the chunks of a 200; an OSError becomes `status`. The result sends a request, and returns its status."""
 
     def serve(work, status=500, headers=(), **options):
-        return request.param(work, (status, dict(headers)), {"caller": hapax.ONE_CALLER, "routes": {"/{id}": options}})
+        routes = {"/{id}": {"operation": "pay", **options}}
+        return request.param(work, (status, dict(headers)), {"caller": hapax.ONE_CALLER, "routes": routes})
 
     return serve
 
@@ -84,7 +85,7 @@ def raising(error):
 
 
 @pytest.mark.parametrize(("error", "status", "outcome", "state"), [
-    (OSError(), 200, None, "in_doubt"), (OSError(), 302, None, "in_doubt"), (OSError(), 404, None, "open"),
+    (OSError(), 200, None, "in_doubt"), (OSError(), 302, None, "in_doubt"), (OSError(), 404, None, "completed"),
     (OSError(), 200, "misspelt", "in_doubt"), (OSError(), 503, "release", "open"),
     (HTTPError("", 429, "", {}, None), 429, None, "in_doubt"), (HTTPError("", 402, "", {}, None), 402, None, "completed"),
     (ConnectionRefusedError(), 202, None, "open"), (ConnectionRefusedError(), 202, "success", "completed"),
@@ -120,9 +121,10 @@ def test_a_function_says_when_a_request_was_first_sent(serve, age_days, status):
     assert serve(list, first_sent=lambda request: sent, first_sent_from="key")() == status
 
 
-def test_an_ignored_key_is_reported_once(serve, caplog):
-    send = serve(list, methods=["PUT"])
-    assert (send(), send(), caplog.text.count("runs unprotected")) == (200, 200, 1)
+def test_a_key_is_honoured_with_a_method_that_the_route_does_not_name(serve):
+    paid = []
+    send = serve(lambda: paid.append(1) or [], methods=["PUT"])
+    assert (send(), send(), paid) == (200, 200, [1])
 
 
 @pytest.mark.parametrize(("found", "status"), [
@@ -134,7 +136,7 @@ def test_both_lookups_return_the_same(serve, hapax_client, found, status, lookup
     send = serve(raising(OSError()), recover=lambda request, doubt: found, recover_after=timedelta(0))
     send()
     if lookup == "reconcile":
-        assert hapax_client.reconcile("http", lambda doubt: found, timedelta(0)).completed == 1
+        assert hapax_client.reconcile("pay", lambda doubt: found, timedelta(0)).completed == 1
     assert send() == status
 
 

@@ -61,7 +61,7 @@ def test_authentication_that_comes_too_late_runs_nothing(states):
 
 
 @pytest.mark.parametrize(("error", "status", "state"), [
-    (HTTPException(500), 500, "in_doubt"), (HTTPException(429), 429, "open"), (OSError(), 402, "completed"),
+    (HTTPException(500), 500, "in_doubt"), (HTTPException(429), 429, "in_doubt"), (OSError(), 402, "completed"),
     (OSError(), 503, "in_doubt"), (ConnectionRefusedError(), 502, "open"), (HTTPException(503), 503, "in_doubt"),
     (HTTPException(303), 303, "completed"),
 ])
@@ -149,19 +149,11 @@ def test_a_5xx_is_a_crash_where_a_middleware_may_hide_its_exception(states, plac
     assert (call(app).status, states()) == (500, ["in_doubt"])
 
 
-def test_a_returned_500_of_an_included_router_follows_its_status(states):
-    app, router = app_of(lambda: None), APIRouter()
-    router.post("/charges")(lambda: Response(status_code=500))
-    app.include_router(router, prefix="/v1")
-    assert (call(app, "/v1/charges").status, states()) == (500, ["completed"])
-
-
 @pytest.mark.parametrize(("options", "problem"), [
     ({"requierd": False}, "requierd"), ({"routes": {"/v1/order/{id}": {}}}, "/v1/order/"),
     ({"routes": {"/inner/orders": {}}}, "/inner/orders"),
-    ({"strict": True, "routes": {"/{rest:path}": {"required": False}, "/v1/orders/{id}": {}}}, "never applies"),
-    ({"strict": True, "routes": {"/v1/orders/{id}": {}, "/v1/{kind}/{id}": {}, "/v1/{rest:path}": {}}}, ""),
-    ({"strict": False, "routes": {"/{rest:path}": {"required": False}, "/v1/orders/{id}": {}}}, ""),
+    ({"routes": {"/{rest:path}": {"required": False}, "/v1/orders/{id}": {}}}, "never applies"),
+    ({"routes": {"/v1/orders/{id}": {}, "/v1/{kind}/{id}": {}, "/v1/{rest:path}": {}}}, ""),
     ({"routes": {path: {} for path in ("/v1/orders/{id}", "/v1/{rest:path}", "/inner/orders/7", "/other/a/b")}}, ""),
 ])
 def test_a_mistake_stops_the_server_at_startup(caplog, options, problem):

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import ledger
 import pytest
-from fastapi import APIRouter, BackgroundTasks, Depends, FastAPI, HTTPException, Response
+from fastapi import BackgroundTasks, Depends, FastAPI, HTTPException, Response
 from fastapi.responses import StreamingResponse
 from test_fastapi import app_of, call, raising
 
@@ -35,7 +35,7 @@ async def passing(request, call_next):
     return await call_next(request)
 
 
-def committing_in(place, statement, **options):
+def committing_in(place, statement, task=None, **options):
     database = ledger.connect()
 
     def transaction():
@@ -53,8 +53,10 @@ def committing_in(place, statement, **options):
 
         return wrapped
 
-    def credit(_: Annotated[None, Depends(transaction if place == "dependency" else lambda: None)]):
+    def credit(tasks: BackgroundTasks, _: Annotated[None, Depends(transaction if place == "dependency" else lambda: None)]):
         database.execute(statement)
+        if task:
+            tasks.add_task(task)
 
     app = app_of(credit, **options)
     if place == "parent":
@@ -95,7 +97,7 @@ def test_a_success_that_an_outer_middleware_replaces_is_in_doubt(states, status)
 
 @pytest.mark.parametrize("has_middleware", [False, True])
 @pytest.mark.parametrize(("options", "fails", "at_answer", "at_last"), [
-    ({}, True, "completed", "completed"), (ledger.HOOK, False, "claimed", "completed"), (ledger.HOOK, True, "claimed", "open"),
+    ({}, True, "completed", "completed"), (ledger.HOOK, False, "claimed", "completed"), (ledger.HOOK, True, "claimed", "in_doubt"),
     ({**ledger.HOOK, "on_failure": "in_doubt"}, True, "claimed", "in_doubt"),
 ], ids=["order", "webhook", "retry", "in_doubt"])
 def test_a_background_task_delays_no_answer_and_counts_for_a_webhook(states, has_middleware, options, fails, at_answer, at_last):
@@ -122,43 +124,32 @@ def test_a_background_task_delays_no_answer_and_counts_for_a_webhook(states, has
     assert states() == [at_last]
 
 
-@pytest.mark.parametrize(("scope", "count"), [("request", 1), ("function", 0)])
-def test_a_commit_after_background_tasks_is_reported_at_the_start(logged, scope, count):
-    def transaction():
-        yield
+@pytest.mark.parametrize("place", ["dependency", "plain middleware"])
+@pytest.mark.parametrize("has_middleware", [False, True])
+@pytest.mark.parametrize(("statement", "state"), [(ledger.CREDIT, "completed"), (ledger.BAD_CREDIT, "in_doubt")])
+def test_a_commit_after_a_background_task_comes_before_the_record(states, place, has_middleware, statement, state):
+    async def scenario():
+        proceed = asyncio.Event()
+        app = committing_in(place, statement, proceed.wait)
+        if has_middleware:
+            app.middleware("http")(passing)
+        connection = Connection(app)
+        assert (await connection.status(), states()) == (200, ["claimed"])
+        proceed.set()
+        await asyncio.gather(connection.task, return_exceptions=True)
 
-    def pay(tasks: BackgroundTasks):
-        tasks.add_task(list)
-
-    app, router = app_of(lambda: None), APIRouter()
-    router.post("/pay")(pay)
-    app.include_router(router, prefix="/v1", dependencies=[Depends(transaction, scope=scope)])
-    call(app)
-    assert logged("/v1/pay has background tasks") == count
-
-
-def test_a_commit_after_the_background_task_of_a_response_is_reported(logged):
-    def transaction():
-        yield
-
-    def pay(_: Annotated[None, Depends(transaction)]):
-        tasks = BackgroundTasks()
-        tasks.add_task(list)
-        return Response(background=tasks)
-
-    call(app_of(pay))
-    assert logged('scope="function"') == 1
+    run(scenario)
+    assert states() == [state]
 
 
 @pytest.mark.parametrize("has_middleware", [False, True])
-@pytest.mark.parametrize(("is_strict", "state"), [(True, "in_doubt"), (False, "completed")])
-def test_a_stream_that_a_hang_up_cancels(states, has_middleware, is_strict, state):
+def test_a_stream_that_a_hang_up_cancels(states, has_middleware):
     async def events():
         yield "start"
         await asyncio.Event().wait()
 
     async def scenario():
-        app = app_of(lambda: StreamingResponse(events(), media_type="text/event-stream"), strict=is_strict)
+        app = app_of(lambda: StreamingResponse(events(), media_type="text/event-stream"))
         if has_middleware:
             app.middleware("http")(passing)
         connection = Connection(app)
@@ -167,11 +158,10 @@ def test_a_stream_that_a_hang_up_cancels(states, has_middleware, is_strict, stat
         await connection.task
 
     run(scenario)
-    assert states() == [state]
+    assert states() == ["in_doubt"]
 
 
-@pytest.mark.parametrize(("is_strict", "state"), [(True, "in_doubt"), (False, "completed")])
-def test_an_outer_timeout_may_have_rolled_the_work_back(states, is_strict, state):
+def test_an_outer_timeout_may_have_rolled_the_work_back(states):
     async def scenario():
         began, proceed = asyncio.Event(), asyncio.Event()
 
@@ -185,7 +175,7 @@ def test_an_outer_timeout_may_have_rolled_the_work_back(states, is_strict, state
             waiting.cancel()
             return Response(status_code=504)
 
-        app = app_of(pay, strict=is_strict)
+        app = app_of(pay)
         app.middleware("http")(time_out)
         connection = Connection(app)
         assert await connection.status() == 504
@@ -193,7 +183,7 @@ def test_an_outer_timeout_may_have_rolled_the_work_back(states, is_strict, state
         await connection.task
 
     run(scenario)
-    assert states() == [state]
+    assert states() == ["in_doubt"]
 
 
 def test_shutdown_waits_for_a_handler_whose_request_was_cancelled(states):
@@ -204,7 +194,7 @@ def test_shutdown_waits_for_a_handler_whose_request_was_cancelled(states):
             began.set()
             await proceed.wait()
 
-        app = app_of(pay, strict=True)
+        app = app_of(pay)
         connection = Connection(app)
         await began.wait()
         connection.task.cancel()
@@ -220,23 +210,23 @@ def test_shutdown_waits_for_a_handler_whose_request_was_cancelled(states):
 
 
 @pytest.mark.parametrize(("path", "state"), [("/", "completed"), ("/nowhere", "open"), ("/inner/nowhere", "open")])
-def test_with_strict_only_the_routers_404_releases(states, path, state):
-    app = app_of(raising(HTTPException(404)), strict=True)
+def test_only_the_routers_404_releases(states, path, state):
+    app = app_of(raising(HTTPException(404)))
     app.mount("/inner", FastAPI())
     assert (call(app, path).status, states()) == (404, [state])
 
 
 @pytest.mark.parametrize(("path", "status", "state"), [("/", 429, "in_doubt"), ("/nowhere", 404, "open")])
-def test_strict_covers_what_a_misordered_middleware_hides(states, path, status, state):
+def test_what_a_misordered_middleware_hides_does_not_release(states, path, status, state):
     app = FastAPI(exception_handlers={OSError: lambda *_: Response(status_code=429)})
     app.post("/")(raising(OSError()))
     app.middleware("http")(passing)
-    app.add_middleware(hapax.asgi.IdempotencyMiddleware, caller=hapax.ONE_CALLER, strict=True)
+    app.add_middleware(hapax.asgi.IdempotencyMiddleware, caller=hapax.ONE_CALLER)
     assert (call(app, path).status, states()) == (status, [state])
 
 
-def test_with_strict_another_services_401_does_not_release(states):
+def test_another_services_401_does_not_release(states):
     def pay():
         raise HTTPException(401) from type("BankError", (OSError,), {"http_status": 401})()
 
-    assert (call(app_of(pay, strict=True)).status, states()) == (401, ["in_doubt"])
+    assert (call(app_of(pay)).status, states()) == (401, ["in_doubt"])

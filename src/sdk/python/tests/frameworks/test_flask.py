@@ -49,7 +49,7 @@ def test_the_applications_own_limit_still_holds(states):
 
 
 @pytest.mark.parametrize(("error", "status", "state"), [
-    (InternalServerError(), 500, "in_doubt"), (TooManyRequests(), 429, "open"), (OSError(), 402, "completed"),
+    (InternalServerError(), 500, "in_doubt"), (TooManyRequests(), 429, "in_doubt"), (OSError(), 402, "completed"),
     (OSError(), 503, "in_doubt"), (ConnectionRefusedError(), 502, "open"), (InternalServerError(), 302, "in_doubt"),
     (HTTPException(response=redirect("/paid")), 302, "completed"),
 ])
@@ -91,7 +91,8 @@ def test_recover_may_reject(hapax_client):
     def recover(request, doubt):
         raise hapax.Reject(("declined", 403))
 
-    client = app_of(lambda: 1 / 0, recover=recover, recover_after=timedelta(0)).test_client()
+    route = {"operation": "charges", "recover": recover, "recover_after": timedelta(0)}
+    client = app_of(lambda: 1 / 0, routes={"charge": route}).test_client()
     assert [client.post(headers=KEY).status_code for _ in range(2)] == [500, 403]
     assert [row["outcome"] for row in hapax_client.records()] == ["rejected"]
 

@@ -54,13 +54,13 @@ def test_a_success_that_a_wrapper_repeats_is_in_doubt(states):
             return inner(environ, start_response)
 
     app.wsgi_app = retry_commit
-    hapax.flask.Idempotency(app, strict=True, caller=hapax.ONE_CALLER)
+    hapax.flask.Idempotency(app, caller=hapax.ONE_CALLER)
     assert (post(app).status_code, states()) == (409, ["in_doubt"])
 
 
 @pytest.mark.parametrize(("status", "state"), [(302, "in_doubt"), (304, "completed")])
-def test_with_strict_a_hook_cannot_redirect_a_success(states, status, state):
-    app = app_of(str, strict=True)
+def test_a_hook_cannot_redirect_a_success(states, status, state):
+    app = app_of(str)
     app.after_request(lambda _: Response(status=status))
     assert (post(app).status_code, states()) == (status, [state])
 
@@ -71,25 +71,11 @@ def test_a_success_that_a_hook_replaces_is_in_doubt(states):
     assert (post(app).status_code, states()) == (401, ["in_doubt"])
 
 
-@pytest.mark.parametrize(("options", "state"), [({}, "completed"), (ledger.HOOK, "open")], ids=["order", "webhook"])
-def test_an_error_after_the_answer_counts_only_for_a_webhook(states, options, state):
-    def view():
-        response = Response()
-        response.call_on_close(lambda: 1 / 0)
-        return response
-
-    response = post(app_of(view, **options))
-    with pytest.raises(ZeroDivisionError):
-        response.close()
-    assert (response.status_code, states()) == (200, [state])
-
-
-@pytest.mark.parametrize(("is_strict", "state"), [(True, "in_doubt"), (False, "completed")])
-def test_a_stream_that_a_hang_up_cancels(states, is_strict, state):
-    response = post(app_of(lambda: Response(stream_with_context(iter("ab")), mimetype="text/event-stream"), strict=is_strict))
+def test_a_stream_that_a_hang_up_cancels(states):
+    response = post(app_of(lambda: Response(stream_with_context(iter("ab")), mimetype="text/event-stream")))
     assert states() == ["claimed"]
     response.close()
-    assert states() == [state]
+    assert states() == ["in_doubt"]
 
 
 def test_a_request_that_bypasses_the_wsgi_application_is_recorded(states):

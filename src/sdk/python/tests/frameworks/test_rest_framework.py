@@ -32,7 +32,7 @@ class Charges(ViewSet):
 
 
 urlpatterns = [
-    path("", Charges.as_view({"post": "create"})),
+    path("", Charges.as_view({"post": "create"}), name="charges"),
     path("both", Charges.as_view({"post": "create"}, authentication_classes=[SessionAuthentication, Tokens])),
 ]
 
@@ -41,7 +41,8 @@ urlpatterns = [
 def post(request):
     guide, client = {}, request.param(enforce_csrf_checks=True)
     exec(next(block for block in BLOCKS if "api_request" in block), guide)
-    options = {"caller": guide["merchant"], "recover": guide["ask_bank"], "recover_after": timedelta(0)}
+    route = {"operation": "charges", "recover": guide["ask_bank"], "recover_after": timedelta(0)}
+    options = {"caller": guide["merchant"], "routes": {"charges": route}}
     send = client.post if request.param is Client else async_to_sync(client.post)
 
     def post(token="zoe", url="/", **data):
@@ -58,7 +59,7 @@ def test_only_its_own_caller_gets_a_replay(post, url, refusal):
     assert [post(token, url).status_code for token in ("wrong", "")] == [refusal, refusal]
 
 
-@pytest.mark.parametrize(("status", "state"), [(400, "completed"), (429, "open"), (503, "in_doubt"), (200, "in_doubt")])
+@pytest.mark.parametrize(("status", "state"), [(400, "completed"), (429, "in_doubt"), (503, "in_doubt"), (200, "in_doubt")])
 def test_exceptions(post, states, status, state):
     assert (post(status=status).status_code, states()) == (status, [state])
 
@@ -68,6 +69,6 @@ def test_a_lookup_returns_an_unrendered_response(post, monkeypatch, hapax_client
     monkeypatch.setattr("bank.find", lambda order: ["recover", order])
     post(status=500)
     if lookup == "reconcile":
-        hapax_client.reconcile("http", lambda doubt: Response(["reconcile", "o-1"], status=201), timedelta(0))
+        hapax_client.reconcile("charges", lambda doubt: Response(["reconcile", "o-1"], status=201), timedelta(0))
     replay = post(status=500)
     assert (replay.status_code, replay.json()) == (201, [lookup, "o-1"])

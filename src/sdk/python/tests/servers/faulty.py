@@ -12,9 +12,9 @@ import hapax
 
 DATABASE = os.path.join(os.environ["TMPDIR"], "orders.sqlite3")
 BUSY_TIMEOUT_S = 60
-PATHS = ["/orders", "/lax/orders", "/timed/orders"]
+PATHS = ["/orders", "/timed/orders"]
 PLACES = ["before", "after", "commit", "hook", "stream-before", "stream-after", "answered"]
-OPTIONS = {"strict": True, "caller": hapax.ONE_CALLER, "routes": {"/lax/orders": {"strict": False}}}
+OPTIONS = {"caller": hapax.ONE_CALLER}
 EVENTS = "text/event-stream"
 SCHEMA = """PRAGMA journal_mode = WAL; CREATE TABLE IF NOT EXISTS customers (id PRIMARY KEY);
     CREATE TABLE IF NOT EXISTS orders (name, customer REFERENCES customers DEFERRABLE INITIALLY DEFERRED)"""

@@ -75,7 +75,7 @@ def shop(place, middleware, places):
 
 
 def with_dependency():
-    """Background tasks would run before its commit. The middleware warns of that set-up, so this shop has none."""
+    """It has no place `answered`, since its background tasks would run before its commit."""
     return shop(place_with_dependency, [hook], [it for it in faulty.PLACES if it != "answered"])
 
 
