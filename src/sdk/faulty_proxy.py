@@ -6,7 +6,7 @@ with `*`, else they pass. After a fault the same verb must come again with the s
 
 `overtaken` passes a renewal with `seq` 1 on when another one was answered, or after a second without one. `refused` gives
 the node's answer with status 409. `plain` passes a claim on without `mark`, so that the first renewal is the mark. `redated` lets a
-verdict find its doubt dated later than it says. `older_node` and `older_cluster` refuse a verdict that names that date.
+verdict find its doubt dated later than it says.
 """
 
 import http.client
@@ -33,13 +33,11 @@ ANSWERS = {
     "unknown_member": (400, problem("invalid", True), False),
     "superseded": (409, problem("superseded", True), False),
     "shadow": (201, json.dumps(SHADOW).encode(), False),
-    "older_node": (400, b'{"reply":"invalid","definite":true,"field":"since_ms"}', False),
-    "older_cluster": (503, problem("version", True), False),
     "page": (502, b"<html>Bad Gateway</html>", True),
 }
 #: After these, the next request of the verb is another one.
 ANSWERED = ("pass", "plain", "stale", "overtaken", "refused", "conflict", "unmarked", "unknown_member", "superseded", "shadow",
-            "redated", "older_node", "older_cluster")
+            "redated")
 
 
 class Proxy(ThreadingHTTPServer):
@@ -79,7 +77,7 @@ class Handler(BaseHTTPRequestHandler):
             answered.wait(1)
         if fault == "plain":
             body = json.dumps({name: value for name, value in json.loads(body).items() if name != "mark"}).encode()
-        if fault in ("redated", "older_node", "older_cluster") and "since_ms" not in json.loads(body):
+        if fault == "redated" and "since_ms" not in json.loads(body):
             fault = "pass"
         if fault == "redated":
             body = json.dumps(json.loads(body) | {"since_ms": json.loads(body)["since_ms"] - 1}).encode()
