@@ -315,7 +315,7 @@ fn split(bytes: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
 impl std::fmt::Debug for Address {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (tenant, operation, key) = self.parts();
-        write!(f, "{tenant}:{operation}:{}", key.escape_ascii())
+        write!(f, "{}:{operation}:{}", crate::caller_hash::hide(tenant), key.escape_ascii())
     }
 }
 

@@ -14,6 +14,7 @@
 pub mod access;
 pub mod address;
 pub mod bytes;
+pub mod caller_hash;
 pub mod command;
 mod dated;
 pub mod digest;

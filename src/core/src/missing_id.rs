@@ -8,7 +8,7 @@ use crate::error::Invalid;
 /// What languages print for a missing value.
 const WORDS: [&str; 4] = ["undefined", "null", "None", "NaN"];
 /// These are too long or too odd to be part of anything else.
-const TEXTS: [&str; 3] = ["[object Object]", "<nil>", "00000000-0000-0000-0000-000000000000"];
+const TEXTS: [&str; 4] = ["[object Object]", "<nil>", "<no value>", "00000000-0000-0000-0000-000000000000"];
 /// No alphabet of base64 has these between its digits.
 const SEPARATORS: [char; 9] = [':', '|', '#', ',', ';', '.', '=', '@', ' '];
 /// These join words, and are also digits of base64.

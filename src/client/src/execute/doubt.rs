@@ -12,6 +12,7 @@ use hapax_core::request::ResolveAsk;
 use hapax_core::view::Row;
 use hapax_core::{
     Address, Blob, ErrorCode, Label, LogTime, Money, Outcome, OutcomeClass, Reason, Token, Witness,
+    caller_hash,
 };
 use std::fmt::Display;
 use std::time::Duration;
@@ -107,7 +108,8 @@ impl Doubt {
 
     /// Logs why a step towards its resolution failed.
     pub(crate) fn unless_failed<T>(&self, step: Result<T, impl Display>) -> Option<T> {
-        let (tenant, operation, token) = (self.address.tenant(), self.address.operation(), self.token);
+        let tenant = &*caller_hash::hide(self.address.tenant());
+        let (operation, token) = (self.address.operation(), self.token);
         step.inspect_err(|error| {
             tracing::warn!(tenant, operation, %token, %error, "could not resolve a key in doubt");
         })

@@ -17,6 +17,8 @@ fn a_missing_value_is_found_as_a_key_and_as_a_part_of_one() {
         "NaN",
         "[object Object]",
         "<nil>",
+        "%!s(<nil>)",
+        "<no value>",
         "00000000-0000-0000-0000-000000000000",
     ];
     let forms = [

@@ -8,6 +8,7 @@ use super::log_rate_limit::RateLimit;
 use crate::config::{LogFormat, LogSection};
 use crate::text::printable;
 use anyhow::Context as _;
+use hapax_core::caller_hash;
 use parking_lot::{Condvar, Mutex};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -134,7 +135,10 @@ impl Queue {
 
 impl Write for Queue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let counted = match self.lines.try_send(line.to_vec()) {
+        let counted = match self
+            .lines
+            .try_send(caller_hash::hide(&String::from_utf8_lossy(line)).into_owned().into_bytes())
+        {
             Ok(()) => &self.counts.queued,
             Err(_) => &self.counts.dropped,
         };
@@ -219,6 +223,16 @@ mod tests {
         queue.write_all("why=\u{9b}2J\u{202e}\n".as_bytes()).expect("queued");
         queue.drain(Duration::from_secs(30));
         assert_eq!(gate.text(), "why=\\u009b2J\\u202e\n");
+    }
+
+    #[test]
+    fn a_line_shows_no_hash_of_a_caller() {
+        let gate = Gate::default();
+        gate.open();
+        let mut queue = Queue::start(gate.clone()).expect("started");
+        queue.write_all(format!("tenant=\"acme/{}\"\n", "5e".repeat(32)).as_bytes()).expect("queued");
+        queue.drain(Duration::from_secs(30));
+        assert_eq!(gate.text(), "tenant=\"acme/~hash\"\n");
     }
 
     #[test]

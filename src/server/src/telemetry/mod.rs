@@ -9,6 +9,7 @@ pub mod meaning;
 pub mod metrics;
 pub mod moment;
 pub mod page;
+pub mod pseudonyms;
 pub mod report;
 pub mod space_saving;
 pub mod spans;

@@ -4,6 +4,7 @@ mod adoption;
 mod alerts;
 mod anomalies;
 mod balance;
+mod caller_hashes;
 mod commands;
 mod explain;
 mod http_warnings;

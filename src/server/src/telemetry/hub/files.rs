@@ -4,6 +4,7 @@
 //! written while the disk is short of room. After the close nothing is written, since the directory is then unlocked.
 
 use super::Hub;
+use crate::telemetry::pseudonyms::PseudonymKey;
 use crate::telemetry::{anomaly, balance};
 use hapax_host::env;
 use hapax_raft::base::atomic_file::Kind;
@@ -27,6 +28,9 @@ const FIGURES_BYTES_MAX: usize = (1 << 20) - 1024;
 
 const USUAL_FILE_NAME: &str = "telemetry-usual";
 const USUAL_KIND: Kind = Kind { magic: b"HPXUSUAL", version: 1 };
+
+const KEY_FILE_NAME: &str = "telemetry-key";
+const KEY_KIND: Kind = Kind { magic: b"HPXPSKEY", version: 1 };
 
 /// What the alarms and the balance have learned.
 type Usual = (anomaly::Learned, balance::Learned);
@@ -54,6 +58,8 @@ struct State {
     has_failed: bool,
     /// When what is usual was last written, by the steady clock.
     usual_saved_ms: u64,
+    /// The key of the pseudonyms in the file.
+    saved_key: Option<PseudonymKey>,
 }
 
 impl Files {
@@ -134,6 +140,36 @@ impl Hub {
         }
     }
 
+    /// Continues with the saved key of the pseudonyms, if there is one.
+    pub(super) fn restore_pseudonym_key(&self) {
+        match KEY_KIND.load(self.files.disk.as_ref(), &self.files.dir.join(KEY_FILE_NAME)) {
+            Ok(None) => {}
+            Ok(Some((made_ms, secret))) => {
+                let key = PseudonymKey { made_ms, secret };
+                *self.pseudonym_key.lock() = key;
+                self.files.state.lock().saved_key = Some(key);
+            }
+            Err(error) => {
+                tracing::warn!(file = KEY_FILE_NAME, %error, "the key of the pseudonyms cannot be read")
+            }
+        }
+    }
+
+    fn save_pseudonym_key(&self, state: &mut State) {
+        let key = self.pseudonym_key();
+        if state.saved_key == Some(key) || self.files.check_room().is_err() {
+            return;
+        }
+        match KEY_KIND.save(
+            self.files.disk.as_ref(),
+            &self.files.dir.join(KEY_FILE_NAME),
+            &(key.made_ms, key.secret),
+        ) {
+            Ok(()) => state.saved_key = Some(key),
+            Err(error) => tracing::warn!(%error, "the key of the pseudonyms was not saved"),
+        }
+    }
+
     /// Writes what is usual: at most once a minute, and at the close.
     fn save_usual(&self, state: &mut State) {
         let now_ms = self.now().steady_ms;
@@ -191,6 +227,7 @@ impl Hub {
         let mark = [answers, changes, self.traffic.labels().version(), xxh3_64(&alarms)];
         self.files.save(state, mark, || (self.traffic.save(self.now()), alarms));
         self.save_usual(state);
+        self.save_pseudonym_key(state);
     }
 }
 

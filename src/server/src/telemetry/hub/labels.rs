@@ -25,6 +25,7 @@ impl Hub {
             sleep(round.min(LABELS_INTERVAL)).await;
             let Ok(node) = self.node() else { return };
             let maker = maker(&node);
+            self.fetch_pseudonym_key(&node, maker.filter(|maker| *maker != node.context().config.node)).await;
             if maker != Some(node.context().config.node) {
                 // A new maker waits a round, or each change of leader could cost a label.
                 round_began = Instant::now();

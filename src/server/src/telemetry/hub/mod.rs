@@ -8,7 +8,7 @@
 //! | `parts` | answers a question for this node alone |
 //! | `peers` | asks all nodes, and names those that give no answer |
 //! | `fit` | cuts a report until it fits a frame |
-//! | `labels` | keeps the label list the same on all nodes |
+//! | `labels`, `pseudonym_key` | keep the label list, and the key of the pseudonyms, the same on all nodes |
 //! | `doubts`, `running`, `clocks`, `syncs` | read what no answer shows |
 //! | `files` | writes the journal, and saves the figures that outlive a restart |
 
@@ -19,6 +19,7 @@ pub(super) mod fit;
 mod labels;
 pub(super) mod parts;
 pub(super) mod peers;
+mod pseudonym_key;
 mod running;
 mod splits;
 mod syncs;
@@ -32,6 +33,7 @@ use crate::telemetry::journal::Journal;
 use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::{Families, Kind, Metrics};
 use crate::telemetry::moment::Moment;
+use crate::telemetry::pseudonyms::PseudonymKey;
 use crate::telemetry::spans::Spans;
 use crate::telemetry::traffic::Traffic;
 use crate::telemetry::watch::Watchers;
@@ -72,6 +74,7 @@ pub struct Hub {
     watchers: Watchers,
     spans: Spans,
     files: files::Files,
+    pseudonym_key: Mutex<PseudonymKey>,
     /// Rises with each protected value and each refusal: the figures change, though no shard has answered.
     changes: AtomicU64,
     doubts: doubts::Scanner,
@@ -89,6 +92,8 @@ impl Hub {
         let (dir, reserve_bytes) = (config.node.data_dir.as_path(), config.storage.reserve_bytes);
         let mut secret = [0; 16];
         env.entropy.fill(&mut secret);
+        let mut pseudonym_key = PseudonymKey { made_ms: now.wall_ms, secret: [0; 16] };
+        env.entropy.fill(&mut pseudonym_key.secret);
         let hub = Self {
             env: env.clone(),
             node: OnceLock::new(),
@@ -102,6 +107,7 @@ impl Hub {
             watchers: Watchers::new(name, secret),
             spans: Spans::start(&config.tracing, name, env),
             files: files::Files::new(Arc::clone(disk), dir, reserve_bytes),
+            pseudonym_key: Mutex::new(pseudonym_key),
             changes: AtomicU64::new(0),
             doubts: doubts::Scanner::default(),
             syncs: Mutex::default(),
@@ -110,6 +116,7 @@ impl Hub {
         };
         hub.restore();
         hub.restore_usual();
+        hub.restore_pseudonym_key();
         Arc::new(hub)
     }
 
@@ -141,6 +148,7 @@ impl Hub {
 
     /// Adds the families of every part.
     pub fn scrape(&self, node: &Node, families: &mut Families) {
+        families.hide_hashes(self.pseudonym_key());
         let doubts = doubts::sums(&self.doubts.read(node));
         self.traffic.follow_balance(&self.balance);
         self.traffic.scrape(&doubts, families);

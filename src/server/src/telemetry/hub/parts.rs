@@ -41,6 +41,8 @@ pub(crate) enum Ask {
     Candidates { may_replace: bool },
     /// Answered with the label list, or `null` if it is not newer.
     Labels { newer_than: u64 },
+    /// Answered with the key of the pseudonyms.
+    PseudonymKey,
 }
 
 /// One node's part of the cluster's state, beyond its status.
@@ -147,6 +149,7 @@ impl Hub {
             Ask::Watch { id, filter } => fit::json(self.watchers.poll(id, &filter, now)?, cut_watched),
             Ask::Syncs => fit::whole(self.sync_p99_ms(&node, super::syncs::COMPARED_MIN)),
             Ask::Candidates { may_replace } => fit::whole(self.candidates(may_replace)),
+            Ask::PseudonymKey => fit::whole(self.pseudonym_key()),
             Ask::Labels { newer_than } => {
                 fit::whole(Some(self.traffic.labels()).filter(|list| list.version() > newer_than))
             }

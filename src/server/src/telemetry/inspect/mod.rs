@@ -65,6 +65,19 @@ impl Inspection {
     /// # Errors
     /// `unavailable` if the node does not run; this node's refusal of a watch.
     pub async fn answer(&self, question: &Question, watch: u64, sees: SeesKeys<'_>) -> Result<Blob, Refusal> {
+        let report = self.report(question, watch, sees).await?;
+        // Only an operator of its tenant gets this far with a question about single answers.
+        if matches!(question, Question::Explain { .. } | Question::Watch(_)) {
+            return Ok(report);
+        }
+
+        let is_operator =
+            |tenant: &str| sees(Some(&Pair { tenant: tenant.to_owned(), operation: String::new() }));
+        let text = String::from_utf8_lossy(report.as_slice());
+        Ok(self.hub.pseudonym_key().hide(&text, is_operator).as_ref().into())
+    }
+
+    async fn report(&self, question: &Question, watch: u64, sees: SeesKeys<'_>) -> Result<Blob, Refusal> {
         let node = self.hub.node()?;
         let (me, at_ms) = (node.context().config.name.as_str(), self.hub.now().wall_ms);
         match question {

@@ -4,7 +4,9 @@
 //! metrics would only create stale duplicates.
 
 use super::gauges::is_shard_detail;
+use crate::telemetry::pseudonyms::PseudonymKey;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
+use std::borrow::Cow;
 
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +22,7 @@ pub enum Kind {
 pub struct Families {
     families: Vec<MetricFamily>,
     omits_shard_details: bool,
+    pseudonym_key: Option<PseudonymKey>,
 }
 
 impl Families {
@@ -73,7 +76,23 @@ impl Families {
         self.omits_shard_details = true;
     }
 
+    /// Shows stand-ins for the hashes of callers in all labels, whether they are added before or after this call.
+    pub fn hide_hashes(&mut self, key: PseudonymKey) {
+        self.pseudonym_key = Some(key);
+    }
+
     pub(super) fn into_families(mut self) -> Vec<MetricFamily> {
+        if let Some(key) = self.pseudonym_key {
+            for metric in self.families.iter_mut().flat_map(|family| family.mut_metric()) {
+                let mut labels = metric.take_label();
+                for label in &mut labels {
+                    if let Cow::Owned(hidden) = key.hide(label.value(), |_| false) {
+                        label.set_value(hidden);
+                    }
+                }
+                metric.set_label(labels);
+            }
+        }
         if self.omits_shard_details {
             self.families.retain(|family| !is_shard_detail(family.name()));
         }

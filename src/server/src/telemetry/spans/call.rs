@@ -130,7 +130,8 @@ impl SampledCall {
             KeyValue::new("hapax.shard", i64::from(self.shard)),
         ];
         if let Some((tenant, operation)) = self.pair.as_deref().and_then(Address::pair_of) {
-            attributes.push(KeyValue::new("hapax.tenant", tenant.to_owned()));
+            attributes
+                .push(KeyValue::new("hapax.tenant", hapax_core::caller_hash::hide(tenant).into_owned()));
             attributes.push(KeyValue::new("hapax.operation", operation.to_owned()));
         }
         attributes.extend(self.attempt.map(|attempt| KeyValue::new("hapax.attempt", i64::from(attempt))));
