@@ -79,7 +79,7 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"a denial without an error": {func(c *gin.Context) { c.JSON(403, 7) }, []int{403, 403, 1}},
 		"nothing, with a 4xx":       {func(c *gin.Context) { c.AbortWithError(403, nothing) }, []int{403, 403, 2}},
 		"a challenge":               {challenge, []int{401, 401, 2}},
-		"a challenge after Execute": {func(c *gin.Context) { hapax.Execute(c, fees, "fee", "k", 1, work); challenge(c) }, []int{401, 409, 1}},
+		"a challenge after Execute": {func(c *gin.Context) { hapax.Execute(c, fees, "fee", "k", 1, work); challenge(c) }, []int{401, 401, 1}},
 		"silence":                   {func(c *gin.Context) { c.Abort() }, []int{502, 409, 1}},
 		"Fail":                      {func(c *gin.Context) { hapaxhttp.Fail(c, errBank); c.Status(401) }, []int{401, 409, 1}},
 		"a quick 503":               {func(c *gin.Context) { c.Status(503) }, []int{503, 409, 1}},

@@ -76,7 +76,8 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 		body["first_sent"] = sent.UTC().Format(time.RFC3339Nano)
 	}
 	var inFlight *wire.Reply
-	mayRecover, lapses := e.lookup != nil, 0
+	mayRecover := e.lookup != nil && (e.isOwn || e.route.Webhook != "") // The lookup does not know the work of another method.
+	lapses := 0
 	for first := true; ; first = false {
 		if grant.Reply, grant.Sent, err = e.claimOnce(ctx, body, first && e.passUnavailable); grant.Reply != nil {
 			grant.Address.Key = grant.Reply.Key

@@ -118,7 +118,8 @@ func newConfig(client *hapax.Client, opts []Option) (*config, error) {
 // addOthers gives other methods the defaults. They may change the object that this route's key names many times.
 func (c *config) addOthers() (err error) {
 	c.others, err = newConfig((*hapax.Client)(c.client), []Option{Tenant(c.tenant), func(others *config) {
-		others.caller, others.oneCaller, others.refusal = c.caller, c.oneCaller, c.refusal
+		others.caller, others.oneCaller = c.caller, c.oneCaller
+		others.refusal = c.refusal
 	}})
 	return err
 }

@@ -58,15 +58,15 @@ type protected struct {
 
 func (p protected) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.config.noteRequest()
-	rules, needsKey := p.config.rulesFor(r)
+	rules, isOwn := p.config.rulesFor(r)
 	switch {
 	case rules == nil:
 		pass(p.next, w, r)
 	case p.config.wrapsRouter.Load():
 		p.Refuse(w, r, errRecoverScope)
 	default:
-		e := exchange{config: rules, route: rules.route, next: p.next, w: w, r: r}
-		e.route.Required = needsKey
+		e := exchange{config: rules, route: rules.route, isOwn: isOwn, next: p.next, w: w, r: r}
+		e.route.Required = e.route.Required && isOwn
 		if response := e.serve(); response != nil {
 			respond(w, rules.formatted(r, response))
 		}
@@ -120,6 +120,7 @@ func (c *config) log(r *http.Request) *slog.Logger {
 type exchange struct {
 	*config
 	route   route // the config's, but with an optional key for a method outside of Methods
+	isOwn   bool  // the method is one of Methods, or the route is a webhook that checks signatures
 	next    http.Handler
 	w       http.ResponseWriter
 	r       *http.Request
@@ -134,7 +135,7 @@ func (e *exchange) serve() *wire.Response {
 		return e.serveGRPC()
 	}
 	_, nested := RunFrom(e.r.Context())
-	if nested && !e.route.Required && !slices.Contains(e.methods, e.r.Method) && !e.checksSignatures() {
+	if nested && !e.isOwn && !e.checksSignatures() {
 		e.pass() // The outer middleware honours the key of a method that is not this one's own.
 		return nil
 	}

@@ -132,6 +132,7 @@ func TestHowAHandlerEnds(t *testing.T) {
 		"failed commit":            {both(fails(201), fails(500)), hapax.StateInDoubt, nil},
 		"failed commit as 409":     {both(fails(201), fails(409)), hapax.StateInDoubt, nil},
 		"success after a 401":      {both(challenge, fails(201)), hapax.StateInDoubt, nil},
+		"success after a 400":      {both(fails(400), fails(201)), hapax.StateInDoubt, nil},
 		"a second refusal":         {both(challenge, fails(500)), hapax.StateOpen, nil},
 		"a second success":         {both(fails(201), fails(200)), hapax.StateCompleted, nil},
 		"joined with a success":    {fails(500, errors.Join(nil, nothing)), hapax.StateInDoubt, nil},

@@ -54,3 +54,12 @@ func TestARouteWithRecoverCanBeBuiltAgain(t *testing.T) {
 		testkit.Equal(t, post(once(http.HandlerFunc(crash)), "/", "").Body.String(), `"charge"`)
 	}
 }
+
+func TestRecoverDoesNotJudgeAnotherMethod(t *testing.T) {
+	handler := protect(testkit.Client(t, hapax.Config{}), crash, Operation("charges"), findsCharge)
+	refunds := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Method = http.MethodDelete
+		handler.ServeHTTP(w, r)
+	})
+	testkit.Equal(t, []int{post(refunds, "/", "").Code, post(refunds, "/", "").Code}, []int{500, 409})
+}

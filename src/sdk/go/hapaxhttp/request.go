@@ -22,24 +22,23 @@ const (
 
 var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}
 
-// rulesFor returns the rules that apply to r, or nil if it passes, and whether r must have a key.
-func (c *config) rulesFor(r *http.Request) (rules *config, needsKey bool) {
-	var isListed, isUnsafe bool
+// rulesFor returns the rules that apply to r, or nil if it passes. isOwn is false if they apply only because r may bring a key.
+func (c *config) rulesFor(r *http.Request) (rules *config, isOwn bool) {
+	isOwn = c.route.Webhook != "" && c.checksSignatures() // Its handler relies on the check, whatever the method.
+	var isUnsafe bool
 	for _, method := range append(methodOverrides(r), r.Method) {
 		method = strings.ToUpper(strings.TrimSpace(method))
-		isListed = isListed || slices.Contains(c.methods, method)
+		isOwn = isOwn || slices.Contains(c.methods, method)
 		isUnsafe = isUnsafe || method != "" && !slices.Contains(safeMethods, method)
 	}
 
 	switch {
-	case !isUnsafe && !c.checksSignatures(), c.exempts(r):
+	case !isOwn && !isUnsafe, c.exempts(r):
 		return nil, false
-	case isListed, c.checksSignatures() && c.route.Webhook != "": // The handler relies on the check, whatever the method.
-		return c, c.route.Required
-	case c.others != nil && !c.checksSignatures():
+	case !isOwn && c.others != nil:
 		return c.others, false
 	}
-	return c, false
+	return c, isOwn
 }
 
 func (c *config) exempts(r *http.Request) bool { return c.exempt != nil && c.exempt(r) }

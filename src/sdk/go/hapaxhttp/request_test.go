@@ -2,6 +2,7 @@ package hapaxhttp
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -73,5 +74,14 @@ func TestTheFormatOfARefusal(t *testing.T) {
 	} {
 		w := post(protect(c, echo, Refusal(func(_ *http.Request, p Problem) *Response { return test.format(p) })), "/", "")
 		testkit.Equal(t, []any{w.Code, w.Header().Get("Content-Type"), w.Header().Get("Retry-After"), w.Body.String()}, test.want)
+	}
+}
+
+func TestOnlyAWebhookVerifiesASafeMethod(t *testing.T) {
+	c := testkit.Client(t, hapax.Config{})
+	for want, opts := range map[int][]Option{200: {Verify(signed)}, 400: {Verify(signed), Webhook(Stripe), Operation("hooks")}} {
+		w := httptest.NewRecorder()
+		protect(c, echo, opts...).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		testkit.Equal(t, w.Code, want)
 	}
 }

@@ -14,7 +14,6 @@ type findings struct {
 	crash    string // the outcome is unknown, whatever the response says
 	failure  string // the same, unless the response has Hapax-Outcome
 	noEffect string // nothing happened, unless the response has Hapax-Outcome
-	wentOn   bool   // the handler set a second status, so the first did not end its work
 	unrouted bool   // the router has no handler for the request
 }
 
@@ -63,10 +62,9 @@ func (rec *recorder) noteLateStatus(status int) {
 	switch first := rec.response.Status; {
 	case inPanic():
 		rec.crash = "the handler panicked during its response"
-	case first < http.StatusBadRequest && status >= http.StatusBadRequest: // As when a commit fails after the handler.
+	case first < http.StatusBadRequest && status >= http.StatusBadRequest, // As when a commit fails after the handler.
+		first >= http.StatusMultipleChoices && status < http.StatusMultipleChoices: // As when a return is missing after http.Error.
 		rec.crash = fmt.Sprintf("the status %d was followed by %d", first, status)
-	case status < http.StatusBadRequest && status != first: // As when a return is missing after http.Error.
-		rec.wentOn = true
 	}
 }
 
@@ -81,7 +79,7 @@ func (rec *recorder) noteWriteError(err error) {
 func (rec *recorder) endClaim(complete bool) *wire.Response {
 	own := rec.response
 	own.Header = ownHeaders(own.Header, rec.outer)
-	begun := rec.wentOn || rec.held.HasBegun()
+	begun := rec.held.HasBegun()
 	switch {
 	case rec.crash != "":
 		rec.held.Fail(rec.crash)

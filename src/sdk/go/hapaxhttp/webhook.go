@@ -63,7 +63,7 @@ func Secret(secret string) Option {
 func VerifiedByProxy(verified bool) Option { return func(c *config) { c.verifiedByProxy = verified } }
 
 // Verify checks the signature of a request before its key is claimed. Unless the function returns true, the request gets 400.
-// It must not change the body. It sees every request that is not exempt, whatever its method.
+// It must not change the body. For a webhook it sees every request that is not exempt, and otherwise those with a protected method.
 func Verify(isSigned func(r *http.Request, body []byte) bool) Option {
 	return func(c *config) {
 		c.require(isSigned != nil, "Verify is nil")
