@@ -2,11 +2,9 @@
 
 All that can be refused is refused in the constructor, before the claim. After the work has begun, every path ends the claim."""
 
-import asyncio
 import contextvars
 import logging
 import sys
-import threading
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -19,7 +17,7 @@ from ._doubt import is_due, of_answer
 from ._first_sent import first_sent_members, queued_at_members
 from ._forms import BYTES
 from ._hints import result_hint
-from ._lazy import Finish, Layer, is_loop_running, restore
+from ._lazy import Finish, Layer, restore
 from ._options import take_options
 from ._rebuild import rebuild
 from ._recover import Resolver
@@ -45,6 +43,8 @@ left_doubt: contextvars.ContextVar[list[BaseException] | None] = contextvars.Con
 
 #: The attempts whose success waits for a commit, by their address.
 _uncommitted: dict[tuple[Any, ...], "Attempt"] = {}
+#: Only the context that has set a variable can reset it. A pooled thread serves many requests, but each has its own context.
+_context_probe: contextvars.ContextVar[None] = contextvars.ContextVar("hapax_context_probe")
 
 #: Runs the work to its end; returns its value, and the lazy layers that were around it.
 Driver = Callable[[Run], tuple[Any, list[Layer]]]
@@ -84,7 +84,8 @@ class Attempt:
         raw_key = key.encode(errors="replace") if isinstance(key, str) else key
         self._address = (self.claim["tenant"] or "default", operation, raw_key)
         self._is_working = self._awaits_commit = False
-        self._caller = threading.get_ident(), asyncio.current_task() if is_loop_running() else None
+        self._context_token = _context_probe.set(None)
+        self._earlier = earlier if (earlier := _uncommitted.get(self._address)) and earlier._is_of_this_context() else None
         self._outcome: Callable[[], Executed[Any]] | None = None
 
         self._writes = Writes()
@@ -98,13 +99,16 @@ class Attempt:
         """Whether this caller holds the same key, at any revision, and so would wait for itself."""
         return bool(self._earlier) or any(outer._is_working and outer._address == self._address for outer in _enclosing.get())
 
-    @property
-    def _earlier(self) -> "Attempt | None":
-        earlier = _uncommitted.get(self._address)
-        return earlier if earlier and earlier._caller == self._caller else None
+    def _is_of_this_context(self) -> bool:
+        try:
+            _context_probe.reset(self._context_token)
+        except (ValueError, RuntimeError):
+            return False
+        self._context_token = _context_probe.set(None)
+        return True
 
     def repeat(self) -> Executed[Any] | None:
-        """The result of the same call by this thread and task, whose transaction is still open. It sees its own writes."""
+        """The result of the same call by this very caller, whose transaction is still open. It sees its own writes."""
         earlier = self._earlier
         if not earlier or not earlier._outcome or earlier.claim.get("revision") != self.claim.get("revision"):
             return None
@@ -169,8 +173,9 @@ class Attempt:
         options = self.options
         try:
             form = success_form(self.claim["operation"], value, options.encode)
-        except BaseException:
+        except BaseException as error:
             run._release("the work did not finish")
+            _note_doubt(run, error)
             raise
         tag = None
         if form is not NO_FORM and not self._has_hook:
@@ -219,8 +224,7 @@ class Attempt:
         run._release(why)
         if run._marked == "no" and is_stated:
             raise TryAgain({"reply": "try_again", "detail": why}) from error
-        if run._marked != "no" and (errors := left_doubt.get()) is not None:
-            errors.append(error)
+        _note_doubt(run, error)
 
         # What another call or one step has raised must not pass for the end of this call.
         if is_stated:
@@ -252,6 +256,11 @@ class Attempt:
 
     def _decoded(self, form: Any) -> Any:
         return self.options.decode(form) if self.options.decode else form
+
+
+def _note_doubt(run: Run, error: BaseException) -> None:
+    if run._marked != "no" and (errors := left_doubt.get()) is not None:
+        errors.append(error)
 
 
 def _executed(value: Any, replayed: bool, answer: Answer, layers: list[Layer]) -> Executed[Any]:

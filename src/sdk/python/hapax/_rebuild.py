@@ -2,6 +2,7 @@
 
 Stored data never names a class to import. A result without tags, as from an operator, follows the annotation."""
 
+import contextlib
 import dataclasses
 import enum
 import json
@@ -13,6 +14,7 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any, Final
 
+from ._forms import result_form
 from ._hints import class_of, field_hints, options_of
 from ._tags import AS_JSON, JSON_KEY, MAPPING_TYPES, SCALARS, SEQUENCE_TYPES, Tag
 
@@ -39,6 +41,8 @@ def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
 
     is_mapping = kind in MAPPING_TYPES
     fitting = next((it for it in options_of(hint) if _is_container(class_of(it), is_mapping)), Any)
+    if is_mapping and fitting is Any and (records := [it for it in options_of(hint) if _is_record(class_of(it))]):
+        return _one_record(form, tag, records)
     if not is_mapping:
         return kind(_items(form, tag[1], fitting))
     members = _members(form, tag, fitting)
@@ -49,6 +53,10 @@ def _by_hint(form: Any, options: list[Any]) -> Any:
     """Takes the first option that fits. Those that leave the form as it is come first."""
     if form is None and type(None) in options:
         return None
+    records = [it for it in options if _is_record(class_of(it))]
+    if isinstance(form, dict) and records and not any(isinstance(form, _plain(it)) for it in options):
+        return _one_record(form, None, records)
+
     failure = None
     for option in sorted(options, key=lambda it: not isinstance(form, _plain(it))):
         try:
@@ -59,6 +67,21 @@ def _by_hint(form: Any, options: list[Any]) -> Any:
     if failure:
         raise failure
     return form
+
+
+def _one_record(form: dict[str, Any], tag: Tag, options: list[Any]) -> Any:
+    """Among several classes, only one may fit and know all members: a decline must not come back as a receipt."""
+    if len(options) == 1:
+        return _instance(form, tag, options[0])
+    fitting = []
+    for option in options:
+        with contextlib.suppress(Exception):
+            made = _instance(form, tag, option)
+            if form.keys() <= (field_hints(type(made)) if dataclasses.is_dataclass(made) else result_form(made)).keys():
+                fitting.append(made)
+    if len(fitting) != 1:
+        raise LookupError(f"it fits {len(fitting)} classes of the annotation")
+    return fitting[0]
 
 
 def _plain(option: Any) -> type:
@@ -121,7 +144,8 @@ def _members(form: dict[str, Any], tag: Tag, hint: Any) -> dict[Any, Any]:
     is_typed = typing.is_typeddict(class_of(hint))
     hints = field_hints(class_of(hint), typing.get_args(hint)) if is_typed else {}
     key_hint, item_hint = (Any, Any) if is_typed else (*typing.get_args(hint), Any, Any)[:2]
-    return {rebuild(name, key_tags.get(name), key_hint): rebuild(item, tags.get(name), hints.get(name, item_hint))
+    plain_key = [JSON_KEY] if key_hint in (int, float) else None
+    return {rebuild(name, key_tags.get(name, plain_key), key_hint): rebuild(item, tags.get(name), hints.get(name, item_hint))
             for name, item in form.items()}
 
 
@@ -138,10 +162,12 @@ def _is_named(option: Any, name: str) -> bool:
 
 
 def _is_class(kind: type) -> bool:
-    """Whether it is an enum, a dataclass, a named tuple or a pydantic model."""
+    return _is_record(kind) or issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
+
+
+def _is_record(kind: type) -> bool:
     is_model = any(base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__)
-    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
-    return is_model or is_named_tuple or issubclass(kind, enum.Enum) or dataclasses.is_dataclass(kind)
+    return is_model or dataclasses.is_dataclass(kind)
 
 
 def _is_rebuilt(kind: type) -> bool:
@@ -149,4 +175,5 @@ def _is_rebuilt(kind: type) -> bool:
 
 
 def _is_container(kind: type, is_mapping: bool) -> bool:
-    return issubclass(kind, abc.Iterable) and not issubclass(kind, (str, bytes)) and issubclass(kind, abc.Mapping) == is_mapping
+    is_collection = issubclass(kind, abc.Iterable) and not issubclass(kind, (str, bytes)) and not _is_record(kind)
+    return is_collection and issubclass(kind, abc.Mapping) == is_mapping

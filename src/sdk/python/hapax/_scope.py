@@ -17,9 +17,11 @@ class Scope:
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
         token = _scopes.set((*_scopes.get(), self))
+        outer_task = own_task.set(None)
         try:
             yield
         finally:
+            own_task.reset(outer_task)
             _scopes.reset(token)
 
 

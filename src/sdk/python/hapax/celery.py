@@ -64,7 +64,8 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
 
                 # Nothing else is left to run the work if an operator releases the key, so `max_retries` must not end a doubt.
                 has_left_doubt = any(it is error or it is error.__cause__ for it in doubts)
-                if has_left_doubt or isinstance(error, (Unrecorded, SoftTimeLimitExceeded)):
+                is_unconfirmed = isinstance(error, Unrecorded) and error.reply != "unrecorded"
+                if has_left_doubt or is_unconfirmed or isinstance(error, SoftTimeLimitExceeded):
                     _log.warning("%s may have had its effect, and comes again until that is settled", task.name, exc_info=error)
                     _await_verdict(task, error, pause, options.get("recover_after"))
                 if isinstance(error, InDoubt) and error.revision == _revision(options.get("revision"), args, kwargs):

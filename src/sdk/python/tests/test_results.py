@@ -52,6 +52,16 @@ class InCents:
         self.label, self.amount = f"{self.amount} EUR", self.amount * 100
 
 
+@dataclass
+class Paid:
+    receipt: Decimal | None = None
+
+
+@dataclass
+class Declined:
+    reason: str = ""
+
+
 class Split(NamedTuple):
     fee: Decimal
     side: Side
@@ -120,6 +130,17 @@ class Results(KeyedTest):
     def test_a_result_without_tags_follows_the_annotation(self):
         self.execute(1, lambda run: {"lines": [{"side": "buy", "price": "1.50"}], "paid": "2026-01-02"})
         self.assertEqual(self.returning(None, Receipt | None)(), Receipt([LINE], date(2026, 1, 2)))
+
+    def test_without_tags_a_union_is_never_guessed(self):
+        self.execute(1, lambda run: {"reason": "no money"})
+        self.assertEqual(self.returning(None, Paid | Declined)(), Declined("no money"))
+        self.new_key()
+        self.execute(1, lambda run: {})
+        self.assertRaises(hapax.Spent, self.returning(None, Paid | Declined))
+
+    def test_a_dict_that_was_stored_becomes_the_annotated_class(self):
+        self.execute(1, lambda run: {"7": {"receipt": Decimal("1.0")}})
+        self.assertEqual(self.returning(None, dict[int, Paid])(), {7: Paid(Decimal("1.0"))})
 
     def test_a_result_that_lacks_a_field_is_spent(self):
         self.execute(1, lambda run: {"side": "buy"})

@@ -91,6 +91,16 @@ class Steps(KeyedTest):
                 self.assertRaises(hapax.TryAgain, self.execute, 1, work)
                 self.assertEqual(self.state(), "open")
 
+    def test_a_step_with_a_key_of_its_own_speaks_for_that_key(self):
+        async def step():
+            self.assertRaises(hapax.TryAgain, self.execute, 1, lambda run: raising(hapax.NothingHappened())(run))
+
+        async def work(run):
+            await asyncio.create_task(step())
+
+        self.client.execute(OPERATION, f"{self.key}/outer", 1, work)
+        self.assertEqual(self.state(), "open")
+
     def test_one_step_of_a_lookup_does_not_release(self):
         async def lookup(doubt):
             if doubt.key == self.key:

@@ -16,7 +16,7 @@ _FROM: Final = re.compile(r"\bFROM\b", re.I)
 
 def may_write(statement: object) -> bool:
     """False only for a plain query. One that selects from a function, or only calls one, may write."""
-    code = _NO_CODE.sub(" ", statement) if isinstance(statement, str) else ""
+    code = _NO_CODE.sub(lambda it: " x " if it[0][0] in "'\"`" else " ", statement) if isinstance(statement, str) else ""
     if _CONTROL.match(code):
         return False
     return not _QUERY.match(code) or bool(_CHANGE.search(code)) or ("(" in code and not _FROM.search(code))

@@ -83,6 +83,15 @@ def test_a_task_in_doubt_comes_ever_later_until_an_operator_settles_it(app, hapa
     assert (work_on_the_queue(), bank["paid"], len(times)) == (None, ["o-1"], 1)
 
 
+def test_a_task_whose_result_has_not_run_comes_again(app):
+    @app.task(shared=False)
+    @once()
+    def charge():
+        return [iter("lazy")]
+
+    assert deliver(charge)[1] == [0]
+
+
 def test_a_crash_or_a_time_limit_does_not_lose_the_task(app):
     def charge():
         return 7
@@ -180,6 +189,7 @@ def test_a_task_that_leaves_doubt_comes_again_for_recover(app, error):
 
 @pytest.mark.parametrize(("error", "options", "retries"), [
     (OSError, {"mark": False}, 0), (OSError, {"retryable": OSError}, 0), (hapax.Reject, {}, 0), (Ignore, {}, 0),
+    (hapax.Mismatch({}), {"mark": False}, 0),
 ])
 def test_recover_adds_no_other_retry(app, error, options, retries):
     @app.task(shared=False)

@@ -76,7 +76,7 @@ def test_a_row_that_is_rolled_back_is_not_replayed_as_credited(options):
 def test_a_transaction_that_the_work_only_reads_in_does_not_count(states, options, state):
     with transaction.atomic():
         execute(ledger.CREDIT)
-        once(**options)("SELECT count(*) FROM credits WHERE customer = 'update'")
+        once(**options)('SELECT count(*) AS "update" FROM "credits" WHERE (customer = 1 OR customer = 2)')
         transaction.set_rollback(True)
     assert states() == [state]
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import sqlite3
 
 import ledger
@@ -36,7 +37,7 @@ def engine(tmp_path):
 
 
 def once(work):
-    return hapax.idempotent("credit", key=lambda *_: "k", request=lambda *_: 1)(work)
+    return hapax.idempotent("credit", key=lambda *_: "k", request=lambda *_: 1, wait_ms=0)(work)
 
 
 def total(engine):
@@ -70,6 +71,13 @@ def test_a_connections_commit_may_fail(engine, states, statement, state):
     with contextlib.suppress(IntegrityError), engine.begin() as connection:
         once(lambda: connection.execute(text(statement)).rowcount)()
     assert states() == [state]
+
+
+def test_another_request_in_the_same_pooled_thread_gets_no_uncommitted_success(engine):
+    with Session(engine) as first, Session(engine) as second:
+        contextvars.copy_context().run(once(CHANGES["added"]), first)
+        with pytest.raises(hapax.InFlight):
+            contextvars.copy_context().run(once(CHANGES["added"]), second)
 
 
 def test_what_the_work_reads_or_ends_itself_is_not_followed(engine, states):
