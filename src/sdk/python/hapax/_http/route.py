@@ -170,6 +170,7 @@ class Route:
         route.required = False
         route.rules = {**self.rules, "required": False}
         route.awaits_header = False
+        route.recovery = self.recovery if self.is_webhook else None  # Asked about a DELETE, it would find what the POST has made.
         return route
 
     def _check_webhook(self) -> None:

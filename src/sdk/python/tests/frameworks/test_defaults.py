@@ -57,6 +57,11 @@ def test_every_unsafe_method_honours_a_key(options, method):
     assert ([client.open("/", method=method, headers=KEY).status_code for _ in range(2)], paid) == ([200, 200], [1])
 
 
+def test_the_lookup_for_a_charge_does_not_judge_the_refund_at_its_path():
+    client = shop(lambda: 1 / 0, routes={"pay": {**RECOVER, "operation": "charges"}})
+    assert [client.delete("/", headers=KEY).status_code for _ in range(2)] == [500, 409]
+
+
 def test_a_renewed_token_does_not_pay_again(logged):
     paid = []
     client = shop(lambda: paid.append(1) or "", caller=lambda request: request.headers["Authorization"])
