@@ -22,9 +22,9 @@ image:
 replicas: 3
 # The number at the founding; never change it. `hapax cluster set --shards` splits them later: see docs/operating/splits.md.
 shards: 12
-# Whether the installation founds the cluster. With Argo CD, or other tools that use `helm template`, every sync counts as an
-# installation: set it to false after the first one, so that lost volumes never lead to a new, empty cluster.
-found: true
+# When you wrote these values, from `date -u +%FT%TZ`. An installation founds a new cluster only within a day of this time, so
+# a later sync, rollback or installation on lost volumes founds none. Never renew it. false founds none at all.
+found: ""
 
 # Any further sections of the nodes' file, as TOML: all but [cluster], [region] and [security]. A change restarts the nodes, one at a time.
 config: ""
@@ -118,7 +118,7 @@ upgrade:
 gateway:
   enabled: false
   replicas: 2
-  # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`; set `strict = true` too. The chart
+  # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`. The chart
   # sets listen, metrics, cluster, security and leave_ms.
   config: ""
   # What the gateway may claim.
@@ -158,7 +158,7 @@ networkPolicy:
   regions: []
 
 backup:
-  enabled: false
+  enabled: true
   # In UTC.
   schedule: "17 3 * * *"
   keep: 7

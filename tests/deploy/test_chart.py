@@ -26,7 +26,7 @@ VALUES = {
     "upgrade": {"minReadySeconds": 1},
     # Any HTTP server will do as a backend: this is the gateway's own port for metrics.
     "gateway": {"enabled": True, "replicas": 1, "config": 'backend = "http://127.0.0.1:7441"\ncaller = "one"'},
-    "backup": {"enabled": True},
+    "found": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
 }
 
 

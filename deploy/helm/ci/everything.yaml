@@ -1,5 +1,6 @@
 # Values that turn on every part of the chart, for its checks.
 clusterId: 5d1f0c8e3b7a49628f04d2a6c9be7310
+found: "2026-11-24T06:00:00Z"
 image: {repository: localhost/hapax, pullSecrets: [registry]}
 replicas: 5
 spreadOverZones: required
@@ -35,7 +36,6 @@ gateway:
   config: |
     backend = "http://shop:3000"
     caller = "one"
-    strict = true
 
     [[route]]
     match = "POST /charges"
@@ -45,5 +45,5 @@ networkPolicy:
   clients: [{namespaceSelector: {matchLabels: {team: payments}}}]
   monitors: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   regions: [{ipBlock: {cidr: 10.2.0.0/16}}]
-backup: {enabled: true, staleSeconds: 129600}
+backup: {staleSeconds: 129600}
 restore: {claim: old-backups, path: 2026-11-24T060708.009Z, flags: [--trust-clock]}

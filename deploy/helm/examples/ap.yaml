@@ -1,6 +1,8 @@
 # The witness of eu.yaml and us.yaml. It stores only votes. docs/operating/kubernetes.md has the steps.
 # Generate ids of your own, and use your own image, names and networks.
 clusterId: a4d83b17c95e4062b1f8e7c3d20a9f56
+# From `date -u +%FT%TZ`, on the day of the installation.
+found: "2026-11-24T06:00:00Z"
 image: {repository: registry.example.com/hapax}
 shards: 1
 storage: {size: 5Gi}

@@ -1,6 +1,8 @@
 # The data region eu, with us.yaml and the witness ap.yaml. docs/operating/kubernetes.md has the steps.
 # Generate ids of your own, and use your own image, names and networks.
 clusterId: e1a7c4903b5d4f28a6c0d9e2b7f31845
+# From `date -u +%FT%TZ`, on the day of the installation.
+found: "2026-11-24T06:00:00Z"
 image: {repository: registry.example.com/hapax}
 # The same in both data regions.
 clients:

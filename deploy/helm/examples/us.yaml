@@ -1,6 +1,8 @@
 # The data region us, with eu.yaml and the witness ap.yaml. docs/operating/kubernetes.md has the steps.
 # Generate ids of your own, and use your own image, names and networks.
 clusterId: 9f2c61d04ab7483e95c1f7a2d8e3b650
+# From `date -u +%FT%TZ`, on the day of the installation.
+found: "2026-11-24T06:00:00Z"
 image: {repository: registry.example.com/hapax}
 # The same in both data regions.
 clients:

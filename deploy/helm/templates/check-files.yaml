@@ -39,15 +39,17 @@ spec:
           args: {{ toJson $arguments }}
           env:
             - {name: HAPAX_NODE_NAME, value: {{ $name }}-0}
-            # Any directory that could be written to; nothing is.
-            - {name: HAPAX_NODE_DATA_DIR, value: /dev/shm/data}
+            # Any directory on a disk that could be written to; nothing is.
+            - {name: HAPAX_NODE_DATA_DIR, value: /var/lib/hapax/data}
             {{- with $.Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 512Mi}
           volumeMounts:
             - {name: files, mountPath: /etc/hapax/security, readOnly: true}
+            - {name: data, mountPath: /var/lib/hapax}
       volumes:
+        - {name: data, emptyDir: {}}
         - name: files
           projected:
             defaultMode: 0440

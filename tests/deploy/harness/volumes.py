@@ -27,10 +27,14 @@ def mount(api, home, pod, volume):
         path.chmod(0o2775)
         return path
     (kind,) = volume.keys() - {"name"}
+    path = home / pod["metadata"]["uid"] / volume["name"]
+    if kind == "emptyDir":
+        path.mkdir(parents=True, exist_ok=True)
+        path.chmod(0o777)
+        return path
     files = {}
     for source in volume[kind].get("sources", [volume]):
         files |= contents(api, base, source)
-    path = home / pod["metadata"]["uid"] / volume["name"]
     if any(not (path / name).exists() or (path / name).read_bytes() != data for name, data in files.items()):
         publish(path, files, volume[kind]["defaultMode"], group)
     return path

@@ -3,6 +3,7 @@
 use crate::certificates::{self, Certificates};
 use crate::command::Hapax;
 use crate::desk::{self, Counts, Desk, Orders};
+use crate::files;
 use crate::http;
 use crate::ports::Ports;
 use crate::process::{NodeProcess, tail};
@@ -23,8 +24,8 @@ use tempfile::TempDir;
 pub const READY_WITHIN: Duration = Duration::from_secs(60);
 /// How long a node that was asked to stop may take.
 pub const STOP_WITHIN: Duration = Duration::from_secs(40);
-/// How long a node listens for another cluster before it founds one.
-const FOUNDING: &str = "HAPAX_TIMING_FOUNDING_MS";
+/// How long one `hapax init` may take while a test waits for a node; it is repeated.
+const INIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Lines of each node's log that a failed test shows.
 const TAIL_LINES: usize = 25;
 
@@ -50,10 +51,7 @@ impl TestCluster {
     /// # Errors
     /// When there is no directory or no block of ports to be had.
     pub fn prepare(program: impl AsRef<Path>, spec: Spec) -> Result<Self> {
-        let dir = match &spec.dir {
-            Some(dir) => TempDir::with_prefix_in("hapax-", dir),
-            None => TempDir::with_prefix("hapax-"),
-        };
+        let dir = TempDir::with_prefix_in("hapax-", spec.dir.clone().unwrap_or_else(files::temporary_on_disk));
         let (dir, ports) = (dir.context("cannot make a directory for the nodes")?, Ports::take()?);
         let mut cluster = Self {
             program: program.as_ref().to_owned(),
@@ -105,27 +103,34 @@ impl TestCluster {
     pub async fn start(program: impl AsRef<Path>, spec: Spec) -> Result<Self> {
         let cluster = Self::prepare(program, spec)?;
         cluster.launch_all()?;
-        cluster.init().await?;
         cluster.all_ready().await?;
         Ok(cluster)
     }
 
-    /// Runs `hapax init` with the nodes that were launched, if they are [`Spec::founds_by_init`].
+    /// Runs `hapax init` with the nodes that were launched.
     ///
     /// # Errors
     /// When the command fails.
     pub async fn init(&self) -> Result<()> {
-        if self.spec.founds_by_init {
-            let launched: Vec<_> =
-                (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
-            let within = format!("{}s", READY_WITHIN.as_secs());
-            let launched = launched.join(",");
-            let mut arguments = vec!["init", "--cluster", &launched, "--timeout", &within];
-            // The nodes may have network namespaces of their own.
-            arguments.extend(self.certificates.is_none().then_some("--open"));
-            self.command().succeeds(&arguments).await?;
-        }
-        Ok(())
+        self.init_within(READY_WITHIN).await
+    }
+
+    async fn init_within(&self, within: Duration) -> Result<()> {
+        let launched: Vec<_> = (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
+        let launched = launched.join(",");
+        let within = format!("{}s", within.as_secs());
+        let mut arguments = vec!["init", "--cluster", &launched, "--timeout", &within];
+        // The nodes may have network namespaces of their own.
+        arguments.extend(self.certificates.is_none().then_some("--open"));
+        self.command().succeeds(&arguments).await.map(drop)
+    }
+
+    /// Whether an operator would run `hapax init` for a node that says this. One that has lost its disk while another node has
+    /// the cluster must join by itself.
+    fn needs_init(&self, readiness: &str) -> bool {
+        let has_cluster = |i| ["map", "layout"].iter().any(|name| self.data_dir(i).join(name).exists());
+        readiness.contains("or for `hapax init`")
+            && (readiness.contains("restored") || !(0..self.len()).any(has_cluster))
     }
 
     /// Nodes, running or not.
@@ -302,9 +307,6 @@ impl TestCluster {
         let mut command = self.node_command(i, &self.config_file(i));
         if self.spec.is_older {
             command.env("HAPAX_API_LISTEN", self.api_addr(i));
-        } else if !self.spec.environment.iter().any(|(name, _)| *name == FOUNDING) {
-            // No other cluster has these addresses.
-            command.env(FOUNDING, "0");
         }
         if self.spec.faulty {
             let desk = self.desk(i);
@@ -385,7 +387,7 @@ impl TestCluster {
         http::get_over(self.tls(), &self.http_addr(i), "/readyz").await
     }
 
-    /// Waits until node `i` says that it is ready.
+    /// Waits until node `i` says that it is ready. Runs `hapax init` for a cluster that is new or restored.
     ///
     /// # Errors
     /// When it ends, or is not ready in time.
@@ -407,6 +409,10 @@ impl TestCluster {
             }
             match self.readiness(i).await {
                 Ok((200, _)) => Ok(Ok(())),
+                Ok((503, body)) if self.needs_init(&body) => {
+                    let tried = Box::pin(self.init_within(INIT_TIMEOUT)).await;
+                    Err(format!("{}; hapax init: {tried:?}", body.trim()))
+                }
                 Ok((503, body)) if is_excused(&body) => Ok(Ok(())),
                 Ok((status, body)) => Err(format!("{status}: {}", body.trim())),
                 Err(error) => Err(error.to_string()),

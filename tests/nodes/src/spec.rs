@@ -16,8 +16,6 @@ pub struct Spec {
     pub zones: Vec<&'static str>,
     /// Whether every node leads its share of the shards, so that a test which strikes any node strikes a leader.
     pub spread_leaders: bool,
-    /// Whether the nodes have `cluster.founding = "init"`: see [`crate::TestCluster::init`].
-    pub founds_by_init: bool,
     /// `fjall` or `sled`.
     pub engine: &'static str,
     /// More configuration for every node, TOML.
@@ -35,7 +33,7 @@ pub struct Spec {
     pub secure: bool,
     /// A program and its arguments by which each node is started; none where empty.
     pub through: Vec<Vec<String>>,
-    /// Where the cluster's directory is made; the system's temporary directory where absent.
+    /// Where the cluster's directory is made; [`crate::files::temporary_on_disk`] where absent.
     pub dir: Option<PathBuf>,
     /// Whether the ends of the nodes' logs are kept back where the cluster ends without [`crate::TestCluster::finish`].
     pub quiet: bool,
@@ -51,7 +49,6 @@ impl Spec {
             shards: 16,
             zones: Vec::new(),
             spread_leaders: true,
-            founds_by_init: false,
             engine: "fjall",
             extra: String::new(),
             hosts: Vec::new(),
@@ -75,12 +72,6 @@ impl Spec {
     #[must_use]
     pub fn joining(self, joining: usize) -> Self {
         Self { joining, ..self }
-    }
-
-    /// With nodes that found their cluster only on `hapax init`.
-    #[must_use]
-    pub fn founds_by_init(self) -> Self {
-        Self { founds_by_init: true, ..self }
     }
 
     /// With a failure domain for each node.
@@ -145,9 +136,6 @@ impl Spec {
         if self.spread_leaders && !self.is_older {
             text.push_str("spread_leaders = true\n");
         }
-        if self.founds_by_init {
-            text.push_str("founding = \"init\"\n");
-        }
         let founders = 0..self.nodes;
         let joins = !founders.contains(&i);
         if joins {
@@ -169,7 +157,7 @@ impl Spec {
         if self.secure {
             // Relative to the configuration, as a person writes it.
             let _infallible = write!(text, "\n[security]\ndir = \"../pki/{}\"\n", name(i));
-        } else if !self.hosts.is_empty() && !self.is_older {
+        } else if !self.is_older {
             text.push_str("\n[security]\nopen = true\n");
         }
         let _infallible = write!(text, "\n[storage]\nengine = \"{}\"\n", self.engine);

@@ -110,7 +110,7 @@ impl Run<'_> {
             nodes = (0..size).collect();
             self.settle(&format!("grow to {size}"), &nodes, size > 3).await?;
         }
-        // The founder is one of them: wiped, it would rely on `timing.founding_ms`, which tests set to 0.
+        // The founder is one of them: its file lists no other node.
         for drained in [nodes.remove(0), nodes.remove(self.rng.index(nodes.len()))] {
             self.stand(drained, Standing::Drains).await?;
         }

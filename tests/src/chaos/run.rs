@@ -114,7 +114,6 @@ pub struct Options {
 pub async fn run(options: &Options) -> Result<Report> {
     let spec = if options.secure { Spec::nodes(NODES).secure() } else { Spec::nodes(NODES) };
     let spec = Spec { spread_leaders: options.seed.is_multiple_of(2), ..spec }
-        .founds_by_init()
         .shards(SHARDS)
         .extra("segment_bytes = 50331648\nwindow_bytes = 16384\n\n[limits]\nlog_entries_per_shard = 100\n")
         // About what a frame of the load has for each shard, so that a burst is over it however slow the machine is.

@@ -56,11 +56,11 @@ async fn the_only_replica_of_an_idle_shard_passes_its_log_time_on() -> Result<()
 mod slow {
     use super::*;
 
-    /// Its configuration knows no other node: alone, it would found a new cluster, and grant each key again.
+    /// Its configuration knows no other node: it learns of the cluster from those that dial it.
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run"]
     async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Result<()> {
-        let spec = Spec::nodes(1).shards(4).joining(2).environment("HAPAX_TIMING_FOUNDING_MS", "3000");
+        let spec = Spec::nodes(1).shards(4).joining(2);
         let cluster = TestCluster::start(program!(), spec).await?;
         for joining in [1, 2] {
             cluster.launch(joining)?;

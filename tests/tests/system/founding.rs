@@ -5,6 +5,7 @@ use anyhow::{Context as _, Result, ensure};
 use hapax_client::{Client, ClientConfig, ErrorCode};
 use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(60);
@@ -52,7 +53,7 @@ async fn grow_and_wipe(spec: Spec) -> Result<(TestCluster, Client)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn init_founds_once_when_every_node_has_answered_and_is_audited() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).founds_by_init().secure())?;
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
     let (hapax, certificates) = (cluster.command(), cluster.certificates()?);
     certificates.grant("[clients.watcher]\nmonitor = true\n")?;
     let watcher = hapax.with_certificate(&certificates.client(cluster.program(), "watcher")?);
@@ -81,8 +82,55 @@ async fn init_founds_once_when_every_node_has_answered_and_is_audited() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_init_a_wiped_founder_waits_and_joins_the_nodes_that_dial_it() -> Result<()> {
-    let (cluster, client) = grow_and_wipe(Spec::nodes(1).founds_by_init()).await?;
+async fn a_node_that_starts_before_its_volume_is_mounted_pays_nothing_again() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    let (hapax, ledger) = (cluster.command(), cluster.path("ledger"));
+    let script = format!("echo paid >> {}", ledger.display());
+    let pay = ["run", "--timeout", "5s", "pay", "order-991", "--", "sh", "-c", &script];
+    hapax.succeeds(&pay).await?;
+
+    cluster.kill(0)?;
+    fs::rename(cluster.data_dir(0), cluster.path("volume"))?;
+    cluster.launch(0)?;
+    let on_the_empty_disk = hapax.run(&pay).await?;
+    ensure!(fs::read_to_string(&ledger)? == "paid\n", "{on_the_empty_disk:?}");
+    says(&cluster, 0, WAITING).await?;
+
+    cluster.kill(0)?;
+    fs::remove_dir_all(cluster.data_dir(0))?;
+    fs::rename(cluster.path("volume"), cluster.data_dir(0))?;
+    cluster.launch(0)?;
+    cluster.ready(0).await?;
+    hapax.succeeds(&pay).await?;
+    ensure!(fs::read_to_string(&ledger)? == "paid\n");
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_founds_only_within_a_day_of_its_time_but_lets_a_restored_node_serve() -> Result<()> {
+    let init = |time| ["init", "--timeout", "60s", "--within-a-day-of", time];
+    let long_ago = init("2020-01-01T00:00:00Z");
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1))?;
+    let hapax = cluster.command();
+    cluster.launch(0)?;
+    hapax.fails(&long_ago, "restore a backup").await?;
+    hapax.fails(&init("2999-01-01T00:00:00Z"), "not within a day").await?;
+    says(&cluster, 0, WAITING).await?;
+
+    let now = Command::new("date").args(["-u", "+%FT%TZ"]).output()?.stdout;
+    ensure!(hapax.succeeds(&init(str::from_utf8(&now)?.trim())).await?.text().starts_with("founded"));
+    ensure!(hapax.succeeds(&long_ago).await?.text().starts_with("already founded"));
+
+    let restored = restored_on(&[0], Spec::nodes(1)).await?;
+    restored.launch(0)?;
+    restored.command().succeeds(&long_ago).await?;
+    kept(&restored.client().await?, "order-991").await?;
+    cluster.finish().and(restored.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wiped_founder_waits_and_joins_the_nodes_that_dial_it() -> Result<()> {
+    let (cluster, client) = grow_and_wipe(Spec::nodes(1)).await?;
     ensure!(cluster.log(0).contains("have fallen behind the cluster"));
     cluster.launch(0)?;
     says(&cluster, 0, WAITING).await?;
@@ -95,10 +143,10 @@ async fn with_init_a_wiped_founder_waits_and_joins_the_nodes_that_dial_it() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_founder_that_founded_again_stops_and_lists_its_keys() -> Result<()> {
+async fn a_wiped_founder_that_an_operator_founded_again_stops_and_lists_its_keys() -> Result<()> {
     let (cluster, client) = grow_and_wipe(Spec::nodes(1)).await?;
-    ensure!(cluster.log(0).contains("would found a second cluster"));
     cluster.launch(0)?;
+    cluster.init().await?;
     cluster.ready(0).await?;
     let misled = client_of(&cluster, 0).await?;
     keep(&misled, "order-991").await?;
@@ -141,6 +189,7 @@ async fn restored_on(nodes: &[usize], spec: Spec) -> Result<TestCluster> {
     keep(&old.client().await?, "order-991").await?;
     let backup = old.path("backup").display().to_string();
     old.command().succeeds(&["backup", &backup]).await?;
+    old.kill(0)?;
     let new = TestCluster::prepare(program!(), spec.shards(1))?;
     for i in nodes {
         let config = new.config_file(*i).display().to_string();
@@ -154,13 +203,18 @@ async fn restored_on(nodes: &[usize], spec: Spec) -> Result<TestCluster> {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_three_restores_the_oldest_goes_on_until_an_operator_keeps_another() -> Result<()> {
     let cluster = restored_on(&[1, 2, 0], Spec::nodes(1).joining(2)).await?;
+    // Each begins to serve while it knows no other node.
+    let configs: Vec<String> = (0..3).map(|i| fs::read_to_string(cluster.config_file(i))).collect::<Result<_, _>>()?;
+    for (i, config) in configs.iter().enumerate() {
+        fs::write(cluster.config_file(i), config.replace("\njoin = ", "\n# join = "))?;
+        cluster.launch(i)?;
+        cluster.ready(i).await?;
+        cluster.kill(i)?;
+    }
     // The two that join know only their seed, which starts last and knows nobody.
     for (i, other) in [(1, 2), (2, 1)] {
-        let config = fs::read_to_string(cluster.config_file(i))?;
-        fs::write(
-            cluster.config_file(i),
-            config.replace(&format!(", \"{}\"", cluster.peer_addr(other)), ""),
-        )?;
+        let config = configs[i].replace(&format!(", \"{}\"", cluster.peer_addr(other)), "");
+        fs::write(cluster.config_file(i), config)?;
         cluster.launch(i)?;
         cluster.ready(i).await?;
     }
@@ -180,8 +234,8 @@ async fn of_three_restores_the_oldest_goes_on_until_an_operator_keeps_another() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_init_a_restored_node_serves_only_as_the_only_one() -> Result<()> {
-    let cluster = restored_on(&[0, 1], Spec::nodes(3).founds_by_init()).await?;
+async fn a_restored_node_serves_only_as_the_only_one() -> Result<()> {
+    let cluster = restored_on(&[0, 1], Spec::nodes(3)).await?;
     cluster.launch_all()?;
     for i in 0..3 {
         says(&cluster, i, WAITING).await?;

@@ -6,7 +6,6 @@ use hapax_tests::leaders::spread;
 use hapax_tests::load::{Caller, Load};
 use hapax_tests::{Spec, TestCluster, note, program, until};
 use hapax_wire::status::ShardRole;
-use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -48,16 +47,6 @@ async fn a_node_whose_log_was_deleted_grants_nothing_more() -> Result<()> {
     ensure!(!cluster.stopped(0).await?.success());
     ensure!(cluster.log(0).contains("its file was deleted"), "{}", cluster.log(0));
     Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn other_users_cannot_read_what_a_node_stores() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
-    for name in ["log", "records"] {
-        let mode = std::fs::metadata(cluster.data_dir(0).join(name))?.mode();
-        ensure!(mode & 0o007 == 0, "{name}: {mode:o}");
-    }
-    cluster.finish()
 }
 
 mod slow {

@@ -412,24 +412,6 @@ async fn peers(cluster: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_others_can_reach_needs_certificates_or_a_plain_word() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(1))?;
-    let config = std::fs::read_to_string(cluster.config_file(0))?;
-    let listen = format!("client_listen = \"{}\"", cluster.client_addr(0));
-    ensure!(config.contains(&listen), "{config}");
-    let open = config.replace(&listen, &listen.replace("127.0.0.1", "0.0.0.0"));
-    std::fs::write(cluster.config_file(0), &open)?;
-    let file = cluster.config_file(0);
-    let start = ["server", "--config", text(&file)?, "--check-config"];
-    let refused = cluster.command().run(&start).await?;
-    ensure!(refused.status == 2 && refused.stderr.contains("hapax cert init --config"), "{refused:?}");
-    std::fs::write(cluster.config_file(0), format!("{open}\n[security]\nopen = true\n"))?;
-    let taken = cluster.command().run(&start).await?;
-    ensure!(taken.status == 0, "{taken:?}");
-    Ok(())
-}
-
 mod slow {
     use super::*;
 

@@ -19,7 +19,7 @@ const NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Found a cluster, unless there is one
 ///
-/// For nodes with cluster.founding = "init". Name every node in --cluster. The command waits up to --timeout for them, and for
+/// A node with an empty data directory never founds one by itself. Name every node in --cluster. The command waits up to --timeout for them, and for
 /// all nodes in their cluster.nodes and cluster.join. If one has a cluster, nothing happens. If all are empty, they found one;
 /// if exactly one was restored from a backup, it begins to serve. Exit status 1 if a node does not answer. It is safe to
 /// repeat, also at the same time. With TLS it needs the role admin.
@@ -32,6 +32,10 @@ pub(super) struct InitArgs {
     /// If several clusters have one cluster.id, keep the one with this founding id, and stop the others
     #[arg(long, value_name = "ID")]
     keep: Option<FoundingId>,
+    /// Found a new cluster only within a day of this time, in RFC 3339. Give it in a job that may run again after all disks
+    /// were lost
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    within_a_day_of: Option<u64>,
 }
 
 impl InitArgs {
@@ -44,7 +48,7 @@ impl InitArgs {
             }
         };
         let client = Client::connect_later(client_config(globals))?;
-        let init = Init { client: &client, within: globals.timeout, keep: self.keep };
+        let init = Init { client: &client, within: globals.timeout, keep: self.keep, decided_ms: self.within_a_day_of };
         let mut outcome = init.run(&waits).await?;
         if outcome.has_founded && self.keep.is_none() {
             outcome.warnings.extend(init.unready(began + globals.timeout).await);
@@ -65,4 +69,9 @@ impl InitArgs {
         }
         Ok(Exit::Ok)
     }
+}
+
+fn time(text: &str) -> Result<u64, &'static str> {
+    let time = chrono::DateTime::parse_from_rfc3339(text).ok();
+    time.and_then(|it| u64::try_from(it.timestamp_millis()).ok()).ok_or("not a time such as 2026-01-31T09:30:00Z")
 }

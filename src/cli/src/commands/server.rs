@@ -4,7 +4,7 @@ use crate::exit::Exit;
 use crate::render::Screen;
 use clap::Args;
 use hapax_server::config::{self, Config, ConfigError, Flag, Layers};
-use hapax_server::node::{Findings, World};
+use hapax_server::node::{Findings, World, check_on_disk};
 use std::path::PathBuf;
 
 /// Run one node of a cluster
@@ -33,7 +33,7 @@ pub(super) struct ServerArgs {
     /// Keep the data in this directory [node.data_dir]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
-    /// Join the cluster of the nodes with these peer addresses, and never found one [cluster.join]
+    /// Join the cluster of the nodes with these peer addresses [cluster.join]
     #[arg(long, value_name = "HOST:PORT,…")]
     join: Option<String>,
     /// Listen for clients on this IP:PORT [node.client_listen]
@@ -63,6 +63,9 @@ pub(super) struct ServerArgs {
     /// Stop when standard input ends, because the parent process has gone
     #[arg(long, hide = true)]
     end_with_stdin: bool,
+    /// Run as a node of `hapax dev`, whose data may be in memory
+    #[arg(long, hide = true, requires = "end_with_stdin")]
+    of_dev: bool,
 }
 
 impl ServerArgs {
@@ -83,6 +86,9 @@ impl ServerArgs {
         if self.dump_config {
             screen.out(config.to_toml().as_bytes())?;
             return Ok(Exit::Ok);
+        }
+        if !self.of_dev {
+            check_on_disk(&config)?;
         }
         hapax_server::node::run(config, &warnings, world(), self.end_with_stdin)?;
         Ok(Exit::Ok)

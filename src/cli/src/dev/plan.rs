@@ -3,7 +3,7 @@
 use anyhow::bail;
 use hapax_core::PolicyTable;
 use hapax_server::config::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection, Founding,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection,
     HttpSection, LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection,
     StorageSection, TimingSection, TracingSection,
 };
@@ -120,7 +120,7 @@ impl Plan {
                 id: cluster.to_owned(),
                 shards: self.shards,
                 replication: None,
-                founding: Some(Founding::Init),
+                founding: None,
                 spread_leaders: false,
                 protocol_version: None,
                 nodes: if joins { vec![peer(number)] } else { (1..=founders).map(peer).collect() },
@@ -137,7 +137,7 @@ impl Plan {
             api: ApiSection { listen: listen(own.api) },
             security: SecuritySection {
                 dir: self.secure.then(|| self.pki().join(Self::name(number))),
-                open: self.listen_all && !self.secure,
+                open: !self.secure,
             },
             audit: AuditSection::default(),
             log: LogSection::default(),

@@ -139,7 +139,7 @@ impl Node {
 fn spawn(program: &Path, dir: &Path, is_demo: bool) -> anyhow::Result<(Child, Option<ChildStdin>)> {
     let log = File::options().create(true).append(true).open(dir.join("log"))?;
     let mut command = Command::new(program);
-    command.arg("server").arg("--config").arg(dir.join("config.toml")).arg("--end-with-stdin");
+    command.arg("server").arg("--config").arg(dir.join("config.toml")).args(["--end-with-stdin", "--of-dev"]);
     for (name, _) in std::env::vars_os() {
         // A variable would set the same value on all nodes.
         if name.to_str().is_some_and(|name| name.starts_with("HAPAX_") && !PASSED_ON.contains(&name)) {

@@ -13,6 +13,7 @@ pub(crate) use decide::clusters;
 use anyhow::{anyhow, bail, ensure};
 use decide::{Step, decide};
 use hapax_client::{Client, Error, ErrorCode};
+use hapax_server::text::times::utc;
 use hapax_wire::client::Welcome;
 use hapax_wire::client::init::{InitReply, InitRequest, Report};
 use hapax_wire::founding::{FoundingId, NodeState, Stage};
@@ -28,6 +29,9 @@ const ROUND_BACKOFF: (Duration, Duration) = (Duration::from_millis(25), Duration
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
 /// The shorter limit for an answer when the command's timeout is nearly over.
 const LAST_ANSWER_TIMEOUT: Duration = Duration::from_millis(2_500);
+
+/// How long a decision to found a cluster holds, ms.
+const DECISION_AGE_MAX_MS: u64 = 24 * 3600 * 1000;
 
 /// A node's answer; it has no reply if its version has no such requests.
 pub(crate) type Answer = Result<(Welcome, Option<InitReply>), Error>;
@@ -58,6 +62,8 @@ pub(crate) struct Init<'a> {
     pub(crate) within: Duration,
     /// The cluster to keep if there are several.
     pub(crate) keep: Option<FoundingId>,
+    /// When the operator decided to found a cluster, if a job runs the command.
+    pub(crate) decided_ms: Option<u64>,
 }
 
 /// The result of a run.
@@ -100,6 +106,7 @@ impl Init<'_> {
                 Step::Done { id, warnings } => return Ok(Outcome { has_founded, id, warnings }),
                 Step::Wait(why) => why,
                 Step::Found(founders) => {
+                    self.check_decision(&survey)?;
                     let is_founder = |node: &&NodeState| founders.iter().any(|it| it.node == node.node);
                     let names: Vec<&str> =
                         survey.nodes.iter().filter(is_founder).map(|it| &*it.name).collect();
@@ -125,6 +132,20 @@ impl Init<'_> {
             sleep_until(deadline.min(Instant::now() + pause)).await;
             pause = (pause * 2).min(ROUND_BACKOFF.1);
         }
+    }
+
+    /// Refuses to found a cluster on empty nodes long after the decision: they have probably lost their disks since.
+    fn check_decision(&self, survey: &Survey) -> anyhow::Result<()> {
+        let are_empty = survey.nodes.iter().all(|node| node.stage == Stage::Empty);
+        let Some(decided_ms) = self.decided_ms.filter(|_| are_empty) else { return Ok(()) };
+        ensure!(
+            self.client.env().wall_ms().abs_diff(decided_ms) <= DECISION_AGE_MAX_MS,
+            "all nodes are empty, and {} is not within a day, so no cluster was founded. If they have lost their disks, \
+             restore a backup: an empty cluster would run every key again. For a new cluster, give the present time to \
+             --within-a-day-of, which is `found` in the Helm chart",
+            utc(decided_ms)
+        );
+        Ok(())
     }
 
     /// Waits until all named nodes are ready, at most until `deadline`; returns those that are not.

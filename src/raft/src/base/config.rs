@@ -58,8 +58,6 @@ pub struct NodeConfig {
     pub reports_zone: bool,
     /// The peer addresses of nodes whose cluster this node joins.
     pub join: Vec<String>,
-    /// Whether it founds a cluster only when `hapax init` says so. Otherwise it founds one with `peers` if `join` is empty.
-    pub founds_by_init: bool,
     /// The highest protocol version that it speaks with peers.
     pub protocol_version: u16,
     /// Whether leaders are spread over the nodes even of a small, calm cluster: see [`crate::shard::consensus::choose_leader`].
@@ -115,8 +113,6 @@ pub struct Timing {
     pub outgrown_ms: u64,
     /// How long a node whose data directory was refused keeps reporting that, before it ends.
     pub refused_ms: u64,
-    /// How long a node listens before it founds a cluster: if there is one, its nodes call in that time.
-    pub founding_ms: u64,
 }
 
 impl Default for Timing {
@@ -138,7 +134,6 @@ impl Default for Timing {
             replaced_ms: 10_000,
             outgrown_ms: 600_000,
             refused_ms: 30_000,
-            founding_ms: 0,
         }
     }
 }

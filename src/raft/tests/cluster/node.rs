@@ -8,6 +8,7 @@ use hapax_raft::base::layout::Layout;
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::boot_record::BootRecords;
 use hapax_raft::cluster::formation;
+use hapax_raft::cluster::founding::embedded::with_init;
 use hapax_raft::inbound::acceptor::PeerAcceptor;
 use hapax_raft::node::{Node, Stored};
 use hapax_store::disk::{Disk, RealDisk, SimDisk};
@@ -175,7 +176,6 @@ async fn open(
         peers: plan.peers,
         reports_zone: false,
         join: Vec::new(),
-        founds_by_init: false,
         protocol_version: hapax_wire::version::VERSION,
         spread_leaders: plan.spread_leaders,
         engine: "test",
@@ -220,6 +220,7 @@ async fn open(
     let shards = plan.shards;
     let place = move |nodes: &[(NodeId, String)]| place(nodes, shards);
     let form = formation::form(acceptor.peer_state(), &config, &*disk, &dir, recalled, &place, &|_| ());
+    let form = with_init(acceptor.peer_state(), &config, form);
     let layout = tokio::time::timeout(Duration::from_secs(30), form).await.unwrap().unwrap();
     let stored = Stored { log: log.clone(), records: records.clone(), disk, dir: &dir };
     let node = Node::start(config, env, layout, stored, acceptor, observer).unwrap();

@@ -11,17 +11,15 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
 
-/// The possible numbers of nodes in a fixed cluster.
-const NODE_COUNTS: [usize; 4] = [1, 3, 5, 7];
 
-/// How to get certificates for a node that is reachable from other machines.
+/// How to get certificates for a node.
 const ADVICE: &str = "Create certificates for all nodes, once:
     hapax cert init --config FILE --out pki
   copy pki/NODE to each node as the directory security next to its configuration file, and add to that file:
     [security]
     dir = \"security\"
-  See docs/operating/security.md. Without it, anyone who can reach a port can read and change everything. If that is intended, set
-  security.open = true.";
+  See docs/operating/security.md. Without it, anyone who can reach a port can read and change everything, also the other users
+  of this machine. If that is intended, set security.open = true.";
 
 impl Config {
     /// Fills in omitted values that are derived from other fields.
@@ -115,17 +113,7 @@ impl Config {
                 "must not be combined with security.dir: remove one of them",
             );
         }
-        if self.security.open {
-            return;
-        }
-        let is_reachable =
-            |text: &str| text.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_loopback());
-        if let Some((field, address)) = self.listeners().into_iter().find(|(_, text)| is_reachable(text)) {
-            errors.add(
-                "security.dir",
-                format!("is missing, but {field} ({address}) is reachable from other machines. {ADVICE}"),
-            );
-        }
+        errors.that(self.security.open, "security.dir", format!("is missing. {ADVICE}"));
     }
 
     fn check_cluster(&self, errors: &mut Errors) {
@@ -147,12 +135,6 @@ impl Config {
             return;
         }
         let nodes = self.cluster.nodes.len();
-        // With `hapax init` the list follows the cluster as it grows.
-        errors.that(
-            NODE_COUNTS.contains(&nodes) || self.cluster.founding.is_some(),
-            "cluster.nodes",
-            "must be 1, 3, 5 or 7 nodes",
-        );
         let replication = self.replication();
         errors.that(
             replication % 2 == 1 && usize::from(replication) <= nodes.max(1),
@@ -202,7 +184,6 @@ impl Config {
             "is not above election_min_ms, or above 600000",
         );
         errors.that(timing.shutdown_ms <= 600_000, "timing.shutdown_ms", "is above 600000");
-        errors.that(timing.founding_ms <= 600_000, "timing.founding_ms", "is above 600000");
     }
 
     fn check_bounds(&self, errors: &mut Errors) {

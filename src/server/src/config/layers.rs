@@ -125,6 +125,9 @@ fn load_table(mut table: Table, layers: &Layers) -> Result<(Config, Vec<String>)
             .ok_or_else(|| ConfigError::field(&flag.path, format!("no such field (from {})", flag.name)))?;
         apply(kind, &flag.value, &flag.name, &flag.path)?;
     }
+    if leaf(&table, "timing.founding_ms").is_some() {
+        return Err(ConfigError::field("timing.founding_ms", "remove it: only `hapax init` founds a cluster"));
+    }
     fill_shards(&mut table);
     fill_log_bytes(&mut table);
     warnings.extend(super::inherit::fill_rules(&mut table));

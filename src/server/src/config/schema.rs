@@ -19,7 +19,7 @@ pub struct Config {
     /// This section configures the log and the record store on disk.
     #[serde(default)]
     pub storage: StorageSection,
-    /// This section sets heartbeats, elections, and the time for founding and stopping.
+    /// This section sets heartbeats, elections, and the time for stopping.
     #[serde(default)]
     pub timing: TimingSection,
     /// This section limits the connections, queues and memory of the node.
@@ -105,14 +105,13 @@ pub struct ClusterSection {
     /// with fewer than three nodes. `hapax cluster set` changes it in a running cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<u8>,
-    /// These nodes found the cluster, including this one: 1, 3, 5 or 7, unless `founding` is `init`. A node that joins
+    /// `hapax init` founds the cluster with these nodes, including this one: one, or at least three. A node that joins
     /// later needs to list only itself.
     pub nodes: Vec<PeerSection>,
-    /// The node joins the cluster of the nodes with these peer addresses, `host:port`, and never founds one by itself.
+    /// The node joins the cluster of the nodes with these peer addresses, `host:port`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub join: Vec<String>,
-    /// With `init`, the only value, the cluster is founded only by `hapax init`. By default the nodes of `nodes` found
-    /// it, once all have met and none has discovered an existing cluster.
+    /// The only value, `init`, changes nothing: only `hapax init` founds a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founding: Option<Founding>,
     /// If `true`, leaders are always spread over the nodes. Otherwise those of a small cluster gather on one node until
@@ -213,8 +212,6 @@ pub struct TimingSection {
     pub election_max_ms: u64,
     /// A stopping node may take this long to transfer leadership and drain connections, in milliseconds: 0 to 600000.
     pub shutdown_ms: u64,
-    /// A node listens this long for an existing cluster before it founds one, in milliseconds: 0 to 600000.
-    pub founding_ms: u64,
 }
 
 impl Default for TimingSection {
@@ -224,7 +221,6 @@ impl Default for TimingSection {
             election_min_ms: 500,
             election_max_ms: 1000,
             shutdown_ms: 10_000,
-            founding_ms: 3_000,
         }
     }
 }
@@ -318,8 +314,8 @@ pub struct SecuritySection {
     /// caller must authenticate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dir: Option<PathBuf>,
-    /// If `true`, a node without `dir` may listen on addresses that other machines can reach: anyone who can reach a
-    /// port can then do everything. It cannot be combined with `dir`.
+    /// If `true`, anyone who can reach a port can do everything, also the other users of this machine. A node needs either
+    /// this or `dir`.
     pub open: bool,
 }
 

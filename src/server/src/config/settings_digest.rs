@@ -63,6 +63,8 @@ mod tests {
         [node]
         name = \"node-1\"
         data_dir = \"/x\"
+        [security]
+        open = true
         [cluster]
         id = \"00112233445566778899aabbccddeeff\"
         [[cluster.nodes]]

@@ -6,6 +6,9 @@ const FILE: &str = r#"
 name = "node-1"
 data_dir = "/var/lib/hapax"
 
+[security]
+open = true
+
 [cluster]
 id = "00112233445566778899aabbccddeeff"
 
@@ -69,6 +72,18 @@ fn a_small_file_is_filled_with_defaults() {
     assert_eq!(config.cluster.nodes[1].zone, "b");
     assert_eq!(config.policies.rules[0].policy.on_lapse, hapax_core::OnLapse::AlwaysInDoubt);
     assert_eq!(config.policies.rules[0].policy.lease_ms, 30_000);
+}
+
+#[test]
+fn a_node_on_the_loopback_needs_certificates_or_the_word_that_it_is_open() {
+    assert_eq!(fields(load_text(&FILE.replace("open = true", ""), &[], vec![])), ["security.dir"]);
+}
+
+#[test]
+fn a_file_may_say_that_init_founds_but_not_how_long_a_node_waits_instead() {
+    load_text(&FILE.replace("[cluster]", "[cluster]\nfounding = 'init'"), &[], vec![]).unwrap();
+    let error = load_text(&format!("{FILE}[timing]\nfounding_ms = 3000"), &[], vec![]).unwrap_err();
+    assert!(error.to_string().contains("timing.founding_ms: remove it"), "{error}");
 }
 
 #[test]
@@ -212,7 +227,6 @@ fn each_rule_names_its_field() {
         ("timing.election_min_ms", "100"),
         ("timing.election_max_ms", "500"),
         ("timing.shutdown_ms", "600001"),
-        ("timing.founding_ms", "600001"),
         ("storage.segment_bytes", "1048576"),
         ("storage.segment_bytes", "67108865"),
         ("node.threads", "0"),
@@ -279,8 +293,8 @@ fn with_warnings(text: &str, environment: &[(&str, &str)]) -> (Config, Vec<Strin
 
 #[test]
 fn an_empty_override_removes_nothing() {
-    let text = FILE.replace("[cluster]", "[cluster]\njoin = ['10.0.0.9:7411']")
-        + "[security]\ndir = '/pki'\n[audit]\ndir = '/audit'\n[log]\nlevel = 'debug'\n";
+    let text = FILE.replace("[cluster]", "[cluster]\njoin = ['10.0.0.9:7411']").replace("open = true", "dir = '/pki'")
+        + "[audit]\ndir = '/audit'\n[log]\nlevel = 'debug'\n";
     let (of_file, warnings) = with_warnings(&text, &[]);
     assert_eq!(warnings, [""; 0]);
     let variables = Config::variables();

@@ -23,7 +23,7 @@ mod world;
 use hapax_host::files::hide_new_files;
 pub use open_files::open_files_needed;
 pub use ports::Ports;
-pub use preflight::Findings;
+pub use preflight::{Findings, check_on_disk};
 pub use restore::{Restore, RestoreProgress};
 pub use startup::Running;
 pub use world::{Ended, Fatal, Tuning, World, Writers};

@@ -10,6 +10,7 @@ use crate::security::SecurityDir;
 use anyhow::ensure;
 use anyhow::{Context as _, bail};
 use hapax_host::env::Env;
+use hapax_host::files::is_in_memory;
 use hapax_host::net::TcpListener;
 use hapax_store::disk::{Disk as _, RealDisk};
 use hapax_store::identity::{self, IdentityError};
@@ -35,6 +36,7 @@ impl Findings {
             findings.note(dir.check_regions());
         }
         findings.note(data_dir(config));
+        findings.note(check_on_disk(config));
         findings.warnings.extend(other_engine(config));
         if let Some(dir) = &config.audit.dir {
             findings.note(check_writable(dir).context("audit.dir"));
@@ -62,6 +64,22 @@ impl Findings {
             }
             Err(error) => self.errors.push(format!("{field}: cannot listen on {address}: {error}")),
         }
+    }
+}
+
+/// Checks that the node's data outlasts a reboot.
+///
+/// # Errors
+/// If the data directory, its log or its records are on a file system in memory.
+pub fn check_on_disk(config: &Config) -> anyhow::Result<()> {
+    let dir = &config.node.data_dir;
+    match [dir.clone(), dir.join("log"), dir.join("records")].iter().find(|dir| is_in_memory(dir)) {
+        Some(dir) => bail!(
+            "node.data_dir: {} is on a file system in memory, so a reboot loses all records, and their keys run again. \
+             Put it on a disk. To try Hapax, use `hapax dev`",
+            dir.display()
+        ),
+        None => Ok(()),
     }
 }
 

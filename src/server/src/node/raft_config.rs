@@ -1,7 +1,7 @@
 //! Converts the configuration for the consensus layer.
 
 use super::world::Tuning;
-use crate::config::{Config, Engine, Founding};
+use crate::config::{Config, Engine};
 use crate::node::hash_ring::{Site, place};
 use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
 use hapax_raft::base::layout::Layout;
@@ -38,7 +38,6 @@ pub(super) fn node_config(
         peers: config.cluster.nodes.iter().map(peer).collect(),
         reports_zone: config.node.zone.is_some(),
         join: config.cluster.join.clone(),
-        founds_by_init: config.cluster.founding == Some(Founding::Init),
         protocol_version: config.cluster.protocol_version.unwrap_or(VERSION),
         spread_leaders: config.cluster.spread_leaders,
         engine: match config.storage.engine {
@@ -53,7 +52,6 @@ pub(super) fn node_config(
             heartbeat_ms: config.timing.heartbeat_ms,
             election_min_ms: config.timing.election_min_ms,
             election_max_ms: config.timing.election_max_ms,
-            founding_ms: config.timing.founding_ms,
             ..tuning.timing
         },
         limits: NodeLimits {

@@ -73,6 +73,9 @@ impl Restore<'_> {
         progress: impl RestoreProgress,
     ) -> anyhow::Result<usize> {
         let site = self.check(config)?;
+        if world.engine.is_none() {
+            super::check_on_disk(config)?;
+        }
         progress.say(&format!("verifying {} records", self.manifest.records()));
         let verify = self.manifest.shards.iter().cloned().map(|file| {
             let (backup, progress) = (self.backup.clone(), progress.clone());

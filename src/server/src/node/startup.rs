@@ -25,6 +25,7 @@ use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::security::Security;
 use hapax_raft::boot_record::BootRecords;
 use hapax_raft::cluster::formation::{self, Progress};
+use hapax_raft::cluster::founding::embedded::with_init;
 use hapax_raft::cluster::map_follow;
 use hapax_raft::inbound::acceptor::PeerAcceptor;
 use hapax_raft::node::{Node, Stored};
@@ -39,6 +40,13 @@ use tokio::time::Instant;
 
 /// How long closing the client connections may take at the very end.
 const CLIENT_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Who orders the founding of a new cluster.
+#[derive(Clone, Copy)]
+enum Init {
+    ByCommand,
+    Embedded,
+}
 
 /// A running node.
 pub struct Running {
@@ -60,6 +68,29 @@ impl Running {
     /// # Errors
     /// Whatever prevents it from starting, with the invalid field or file.
     pub async fn start(
+        config: Config,
+        world: World,
+        ports: Ports,
+        stop: StopFlag,
+    ) -> anyhow::Result<Option<Self>> {
+        Box::pin(Self::start_as(Init::ByCommand, config, world, ports, stop)).await
+    }
+
+    /// Like [`Running::start`], and does what `hapax init` does: for a node inside a test or the simulator.
+    ///
+    /// # Errors
+    /// Those of [`Running::start`].
+    pub async fn start_and_init(
+        config: Config,
+        world: World,
+        ports: Ports,
+        stop: StopFlag,
+    ) -> anyhow::Result<Option<Self>> {
+        Box::pin(Self::start_as(Init::Embedded, config, world, ports, stop)).await
+    }
+
+    async fn start_as(
+        init: Init,
         config: Config,
         world: World,
         ports: Ports,
@@ -103,7 +134,7 @@ impl Running {
         let service = Arc::new(Front::new(own.clone(), Arc::clone(&health)));
         let settings = settings(&config, &world, storage.node(), &security);
         let port = Port::start(ports.client, settings, Arc::clone(&service), Arc::clone(&metrics));
-        let joined = join((&config, &own), &world, ports.peer, &storage, &metrics, &health, &stop).await;
+        let joined = join((&config, &own, init), &world, ports.peer, &storage, &metrics, &health, &stop).await;
         let Ok(Some((node, hub))) = joined else {
             http.abort();
             storage.close().await?;
@@ -235,7 +266,7 @@ fn serve_http(
 
 /// Forms or joins the cluster and starts the replicas; `None` if stopped before that.
 async fn join(
-    (config, raft_config): (&Config, &NodeConfig),
+    (config, raft_config, init): (&Config, &NodeConfig, Init),
     world: &World,
     listener: TcpListener,
     storage: &Storage,
@@ -250,8 +281,15 @@ async fn join(
     let boot_records = BootRecords::open(raft_config, &world.env, &storage.log).context("node.data_dir")?;
     let acceptor = PeerAcceptor::start(listener, raft_config, world.env.clone(), boot_records);
     health.set_peer_state(acceptor.peer_state());
+    let forming = async {
+        let forming = Box::pin(form(config, raft_config, &acceptor, disk, storage, recalled, health));
+        match init {
+            Init::ByCommand => forming.await,
+            Init::Embedded => with_init(acceptor.peer_state(), raft_config, forming).await,
+        }
+    };
     let formed = tokio::select! {
-        formed = form(config, raft_config, &acceptor, disk, storage, recalled, health) => formed.map(Some),
+        formed = forming => formed.map(Some),
         () = stop.raised() => Ok(None),
     };
     let checked = formed.and_then(|map| {

@@ -45,6 +45,12 @@ impl Storage {
             fresh_node_id: fresh_node_id(&world.env),
         };
         let mut dir = DataDir::open(disk, path, expected).context("node.data_dir")?;
+        // Only now is the directory known to be this node's. An operator or a copy may have left it open.
+        if world.engine.is_none()
+            && let Err(error) = hapax_host::files::hide_files(path)
+        {
+            tracing::warn!(%error, "failed to give the data directory the mode 0700, and its files 0600");
+        }
         let (log, log_writer) = open_log(config, world).await.context("cannot open the log")?;
         let node = NodeId::from_u64(dir.identity().node_id);
         if let Some(warning) = super::preflight::other_engine(config) {

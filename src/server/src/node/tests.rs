@@ -42,7 +42,6 @@ async fn node(dir: &Path) -> (Config, Ports) {
             election_min_ms: 450,
             election_max_ms: 600,
             shutdown_ms: 2_000,
-            founding_ms: 0,
         },
         limits: LimitsSection::default(),
         metrics: Default::default(),
@@ -71,7 +70,7 @@ async fn start(config: Config, ports: Ports) -> anyhow::Result<Running> {
     let mut world = World::real();
     // So that records are in tables soon.
     world.tuning.records.engine.table_bytes_min = 1;
-    let started = Running::start(config, world, ports, StopFlag::new()).await?;
+    let started = Running::start_and_init(config, world, ports, StopFlag::new()).await?;
     Ok(started.expect("nobody told it to stop"))
 }
 
@@ -242,7 +241,7 @@ async fn a_node_whose_data_directory_is_refused_ends_by_itself_at_each_start() {
     for is_first in [true, false] {
         let ((config, ports), mut world, stop) = (again(&config).await, World::real(), StopFlag::new());
         world.tuning.timing.refused_ms = 0;
-        let running = Running::start(config, world, ports, stop.clone()).await.unwrap().unwrap();
+        let running = Running::start_and_init(config, world, ports, stop.clone()).await.unwrap().unwrap();
         if is_first {
             // A peer reports a later start of this node.
             let context = running.node().context();
@@ -361,7 +360,7 @@ async fn a_node_that_waits_for_others_says_so_and_can_be_stopped() {
         loop {
             let answer = get(http, "/readyz").await;
             assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
-            if answer.contains("1 of 3 nodes met; waiting for node-2") {
+            if answer.contains("or for `hapax init`; asked node-2") {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;

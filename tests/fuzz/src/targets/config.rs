@@ -9,7 +9,7 @@ use hapax_server::config::{Config, ConfigError, Flag, Layers, load_text};
 /// The documented example, a small file, and one with variables and flags.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../deploy/three-node/node-1.toml");
-    let small = "[node]\nname = \"a\"\ndata_dir = \"/d\"\n[cluster]\nid = \"00112233445566778899aabbccddeeff\"\n\
+    let small = "[node]\nname = \"a\"\ndata_dir = \"/d\"\n[security]\nopen = true\n[cluster]\nid = \"00112233445566778899aabbccddeeff\"\n\
         [[cluster.nodes]]\nname = \"a\"\npeer = \"h:1\"\nclient = \"h:2\"\n\
         [[policies.rules]]\ntenant = \"acme\"\noperation = \"pay\"\nlease_ms = 2000\n";
     let layered = format!("{small}\0HAPAX_CLUSTER_SHARDS=8\0anomaly.threshold=3.5\0log.level=info");

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 /// How long a node may take to say that it waits.
 const WAITING_TIMEOUT: Duration = Duration::from_secs(30);
 const WAITING: &str = "waiting for a cluster";
-/// The longest pause between two starts, ms: longer than a node without `cluster.founding` waits before it founds.
+/// The longest pause between two starts, ms.
 const PAUSE_MAX_MS: u64 = 5000;
 
 /// Wipes two nodes, one after the other. The first starts before its peers, the second at any position. Returns what

@@ -60,9 +60,12 @@ impl Small {
     /// None where this process may not mount.
     pub(super) fn mount(at: &Path, mib: u32) -> Result<Option<Self>> {
         fs::create_dir_all(at)?;
-        let size = format!("size={mib}m");
-        let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "hapax-test"]).arg(at).output();
-        Ok(mounted.is_ok_and(|output| output.status.success()).then(|| Self(at.to_owned())))
+        let image = at.with_extension("img");
+        fs::File::create(&image)?.set_len(u64::from(mib) << 20)?;
+        let succeeds = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
+        let is_mounted = succeeds(Command::new("mkfs.ext4").args(["-q", "-m", "0", "-N", "4096"]).arg(&image))
+            && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(at));
+        Ok(is_mounted.then(|| Self(at.to_owned())))
     }
 }
 

@@ -22,7 +22,7 @@ fn has(checks: &[Value], name: &str, grade: &str, found: &str) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_node_a_shared_zone_and_an_old_backup_are_named() -> Result<()> {
     let cluster =
-        TestCluster::start(program!(), Spec::nodes(3).zones(&["a", "a", "b"]).founds_by_init().secure())
+        TestCluster::start(program!(), Spec::nodes(3).zones(&["a", "a", "b"]).secure())
             .await?;
     let (hapax, backups, config) = (cluster.command(), cluster.path("backups"), cluster.config_file(0));
     let all = ["--backups", text(&backups)?, "--config", text(&config)?];
@@ -66,7 +66,7 @@ async fn a_silent_node_a_shared_zone_and_an_old_backup_are_named() -> Result<()>
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_alive_before_it_is_ready_and_its_certificate_is_watched() -> Result<()> {
     for spec in [Spec::nodes(1), Spec::nodes(1).secure()] {
-        let cluster = TestCluster::prepare(program!(), spec.founds_by_init())?;
+        let cluster = TestCluster::prepare(program!(), spec)?;
         let (anyone, http) =
             (hapax_tests::command::Hapax::new(cluster.program(), &cluster.seeds()), cluster.http_addr(0));
         anyone.fails(&["health", &http], "cannot connect").await?;

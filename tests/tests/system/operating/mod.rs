@@ -4,6 +4,7 @@ mod certificates;
 mod checks;
 mod doctor;
 mod numbered_nodes;
+mod machine;
 mod open_files;
 mod runs;
 mod units;

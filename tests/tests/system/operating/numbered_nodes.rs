@@ -9,7 +9,7 @@ use std::fs;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn founders_report_their_zones_and_the_last_ones_are_trimmed() -> Result<()> {
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(5).shards(2).founds_by_init())?;
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(5).shards(2))?;
     for (i, zone) in ["A", "b", "c", "a", "b"].into_iter().enumerate() {
         let file = cluster.config_file(i);
         fs::write(&file, fs::read_to_string(&file)?.replace("[node]", &format!("[node]\nzone = '{zone}'")))?;

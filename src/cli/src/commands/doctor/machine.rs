@@ -3,6 +3,7 @@
 use super::check::Check;
 use crate::render::figures::{millis, size};
 use hapax_host::env::Env;
+use hapax_host::files::FILE_SYSTEMS_IN_MEMORY;
 use hapax_server::config::Config;
 use hapax_server::node::{Findings, open_files_needed};
 use hapax_store::disk::{Disk as _, RealDisk};
@@ -50,7 +51,6 @@ pub(super) fn check(config: &Config, warnings: Vec<String>) -> Vec<Check> {
 }
 
 fn configuration(config: &Config, warnings: Vec<String>) -> Check {
-    let founds_by_itself = config.cluster.founding.is_none() && config.cluster.join.is_empty();
     let (user, dir) = (rustix::process::geteuid().as_raw(), &config.node.data_dir);
     let owner = dir.metadata().map(|it| it.uid()).ok().filter(|owner| *owner != user);
     Check::ok("configuration", "this user can start the node with it")
@@ -63,10 +63,6 @@ fn configuration(config: &Config, warnings: Vec<String>) -> Check {
             config.cluster.protocol_version.map(|version| format!("the node is held at protocol {version}")),
             "remove cluster.protocol_version once you will not roll back; see docs/operating/upgrade.md",
         )
-        .warn(
-            founds_by_itself.then(|| "on an empty disk this node can found a second cluster".to_owned()),
-            "set cluster.founding = \"init\"; see docs/operating/cluster.md",
-        )
         .fail(Findings::of_node(config).errors, "correct it: the node would not start")
 }
 
@@ -74,11 +70,8 @@ fn node_certificate(config: &Config) -> Check {
     const NAME: &str = "node-certificate";
     match &config.security.dir {
         Some(dir) => certificate(NAME, dir),
-        None => Check::ok(NAME, "none is needed: the node listens only on this machine").warn(
-            config
-                .security
-                .open
-                .then(|| "anyone who reaches a port can read and change everything".to_owned()),
+        None => Check::ok(NAME, "the node has none").warn(
+            ["anyone who reaches a port can read and change everything".to_owned()],
             "turn on certificates; see docs/operating/security.md",
         ),
     }
@@ -117,7 +110,7 @@ pub(super) fn file_system_of_type(magic: i128) -> Check {
     let fine = Check::ok("file-system", "it is neither memory, nor a container's layer, nor a network share");
     let found = |text: &str| [format!("the data directory is on {text}")];
     match magic {
-        0x0102_1994 | 0x8584_58f6 => {
+        _ if FILE_SYSTEMS_IN_MEMORY.contains(&magic) => {
             fine.fail(found("a file system in memory: a reboot loses all records"), NEXT)
         }
         0x794c_7630 => {

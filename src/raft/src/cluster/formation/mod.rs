@@ -1,13 +1,13 @@
 //! Brings a node into its cluster at each start.
 //!
 //! Every node draws its own id. One without a map asks all nodes that it knows of, and joins the cluster that it finds. If there
-//! is none, and it may found one, it asks every other node of the configuration for its id and the nodes that it has met. Once
+//! is none, and `hapax init` permits one, it asks every other node of the configuration for its id and the nodes that it has met. Once
 //! all have met the same nodes (see [`meeting`]), each computes the same layout from the same names and ids, and saves it. A
 //! node that finds a layout at a peer adopts it, if it is in it. A node that is not in it has lost its disk: it must be replaced
 //! under its new id, and never resumes its old replicas.
 //!
-//! Silence does not show that there is no cluster, so founding is a command: `hapax init`. A configuration that does not ask for
-//! that founds one after listening for a while, and [`crate::founding_record`] stops it if it turns out to be the second.
+//! Silence does not show that there is no cluster, so founding is a command: `hapax init`. If that command founds a second one,
+//! [`crate::founding_record`] stops it when the two meet.
 //!
 //! Before the layout is saved, the node's first boot record is made durable in its log. From then on, an empty log means
 //! that the log was wiped, and the node refuses to start: it would vote again without its memory.
@@ -61,7 +61,7 @@ pub enum Progress {
         /// The nodes that are silent or of no use, each with the reason.
         missing: Vec<(String, String)>,
     },
-    /// For the other nodes of its configuration.
+    /// For the other founders, after `hapax init`.
     Meeting {
         /// Nodes met, this one included.
         met: usize,
@@ -224,9 +224,7 @@ pub async fn form(
         None => {
             peer_state.boot_records().save().await?;
             peer_state.founding().open_empty();
-            if config.founds_by_init {
-                reporter.report(Progress::Waiting { missing: Vec::new() });
-            }
+            reporter.report(Progress::Waiting { missing: Vec::new() });
             let (entry, record) = search(peer_state, config, make_layout, &mut reporter).await?;
             record.save(disk, dir)?;
             save_shared_tenants(peer_state, config, &entry, (disk, dir))?;
@@ -275,7 +273,7 @@ async fn resume(
     reporter: &mut Reporter<'_>,
 ) -> Result<Map, FormationError> {
     let record = Record::load(disk, dir)?;
-    let awaits_init = record.is_fresh_restore && config.founds_by_init;
+    let awaits_init = record.is_fresh_restore;
     peer_state.founding().open(&map, record, if awaits_init { Stage::Restored } else { Stage::Starting });
     if awaits_init {
         await_init(peer_state, config, (disk, dir), reporter).await?;

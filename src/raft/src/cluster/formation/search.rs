@@ -1,7 +1,7 @@
 //! Gets a node its first map: it joins the cluster that it finds, or founds one.
 //!
-//! Contract: a node that has seen a sign of a cluster founds none. With `founds_by_init` it founds one only with exactly the
-//! nodes that `hapax init` has permitted; without it, with all nodes of its configuration, unless that has `join`.
+//! Contract: a node that has seen a sign of a cluster founds none. It founds one only with exactly the nodes that
+//! `hapax init` has permitted.
 
 use super::meeting::Meeting;
 use super::{FormationError, LayoutFn, Progress, Reporter};
@@ -20,7 +20,7 @@ use hapax_wire::peer::{Channel, MeetAsk, PeerBody, PeerFrame, RosterNode};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 /// The pause between two rounds of a node that may found the cluster.
 const MEETING_INTERVAL: Duration = Duration::from_millis(100);
@@ -65,10 +65,7 @@ pub(super) async fn search(
         if let Some(entered) = enter_best(peer_state, config, &mut answered, &mut missing).await {
             return Ok(entered);
         }
-        let may_found = match config.founds_by_init {
-            true => permit.iter().any(|founder| founder.node == config.node),
-            false => config.join.is_empty(),
-        };
+        let may_found = permit.iter().any(|founder| founder.node == config.node);
         if may_found
             && missing.is_empty()
             && let Some(nodes) = founders.round(peer_state, config, &permit, &mut missing).await
@@ -86,10 +83,8 @@ pub(super) async fn search(
             (true, false) => MEETING_INTERVAL,
             (false, _) => WAITING_INTERVAL,
         };
-        if config.founds_by_init && !may_found {
+        if !may_found {
             reporter.report(Progress::Waiting { missing });
-        } else if !may_found {
-            reporter.report(Progress::Meeting { met: 0, of: config.join.len(), missing });
         } else if !missing.is_empty() {
             // A node may be missing for two reasons, or not be in the configuration.
             let is_met = |peer: &&PeerConfig| missing.iter().all(|(name, _)| *name != peer.name);
@@ -103,7 +98,7 @@ pub(super) async fn search(
 /// Whether a cluster has shown itself whose nodes are not all among the `asked` ones, which have answered that they are empty.
 fn may_have_missed_a_cluster(peer_state: &PeerState, config: &NodeConfig, asked: &BTreeSet<String>) -> bool {
     let heard = peer_state.heard();
-    let is_unknown = |node| !config.founds_by_init || PeerConfig::of(node, &config.peers).is_none();
+    let is_unknown = |node| PeerConfig::of(node, &config.peers).is_none();
     heard.iter().flat_map(|map| &map.nodes).any(is_unknown)
         || !exchange::addresses(peer_state, config, heard.as_ref()).is_subset(asked)
 }
@@ -169,8 +164,6 @@ struct Founders<'a> {
     /// Sorted by name.
     peers: Vec<&'a PeerConfig>,
     meeting: Meeting,
-    /// When all had first met the same nodes.
-    agreed_since: Option<Instant>,
 }
 
 impl<'a> Founders<'a> {
@@ -178,7 +171,7 @@ impl<'a> Founders<'a> {
         let mut peers: Vec<&PeerConfig> = config.peers.iter().collect();
         peers.sort_by(|a, b| a.name.cmp(&b.name));
         let me = peers.iter().position(|peer| peer.name == config.name).unwrap_or(peers.len());
-        Self { meeting: Meeting::new(config.node, me, peers.len()), peers, agreed_since: None }
+        Self { meeting: Meeting::new(config.node, me, peers.len()), peers }
     }
 
     /// One round; returns the founders if they may found the cluster now.
@@ -189,7 +182,7 @@ impl<'a> Founders<'a> {
         permit: &[Founder],
         missing: &mut Missing,
     ) -> Option<Vec<(NodeId, String)>> {
-        let is_permitted = |node: NodeId| !config.founds_by_init || permit.iter().any(|it| it.node == node);
+        let is_permitted = |node: NodeId| permit.iter().any(|it| it.node == node);
         for (i, peer) in self.peers.iter().enumerate().filter(|(_, peer)| peer.name != config.name) {
             let why = match timeout(ANSWER_TIMEOUT, ask(peer_state, &peer.peer_addr)).await {
                 // That node will fail by itself, and may come back with the correct configuration.
@@ -210,11 +203,7 @@ impl<'a> Founders<'a> {
         let names = self.peers.iter().map(|peer| peer.name.clone());
         let met = self.meeting.announced().iter().zip(names.clone());
         peer_state.set_met(met.map(|(id, name)| RosterNode { id: id.as_u64(), name }).collect());
-        let nodes = agreed?.into_iter().zip(names).collect();
-        // Without a command, only the silence of this time says that there is no cluster.
-        let listened = self.agreed_since.get_or_insert_with(Instant::now).elapsed();
-        (config.founds_by_init || listened >= Duration::from_millis(config.timing.founding_ms))
-            .then_some(nodes)
+        Some(agreed?.into_iter().zip(names).collect())
     }
 }
 

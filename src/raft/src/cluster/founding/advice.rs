@@ -14,19 +14,10 @@ pub fn advice(config: &NodeConfig, map: &Map) -> Option<String> {
     let unlisted = map.nodes.iter().filter(|node| node.standing != Standing::Leaves && !is_listed(node));
     let names: BTreeSet<&str> = unlisted.map(|node| node.name.as_str()).collect();
     let names = Vec::from_iter(names).join(", ");
-    if names.is_empty() {
-        None
-    } else if config.founds_by_init {
-        Some(format!(
+    (!names.is_empty()).then(|| {
+        format!(
             "cluster.nodes and cluster.join have fallen behind the cluster: they do not list {names}. Add them; `hapax \
              init` is safe only if it learns of every node"
-        ))
-    } else {
-        config.join.is_empty().then(|| {
-            format!(
-                "this configuration would found a second cluster on an empty disk, since cluster.nodes does not list \
-                 {names}: set cluster.founding = \"init\""
-            )
-        })
-    }
+        )
+    })
 }

@@ -97,7 +97,9 @@ pub async fn serve<H: Health, F: Figures>(
         router = router.route("/", get(page::show_page)).route(page::STATE_PATH, get(page::show_state::<H>));
         guarded = &["/metrics", page::STATE_PATH];
     }
-    let routes = serve::Routes { router: router.with_state(Shared { metrics, health }), guarded };
+    let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
+    let checks_host = is_local && security.tls().is_none();
+    let routes = serve::Routes { router: router.with_state(Shared { metrics, health }), guarded, checks_host };
     serve::serve(listener, limits, security, (routes, open), stop).await;
 }
 

@@ -7,8 +7,8 @@ use super::HttpLimits;
 use crate::security::identify;
 use axum::Router;
 use axum::body::Body;
-use axum::http::{Request, header};
-use hapax_core::{Principal, Refusal};
+use axum::http::{HeaderMap, Request, header};
+use hapax_core::{ErrorCode, Principal, Refusal};
 use hapax_host::listener::next_connection;
 use hapax_host::net::{TcpListener, TcpStream};
 use hapax_raft::base::security::{Denied, Security};
@@ -26,6 +26,9 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
+/// The refusal of a request that a web page may have sent.
+const PUBLIC_HOST: &str = "requests with a public Host name on a loopback address are refused: use localhost";
+
 /// The sender of a request; on a node without security the name is empty.
 #[derive(Clone)]
 pub(super) struct Sender(pub(super) Result<Principal, Refusal>);
@@ -36,6 +39,8 @@ pub(super) struct Routes {
     pub(super) router: Router,
     /// The paths that refuse whoever is no monitor.
     pub(super) guarded: &'static [&'static str],
+    /// Whether only the loopback address keeps others out, so that a request must not name a public host.
+    pub(super) checks_host: bool,
 }
 
 /// The bearer token of a request.
@@ -43,6 +48,15 @@ pub(crate) fn token<B>(request: &Request<B>) -> Option<&[u8]> {
     let value = request.headers().get(header::AUTHORIZATION)?.as_bytes();
     let (scheme, token) = value.split_at_checked("bearer ".len())?;
     scheme.eq_ignore_ascii_case(b"bearer ").then_some(token)
+}
+
+/// Whether the request names a public host. A web page can make its own host name resolve to this machine, and the
+/// browser then treats this port as the page's own server (DNS rebinding).
+pub(crate) fn is_rebound(headers: &HeaderMap) -> bool {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_end_matches('.');
+    let is_private = ["localhost", "internal", "local"].iter().any(|end| name.ends_with(&format!(".{end}")));
+    name.contains('.') && !is_private && name.parse::<std::net::Ipv4Addr>().is_err()
 }
 
 /// Serves until `stop` completes.
@@ -77,11 +91,16 @@ async fn connection((stream, from): (TcpStream, SocketAddr), security: Arc<Secur
     };
     let Ok(stream) = stream else { return };
     let peer = stream.peer().map(Arc::new);
-    let (router, guarded) = (TowerToHyperService::new(routes.router), routes.guarded);
+    let Routes { router, guarded, checks_host } = routes;
+    let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<Incoming>| {
         use hyper::service::Service as _;
         let mut request = request.map(Body::new);
-        let sender = sender(&security, (from, peer.as_ref()), &request, guarded);
+        let sender = if checks_host && is_rebound(request.headers()) {
+            Sender(Err(Refusal::definite(ErrorCode::Forbidden, PUBLIC_HOST)))
+        } else {
+            sender(&security, (from, peer.as_ref()), &request, guarded)
+        };
         request.extensions_mut().insert(sender);
         router.call(request)
     });

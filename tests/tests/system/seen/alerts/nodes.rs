@@ -49,6 +49,8 @@ mod long {
     async fn one_node_is_open_has_other_policies_and_a_wrong_clock() -> Result<()> {
         let spec = Spec::nodes(3).shards(1).faulty().extra("[anomaly]\nminute_ms = 500");
         let cluster = TestCluster::start(program!(), spec).await?;
+        // Every node is open, so that alert is silent only for one that does not run.
+        cluster.stop(2).await?;
         let mut prometheus = Prometheus::start(&cluster, None).await?;
         let alerts = [
             r#"HapaxOpen{instance="node-3"}"#,
@@ -57,15 +59,17 @@ mod long {
         ];
         prometheus.silent(&alerts).await?;
         let usual = fs::read_to_string(cluster.config_file(2))?;
-        // It still listens only on the loopback.
-        let wrong = format!("{usual}[security]\nopen = true\n[policies.default]\nlease_ms = 11000\n");
-        restart(&cluster, 2, &wrong).await?;
+        fs::write(cluster.config_file(2), format!("{usual}[policies.default]\nlease_ms = 11000\n"))?;
+        cluster.launch(2)?;
+        cluster.ready(2).await?;
         cluster.order_now(2, |orders| orders.clock.offset_ms = 3000).await?;
         prometheus.firing(&alerts).await?;
 
         cluster.order_now(2, |orders| orders.clock.offset_ms = 0).await?;
         prometheus.silent(&alerts[2..]).await?;
         restart(&cluster, 2, &usual).await?;
+        prometheus.silent(&alerts[1..]).await?;
+        cluster.stop(2).await?;
         prometheus.silent(&alerts).await?;
         prometheus.finish("misconfiguration").await?;
         cluster.finish()
@@ -110,7 +114,7 @@ mod long {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run full"]
-    async fn a_wiped_founder_founds_a_second_cluster() -> Result<()> {
+    async fn an_operator_founds_a_second_cluster_on_a_wiped_founder() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(1).joining(2).shards(1)).await?;
         (1..3).try_for_each(|i| cluster.launch(i))?;
         cluster.settled(&[0, 1, 2]).await?;
@@ -120,14 +124,12 @@ mod long {
         (0..3).try_for_each(|i| cluster.kill(i).map(drop))?;
         fs::remove_dir_all(cluster.data_dir(0))?;
         cluster.launch(0)?;
-        cluster.ready(0).await?;
+        cluster.init().await?;
         (1..3).try_for_each(|i| cluster.launch(i))?;
         prometheus.firing(&second).await?;
 
         cluster.kill(0)?;
         fs::remove_dir_all(cluster.data_dir(0))?;
-        let config = fs::read_to_string(cluster.config_file(0))?;
-        fs::write(cluster.config_file(0), config.replace("[cluster]\n", "[cluster]\nfounding = \"init\"\n"))?;
         cluster.launch(0)?;
         cluster.ready(0).await?;
         prometheus.silent(&second).await?;
